@@ -135,3 +135,16 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 25h
         exp_samples: [{labels: '{alertname="BatonCertificateEnds"}', value: 1}]
+
+  - name: a source that fails for long, one that does for a moment, and one that has lost records
+    interval: 1m
+    input_series:
+      - {series: 'baton_source_failing{instance="a", source="orders"}', values: "1x10"}
+      - {series: 'baton_source_failing{instance="a", source="shop"}', values: "0x7 1x3"}
+      - {series: 'baton_source_lost_records{instance="a", source="clicks"}', values: "0x8 12x2"}
+    promql_expr_test:
+      - expr: count by (alertname, source) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="BatonSourceFails", source="orders"}', value: 1}
+          - {labels: '{alertname="BatonSourceLostRecords", source="clicks"}', value: 1}

@@ -141,6 +141,19 @@ groups:
         annotations:
           summary: "The provider {{ $labels.provider }} takes no messages: `baton cluster health` says why"
           read: "docs/operations.md#a-provider-fails"
+      - alert: BatonSourceFails
+        expr: max by (job, cluster, source) (baton_source_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The source {{ $labels.source }} takes nothing: `baton source show` says why"
+          read: "docs/operations.md#a-source-fails"
+      - alert: BatonSourceLostRecords
+        expr: sum by (job, cluster, source) (baton_source_lost_records) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The broker has removed records before the source {{ $labels.source }} read them"
+          read: "docs/operations.md#a-source-fails"
       - alert: BatonMessagesWait
         expr: max by (job, cluster) (baton_outbox_oldest_age_seconds) > 3600
         for: 10m

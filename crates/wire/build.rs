@@ -10,7 +10,7 @@ use std::{env, fs};
 const PROTO_ROOT: &str = "../../proto";
 
 /// Every file of the contract, from its root.
-const PROTO_FILES: [&str; 11] = [
+const PROTO_FILES: [&str; 12] = [
     "baton/v1/event.proto",
     "baton/v1/decision.proto",
     "baton/v1/definition.proto",
@@ -18,6 +18,7 @@ const PROTO_FILES: [&str; 11] = [
     "baton/v1/approval.proto",
     "baton/v1/customer.proto",
     "baton/v1/journey.proto",
+    "baton/v1/source.proto",
     "baton/admin/v1/access.proto",
     "baton/admin/v1/backup.proto",
     "baton/admin/v1/cluster.proto",

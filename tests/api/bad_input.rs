@@ -94,9 +94,9 @@ async fn calls_that_are_wrong_are_refused_by_code_and_field() {
     let connection = node.connection();
     let event = track("ana", "m", "Seen", &json!({}));
 
-    let elsewhere = pb::IngestRequest { workspace: 1, events: vec![event.clone()] };
+    let elsewhere = pb::IngestRequest { workspace: 1, store_if_parked: false, events: vec![event.clone()] };
     field(&connection.events().ingest(elsewhere).await.unwrap_err(), "workspace");
-    let many = pb::IngestRequest { workspace: 0, events: vec![event.clone(); 1_001] };
+    let many = pb::IngestRequest { workspace: 0, store_if_parked: false, events: vec![event.clone(); 1_001] };
     field(&connection.events().ingest(many).await.unwrap_err(), "events");
     let heavy = track("ana", "heavy", "Seen", &json!({"text": "x".repeat(5 << 20)}));
     let status = ingest(connection, vec![heavy]).await.unwrap_err();

@@ -6,6 +6,7 @@ mod documents;
 mod life;
 mod node;
 mod relay;
+mod shop;
 mod sinks;
 
 pub(crate) use baton_local_cluster::get;
@@ -16,6 +17,7 @@ pub(crate) use documents::{apply, files};
 pub(crate) use life::{Life, life};
 pub(crate) use node::{FILE_SINK, Node};
 pub(crate) use relay::Relay;
+pub(crate) use shop::{Shop, gzip};
 pub(crate) use sinks::Sinks;
 pub(crate) use tests::binary::baton;
 pub(crate) use tests::events::{identify, track};

@@ -36,6 +36,7 @@ mod rendering;
 mod roles;
 mod segment_api;
 mod short_answers;
+mod sources;
 mod spine;
 mod support_acts;
 mod support_request;

@@ -5,10 +5,10 @@
 
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 use tempfile::TempDir;
 
-use crate::harness::Node;
+use crate::harness::{Node, eventually};
 
 /// The formats of which there is a data folder. A release that writes another one adds its own.
 const FORMATS: [u32; 1] = [3];
@@ -65,6 +65,18 @@ fn includes(now: &Value, then: &Value) -> bool {
     }
 }
 
+/// Customers of a release that had no index of addresses are found by theirs.
+async fn check_addresses(node: &Node, customers: &Map<String, Value>) {
+    let emails = customers.iter().filter_map(|(id, known)| Some((id, known["get"]["traits"]["email"].as_str()?)));
+    let emails: Vec<_> = emails.step_by(10).collect();
+    assert!(emails.len() >= 3, "{emails:?}");
+    for (id, email) in emails {
+        let find = async || Some(node.command(&["customer", "find", email]).await).filter(|out| out.status.success());
+        let found = String::from_utf8(eventually("it is indexed", find).await.stdout).unwrap();
+        assert!(found.contains(&Value::from(id.as_str()).to_string()), "{id}: {found}");
+    }
+}
+
 /// The node says what the released one said.
 async fn check_answers(node: &Node, answers: &Value) {
     let ask = async |words: &[&str]| -> Value {
@@ -83,6 +95,7 @@ async fn check_answers(node: &Node, answers: &Value) {
         let (messages, then) = (by_id(&messages, &mut attempts), by_id(&known["messages"], &mut 0));
         assert!(includes(&messages, &then), "{id}: {messages}\ninstead of\n{then}");
     }
+    check_addresses(node, customers).await;
     assert!(attempts >= 40, "only {attempts} attempts are known");
     assert_eq!(ask(&["approval", "list"]).await, answers["approvals"]);
     assert_eq!(ask(&["list"]).await, answers["documents"]);

@@ -56,6 +56,7 @@ async fn everybody_may_do_what_the_table_says() {
     let (cluster, admin) = closed("telemetry.json = true\npublic.listen = '127.0.0.1:0'").await;
     let site: Value = admin.does("key create site --browser -o json").await.parse().unwrap();
     let site = Caller { key: site["secret"].as_str().map(str::to_owned), ..admin.clone() };
+    admin.applies("{kind: Source, id: shop, webhook: {}, format: cloudevents}").await;
     let plain = Caller { endpoint: admin.endpoint.replace("https", "http"), ..admin.clone() };
     // Each with the roles whose methods they may call, or why they may call none.
     let mut callers = vec![
@@ -104,11 +105,13 @@ async fn everybody_may_do_what_the_table_says() {
 async fn visit(caller: &Caller, node: &Node, route: &str) -> Reply {
     let (address, words) = match route {
         "/v1/{call}" => (public_address(node.log()), &["--json", r#"{"batch": []}"#][..]),
+        "/in/{source}" => (public_address(node.log()), &["--json", "[]"][..]),
         "/v1/projects/{key}/settings" => (public_address(node.log()), &[][..]),
         "/openapi.json" => (node.grpc(), &[][..]),
         _ => (node.http(), &[][..]),
     };
-    let path = route.replace("{call}", "batch").replace("{key}", caller.key.as_deref().unwrap_or("none"));
+    let path = route.replace("{call}", "batch").replace("{source}", "shop");
+    let path = path.replace("{key}", caller.key.as_deref().unwrap_or("none"));
     let (scheme, _) = caller.endpoint.split_once(':').unwrap();
     caller.curl(&format!("{scheme}://{address}{path}"), words).await
 }

@@ -2,74 +2,12 @@
 
 mod browser;
 
-use std::io::Write;
-use std::net::SocketAddr;
-
-use baton_local_cluster::{Config, LocalCluster};
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use serde_json::{Value, json};
-use tests::caller::Caller;
-use tests::curl::{Reply, curl, public_address};
+use tests::curl::Reply;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::harness::{baton, get};
-
-/// An open cluster whose first node serves the world, and a key with the role `ingest`.
-struct Shop {
-    cluster: LocalCluster,
-    address: SocketAddr,
-    operator: Caller,
-    key: String,
-}
-
-impl Shop {
-    async fn start(nodes: usize, settings: &str) -> Self {
-        let mut config = Config::new(baton(), nodes);
-        let settings = format!("telemetry.json = true\npublic.listen = '127.0.0.1:0'\n{settings}");
-        (config.shard_count, config.every_node.settings) = (2, settings.parse().unwrap());
-        let cluster = LocalCluster::start(config).await.unwrap();
-        let (address, operator) = (public_address(cluster.node(1).log()), Caller::to(cluster.node(1).socket()));
-        let key = operator.does("key create shop --role ingest").await;
-        Self { cluster, address, operator, key }
-    }
-
-    async fn ask(&self, path: &str, words: &[&str], body: &[u8]) -> Reply {
-        let url = format!("http://{}{path}", self.address);
-        let data = if body.is_empty() { &[][..] } else { &["--data-binary", "@-"] };
-        curl(&[&[url.as_str()], words, data].concat(), body).await
-    }
-
-    /// With the key as libraries on servers show it.
-    async fn post(&self, path: &str, body: &Value) -> Reply {
-        self.ask(path, &["--user", &format!("{}:", self.key)], body.to_string().as_bytes()).await
-    }
-
-    /// The events of a customer, the oldest first.
-    async fn events(&self, customer: &str) -> Vec<Value> {
-        let request = json!({"customer_id": customer, "page_size": 1_000}).to_string();
-        let caller = Caller::to(self.cluster.node(1).endpoint());
-        let timeline = caller.post("/baton.v1.CustomerService/Timeline", &request).await.json();
-        timeline["entries"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .rev()
-            .filter_map(|entry| entry.get("event").cloned())
-            .collect()
-    }
-
-    async fn metrics(&self) -> String {
-        get(self.cluster.node(1).http(), "/metrics").await.unwrap().body
-    }
-}
-
-fn gzip(bytes: &[u8]) -> Vec<u8> {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    packed.write_all(bytes).unwrap();
-    packed.finish().unwrap()
-}
+use crate::harness::{Shop, gzip};
 
 fn clicks(customer: &str, count: usize) -> impl Iterator<Item = Value> {
     (0..count)

@@ -180,8 +180,12 @@ async fn send(caller: Caller, mut keys: watch::Receiver<Option<String>>) -> usiz
             let id = format!("{}-{accepted}", caller.endpoint);
             let events =
                 (0..9).map(|customer| identify(&format!("customer-{customer}"), &id, &json!({"last": id}))).collect();
-            let answers =
-                service.ingest(pb::IngestRequest { workspace: 0, events }).await.unwrap().into_inner().results;
+            let answers = service
+                .ingest(pb::IngestRequest { workspace: 0, store_if_parked: false, events })
+                .await
+                .unwrap()
+                .into_inner()
+                .results;
             assert!(!answers.iter().any(|answer| matches!(answer.result, Some(Answer::Unknown(_)))), "{answers:?}");
             accepted += answers.iter().filter(|answer| matches!(answer.result, Some(Answer::Accepted(_)))).count();
             sleep(Duration::from_millis(20)).await;

@@ -87,7 +87,10 @@ async fn nodes_leave(arena: &mut Arena) {
 async fn refuses_events(arena: &Arena, number: usize) {
     let channel = Endpoint::from_shared(arena.cluster.node(number).endpoint()).unwrap().connect_lazy();
     let events = vec![identify("ada", "to-a-removed-node", &json!({}))];
-    let answer = EventServiceClient::new(channel).ingest(pb::IngestRequest { workspace: 0, events }).await.unwrap();
+    let answer = EventServiceClient::new(channel)
+        .ingest(pb::IngestRequest { workspace: 0, store_if_parked: false, events })
+        .await
+        .unwrap();
     let result = answer.into_inner().results.remove(0).result;
     assert!(matches!(&result, Some(Answered::Retry(retry)) if retry.reason == "no_leader"), "{result:?}");
 }

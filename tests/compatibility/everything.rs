@@ -406,6 +406,7 @@ pub fn everything(format: Format) -> (Customer, Decision) {
         records: decision_records(),
         records_removed: 0..0,
         memberships: vec![Membership { segment: id("vip"), entered: true }],
+        addresses: Vec::new(),
         approvals: vec![ApprovalChange { enrolment: ENROLMENT, waits: true }],
         timers: timers().into_iter().map(|(timer, due)| TimerChange::Arm { due, timer }).collect(),
         outbox: vec![OutboxChange::Release(RELEASED)],

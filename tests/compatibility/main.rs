@@ -7,6 +7,7 @@
 
 mod everything;
 mod golden;
+mod sources;
 
 use baton_customer::{
     Asked, AttemptOutcome, Customer, Decision, Enrolments, HistoryRow, Input, SectionSet, Seen, Stored, StoredSections,

@@ -4,6 +4,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+mod brokers;
 mod disk_full;
 mod events_page;
 mod full_disks_of_a_cluster;
@@ -41,6 +42,8 @@ use std::io::Write;
 use std::pin::Pin;
 use std::process::ExitCode;
 
+use tests::broker::Kind;
+
 /// What the machine does not allow.
 struct Skipped(String);
 
@@ -50,7 +53,7 @@ type Running = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 type Case = (&'static str, fn() -> Running);
 
 /// All there is. A case that fails panics.
-const CASES: [Case; 12] = [
+const CASES: [Case; 19] = [
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("a_leader_without_room_gives_its_leads_away", || {
         Box::pin(low_disk_of_a_leader::a_leader_without_room_gives_its_leads_away())
@@ -69,6 +72,13 @@ const CASES: [Case; 12] = [
     ("a_service_in_node_js_sends_events_as_the_page_says", || Box::pin(events_page::node_js())),
     ("a_service_in_python_sends_events_as_the_page_says", || Box::pin(events_page::python())),
     ("the_libraries_of_segment_outlive_a_leader", || Box::pin(segment_libraries::each_event_is_there_once())),
+    ("a_kafka_topic_outlives_its_readers", || Box::pin(brokers::crashes::each_record_counts_once(Kind::Kafka))),
+    ("a_nats_stream_outlives_its_readers", || Box::pin(brokers::crashes::each_record_counts_once(Kind::Nats))),
+    ("what_a_kafka_topic_has_lost_is_told", || Box::pin(brokers::offsets::lost_records_are_told(Kind::Kafka))),
+    ("what_a_nats_stream_has_lost_is_told", || Box::pin(brokers::offsets::lost_records_are_told(Kind::Nats))),
+    ("a_kafka_topic_is_read_on_after_a_restore", || Box::pin(brokers::offsets::a_restore_reads_on())),
+    ("a_nats_work_queue_keeps_what_is_not_durable", || Box::pin(brokers::nats::a_work_queue_is_emptied())),
+    ("nats_with_a_wrong_login_is_told", || Box::pin(brokers::nats::a_wrong_login_is_told())),
     ("nodes_of_a_release_work_with_nodes_of_today", || Box::pin(released_nodes::they_work_with_nodes_of_today())),
     ("systemd_accepts_the_unit_of_a_node", || Box::pin(async { service_unit::systemd_accepts_it() })),
 ];

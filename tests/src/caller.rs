@@ -46,6 +46,13 @@ impl Caller {
         self.tries(words).await.unwrap_or_else(|said| panic!("baton {words}: {said}"))
     }
 
+    /// Publishes documents, and waits until they hold on every node.
+    pub async fn applies(&self, documents: &str) {
+        let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
+        std::fs::write(&file, documents).unwrap();
+        self.does(&format!("apply -f {}", file.path().display())).await;
+    }
+
     /// What a command prints; with its complaint, if it fails.
     pub async fn tries(&self, words: &str) -> Result<String, String> {
         let mut command = Command::new(baton());

@@ -7,6 +7,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 pub mod binary;
+pub mod broker;
 pub mod caller;
 pub mod closing;
 pub mod curl;

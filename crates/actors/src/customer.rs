@@ -103,7 +103,10 @@ impl CustomerActor {
         let decide = || {
             context.decide(|environment| {
                 let decision = customer.apply(command, environment);
-                let writes = records::decision_writes(customer, &decision, environment.settings.format);
+                let mut writes = records::decision_writes(customer, &decision, environment.settings.format);
+                if context.keeps_index.get() {
+                    writes.extend(records::address_writes(customer.id(), &decision.addresses));
+                }
                 (decision, writes)
             })
         };

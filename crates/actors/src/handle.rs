@@ -8,7 +8,8 @@ use baton_customer::{Answer, Command};
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::attempts::HeldAttempt;
-use baton_ports::gateway::{EventAnswer, IngestEvent, Position, RetryReason};
+use baton_ports::gateway::{EventAnswer, IngestEvent, Position, RetryReason, WhenParked};
+use baton_shard::entry::RowWrite;
 use jiff::Timestamp;
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
@@ -18,7 +19,7 @@ use crate::ports::ShardPorts;
 use crate::shard::decided::Fate;
 use crate::shard::leadership_transfer::PrepareTransfer;
 use crate::shard::{
-    Adopt, AdvanceClock, Ask, BeginRest, FollowLeadership, Ingest, ShardActor, Stop, TellAttempts, retry,
+    Adopt, AdvanceClock, Ask, BeginRest, FollowLeadership, Ingest, ShardActor, Stop, TellAttempts, Write, retry,
 };
 
 /// How long a busy shard may take to listen to what must not be refused.
@@ -101,10 +102,10 @@ impl ShardHandle {
     }
 
     /// Takes events of this shard's customers, and answers each when it is applied.
-    pub async fn ingest(&self, events: Vec<IngestEvent>) -> Vec<EventAnswer> {
+    pub async fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> Vec<EventAnswer> {
         let count = events.len();
         let (done, answers) = oneshot::channel();
-        match self.submit(Ingest { events, done }) {
+        match self.submit(Ingest { events, parked, done }) {
             Ok(()) => answers.await.unwrap_or_else(|_| vec![EventAnswer::Unknown; count]),
             Err(reason) => vec![retry(reason); count],
         }
@@ -120,6 +121,12 @@ impl ShardHandle {
             Ok(Fate::Failed(detail)) => Err(CommandError::Failed(detail)),
             Ok(Fate::Unknown(_)) | Err(_) => Err(CommandError::Unknown),
         }
+    }
+
+    /// Writes rows that are no customer's; answers whether they are applied. In another epoch than that they certainly are not.
+    pub async fn write(&self, epoch: Epoch, rows: Vec<RowWrite>) -> bool {
+        let (done, applied) = oneshot::channel();
+        self.submit(Write { epoch, rows, done }).is_ok() && applied.await.unwrap_or(false)
     }
 
     /// Takes over the newest documents; answers whether the shard decides under at least `version` now.

@@ -6,7 +6,9 @@
 
 mod activation;
 mod active_customers;
+mod address_index;
 mod adoption;
+mod backlog;
 pub(crate) mod context;
 pub(crate) mod counts;
 pub(crate) mod dead_letter;
@@ -35,10 +37,11 @@ use std::sync::Arc;
 
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message};
 use baton_customer::Command;
-use baton_model::ids::{DefinitionsVersion, Seq, ShardId};
+use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::gateway::{Position, RetryReason};
 use baton_ports::replica::ApplyListener;
+use baton_shard::entry::RowWrite;
 use tokio::sync::{oneshot, watch};
 
 use crate::config::ActorsConfig;
@@ -49,6 +52,7 @@ use crate::standby::WarmStandby;
 use activation::Activation;
 use active_customers::ActiveCustomers;
 use adoption::Adoption;
+use backlog::Backlogs;
 use context::ShardContext;
 use decided::{CommandNumber, CommandsInFlight, Fate, Reply};
 use delivery::Deliveries;
@@ -78,6 +82,7 @@ pub struct ShardActor {
     timers: Timers,
     deliveries: Deliveries,
     adoption: Adoption,
+    backlogs: Backlogs,
     unheld: Unheld,
     walk: Option<Walk>,
 }
@@ -96,6 +101,15 @@ pub(crate) struct Ask {
 #[rtype(result = "()")]
 pub(crate) struct Adopt {
     pub(crate) version: DefinitionsVersion,
+    pub(crate) done: oneshot::Sender<bool>,
+}
+
+/// Writes rows that are no customer's, if the shard decides in that epoch, and answers whether they are applied.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(crate) struct Write {
+    pub(crate) epoch: Epoch,
+    pub(crate) rows: Vec<RowWrite>,
     pub(crate) done: oneshot::Sender<bool>,
 }
 
@@ -129,6 +143,7 @@ impl ShardActor {
             timers: Timers::default(),
             deliveries: Deliveries::default(),
             adoption: Adoption::default(),
+            backlogs: Backlogs::default(),
             unheld: Unheld::default(),
             walk: None,
         }
@@ -215,6 +230,7 @@ impl Handler<Ask> for ShardActor {
         let resumed = matches!(command, Command::Resume { .. }).then(|| (Rc::clone(&context), customer.clone()));
         let reply: Reply = Box::new(move |actor, ctx, fate| {
             if let (Some((context, customer)), Fate::Applied(..)) = (&resumed, &fate) {
+                actor.backlogs.lift(customer);
                 actor.lift(context, customer, ctx);
             }
             let _ = done.send(fate);
@@ -240,6 +256,7 @@ impl Handler<Adopt> for ShardActor {
             let before = context.version();
             context.library.replace(newest);
             if context.version() != before {
+                self.backlogs.lift_all();
                 self.lift_all(&context, ctx);
             }
         }
@@ -259,6 +276,22 @@ impl Handler<Adopt> for ShardActor {
         });
         let number = self.in_flight.begin(reply, None);
         self.write_alone(&context, number, ctx);
+    }
+}
+
+impl Handler<Write> for ShardActor {
+    type Result = ();
+
+    fn handle(&mut self, Write { epoch, rows, done }: Write, ctx: &mut Context<Self>) {
+        let Some(context) = self.deciding().filter(|context| context.epoch == epoch) else {
+            let _ = done.send(false);
+            return;
+        };
+        let reply: Reply = Box::new(move |_, _, fate| {
+            let _ = done.send(matches!(fate, Fate::Applied(..)));
+        });
+        self.push_rows(rows, reply);
+        self.propose_batches(&context, ctx);
     }
 }
 

@@ -1,7 +1,9 @@
 //! Whole shards: real actors, core, gate and rows, over a replica, a clock and a courier that do what a test says.
 
+mod address_index;
 mod adoption;
 mod attempts;
+mod backlog;
 mod bounds;
 mod commit;
 mod dead_letters;

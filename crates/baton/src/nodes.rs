@@ -148,7 +148,7 @@ impl Nodes {
 fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Table> {
     let all = Table::try_from(config).context("the configuration cannot be written")?;
     // The place of a node is the launcher's business.
-    let sections = ["clock", "delivery", "telemetry"];
+    let sections = ["clock", "delivery", "sources", "telemetry"];
     let mut settings: Table = all.iter().filter(|(name, _)| sections.contains(&name.as_str())).map(pair).collect();
     let retention = ["history_days", "records_days", "dedup_days", "trigger_max_age_hours", "fallback_zone"];
     if let Some(url) = &config.public.url {
@@ -159,11 +159,13 @@ fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Tabl
         let kept = cluster.iter().filter(|(name, _)| retention.contains(&name.as_str())).map(pair).collect();
         settings.insert("cluster".to_owned(), Value::Table(kept));
     }
-    for (path, secret) in secrets {
+    let of_sources = config.sources.secrets();
+    let of_sources = of_sources.iter().map(|(path, secret)| ([&["sources"], &path[..]].concat(), secret.expose()));
+    for (path, secret) in secrets.iter().map(|(path, secret)| (path.to_vec(), *secret)).chain(of_sources) {
         let Some((key, tables)) = path.split_last() else { continue };
         let table = tables.iter().try_fold(&mut settings, |table, name| table.get_mut(*name)?.as_table_mut());
         let table = table.with_context(|| format!("{} is no part of the configuration", path.join(".")))?;
-        table.insert((*key).to_owned(), Value::String((*secret).to_owned()));
+        table.insert((*key).to_owned(), Value::String(secret.to_owned()));
     }
     Ok(settings)
 }
@@ -196,9 +198,11 @@ mod tests {
             providers = ["app"]
         "#;
         config.delivery = toml::from_str(text).unwrap();
+        config.sources = toml::from_str("secrets.shop.secret = 'of the shop'").unwrap();
         let settings = settings(&config, &[(&["delivery", "providers", "app", "secret"], "whsec_YQ==")]).unwrap();
         let text = settings.to_string();
         assert!(text.contains("whsec_YQ==") && text.contains("history_days = 730"), "{text}");
+        assert_eq!(settings["sources"]["secrets"]["shop"]["secret"].as_str(), Some("of the shop"));
         assert!(!text.contains("***") && !text.contains("elsewhere") && !text.contains("join_token"), "{text}");
     }
 }

@@ -57,7 +57,7 @@ impl Client {
 
     async fn send(&self, call: Call, events: &[pb::Event]) -> (Call, Result<pb::IngestResponse, Status>) {
         let events = call.events.iter().map(|event| events[*event].clone()).collect();
-        let mut request = tonic::Request::new(pb::IngestRequest { workspace: 0, events });
+        let mut request = tonic::Request::new(pb::IngestRequest { workspace: 0, store_if_parked: false, events });
         request.set_timeout(call.timeout);
         let answered = self.node(&call.to).events().ingest(request).await;
         (call, answered.map(tonic::Response::into_inner))

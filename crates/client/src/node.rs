@@ -10,6 +10,7 @@ use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
+use baton_wire::pb::v1::source_service_client::SourceServiceClient;
 
 use crate::channel::Channel;
 
@@ -52,6 +53,11 @@ impl Node {
     /// Knows what journeys ask people.
     pub fn approvals(&self) -> ApprovalServiceClient<Channel> {
         ApprovalServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    /// Knows how sources do.
+    pub fn sources(&self) -> SourceServiceClient<Channel> {
+        SourceServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
     /// Reads everything the cluster knows, and restores it into a new one.

@@ -20,6 +20,7 @@ mod message;
 mod paging;
 mod restore;
 mod segment;
+mod source;
 mod template;
 mod validate;
 
@@ -40,6 +41,9 @@ pub enum Verb {
     /// Send events
     #[command(subcommand)]
     Event(event::EventVerb),
+    /// Ask how sources do, and try a payload
+    #[command(subcommand)]
+    Source(source::SourceVerb),
     /// Ask about one customer, and hold one
     #[command(subcommand)]
     Customer(customer::CustomerVerb),
@@ -105,6 +109,7 @@ impl Verb {
                 Self::Get(verb) => verb.run(&connect().await?).await,
                 Self::List(verb) => verb.run(&connect().await?).await,
                 Self::Event(verb) => verb.run(&connect().await?).await,
+                Self::Source(verb) => verb.run(&connect().await?).await,
                 Self::Customer(verb) => verb.run(&connect().await?).await,
                 Self::Segment(verb) => verb.run(&connect().await?).await,
                 Self::Message(verb) => verb.run(&connect().await?).await,

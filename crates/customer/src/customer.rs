@@ -23,8 +23,8 @@ use crate::state::State;
 use crate::step_messages::StepMessages;
 use crate::turn::{GivenUp, Output, Turn};
 use crate::{
-    Answer, Command, Decision, Environment, EventAtRest, IngestAnswer, Input, MissingEvent, Parked, SectionSet,
-    Sections, Seen, Stored, WakeViolation, commands,
+    AddressChange, Answer, Command, Decision, Environment, EventAtRest, IngestAnswer, Input, MissingEvent, Parked,
+    SectionSet, Sections, Seen, Stored, WakeViolation, commands,
 };
 
 /// A customer of whom hardly anything is known, with its actor. `cargo bench -p benches --bench memory` measures this and what
@@ -205,6 +205,11 @@ impl Customer {
         let Finished { removed, timers, wake_violations } = finished;
         let sections = state.changed_since(&self.state);
         let approvals = state.enrolments.approvals_since(&self.state.enrolments);
+        let addresses = if sections.contains(SectionSet::PROFILE) {
+            AddressChange::between(&self.state.profile.traits, &state.profile.traits)
+        } else {
+            Vec::new()
+        };
         self.state = state;
         self.log.remove_before(self.state.head.first_input);
         self.log.seen.forget(removed.seen.len());
@@ -223,6 +228,7 @@ impl Customer {
             records_removed: removed.records,
             memberships: output.memberships,
             approvals,
+            addresses,
             timers,
             outbox: output.outbox,
             wake_violations,
@@ -253,6 +259,7 @@ fn nothing(at: Timestamp, answer: Answer, work: u64) -> Decision {
         records_removed: 0..0,
         memberships: Vec::new(),
         approvals: Vec::new(),
+        addresses: Vec::new(),
         timers: Vec::new(),
         outbox: Vec::new(),
         wake_violations: Vec::new(),

@@ -3,9 +3,11 @@
 use std::ops::Range;
 
 use baton_governance::OutboxChange;
+use baton_model::address::{Address, AddressKind};
 use baton_model::decision::DecisionRecord;
 use baton_model::history::InputNumber;
 use baton_model::ids::EnrolmentId;
+use baton_model::value::Fields;
 use jiff::Timestamp;
 
 use crate::{Answer, HistoryRow, Membership, Seen, TimerKey};
@@ -35,6 +37,8 @@ pub struct Decision {
     pub memberships: Vec<Membership>,
     /// Index rows of enrolments that wait for a person to add and remove.
     pub approvals: Vec<ApprovalChange>,
+    /// Index rows of addresses to add and remove.
+    pub addresses: Vec<AddressChange>,
     /// Timer rows to add and remove; a fired timer is removed. Removals come first.
     pub timers: Vec<TimerChange>,
     /// Outbox rows to add and remove.
@@ -52,6 +56,30 @@ pub struct ApprovalChange {
     pub enrolment: EnrolmentId,
     /// It waits now.
     pub waits: bool,
+}
+
+/// The customer gets or loses an address.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AddressChange {
+    /// Which.
+    pub address: Address,
+    /// The customer has it now.
+    pub has: bool,
+}
+
+impl AddressChange {
+    /// Those from some traits to others.
+    pub(crate) fn between(before: &Fields, after: &Fields) -> Vec<Self> {
+        let mut changes = Vec::new();
+        for kind in AddressKind::ALL.into_iter().filter(|kind| before.get(kind.name()) != after.get(kind.name())) {
+            let (old, new) = (Address::in_traits(kind, before), Address::in_traits(kind, after));
+            if old != new {
+                changes.extend(old.map(|address| Self { address, has: false }));
+                changes.extend(new.map(|address| Self { address, has: true }));
+            }
+        }
+        changes
+    }
 }
 
 /// A change of one timer row.

@@ -38,7 +38,7 @@ pub use baton_governance::{Asked, Attempt, AttemptOutcome, Carried, OutboxChange
 pub use command::{Choice, Command};
 pub use customer::Customer;
 pub use customer::sample::{Sample, SampleOf};
-pub use decision::{ApprovalChange, Decision, SectionSet, TimerChange, WakeViolation};
+pub use decision::{AddressChange, ApprovalChange, Decision, SectionSet, TimerChange, WakeViolation};
 pub use environment::{Environment, Settings};
 pub use event_log::at_rest::{EventAtRest, EventRow, EventSource, MissingEvent};
 pub use event_log::on_disk::EventsOnDisk;

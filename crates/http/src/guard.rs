@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use axum::extract::connect_info::Connected;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::StatusCode;
-use axum::http::header::{AUTHORIZATION, RETRY_AFTER, WWW_AUTHENTICATE};
+use axum::http::header::{AUTHORIZATION, HOST, RETRY_AFTER, WWW_AUTHENTICATE};
+use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::serve::IncomingStream;
-use baton_model::access::{Method, Refusal};
+use baton_model::access::{Method, Refusal, Transport};
 use baton_net::{Certificates, Origin};
 use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper, Visit};
 
@@ -58,6 +58,13 @@ pub(crate) async fn guard(
         }
         _ => (status, text).into_response(),
     }
+}
+
+/// Scheme and host that a request was sent to.
+pub(crate) fn asked_for<'a>(origin: &Origin, headers: &'a HeaderMap) -> (&'a str, &'a str) {
+    let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    let is_tls = origin.transport == Transport::Tls || header("x-forwarded-proto") == Some("https");
+    (if is_tls { "https" } else { "http" }, header(HOST.as_str()).unwrap_or_default())
 }
 
 pub(crate) fn status_of(refusal: &Refusal) -> StatusCode {

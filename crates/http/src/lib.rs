@@ -1,5 +1,5 @@
 //! What a node says over HTTP, plain or within TLS: to load balancers, orchestrators and Prometheus, and on a listener of its own to the
-//! world: pages for customers ([`LINKS`]), and the Segment HTTP API.
+//! world: pages for customers ([`LINKS`]), the Segment HTTP API, and the webhooks of sources.
 //!
 //! | path | answer |
 //! |---|---|
@@ -7,12 +7,16 @@
 //! | `/readyz` | 200, or 503 with every reason as JSON; send traffic elsewhere meanwhile |
 //! | `/metrics` | every metric, in the `OpenMetrics` text format, or in the plain one of Prometheus if `Accept` asks for it |
 
+mod answer;
+mod body;
 mod connections;
 mod guard;
 mod public;
 mod routes;
 mod segment;
 mod server;
+mod webhook;
+mod write_key;
 
 pub use guard::HttpEntrance;
 pub use public::{LINKS, TEST};

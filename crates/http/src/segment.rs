@@ -8,22 +8,18 @@
 //!
 //! Everything needs a key, also in an open cluster.
 
-mod answer;
-mod body;
-mod write_key;
-
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{ConnectInfo, Path, Request, State};
-use axum::http::header::{HOST, ORIGIN, RETRY_AFTER};
+use axum::http::header::{ORIGIN, RETRY_AFTER};
 use axum::http::{HeaderMap, HeaderValue, Method as Verb, StatusCode};
 use axum::response::Response;
 use axum::routing::{get, post};
-use baton_model::access::{Key, Method, Principal, Refusal, Transport};
+use baton_model::access::{Key, Method, Principal, Refusal};
 use baton_net::Origin;
-use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper, Visit};
+use baton_ports::gatekeeper::{Gatekeeper, Visit};
 use baton_ports::gateway::IngestEvent;
 use baton_ports::intake::{Identity, Intake, Posted, Unreadable};
 use baton_wire::event::{CustomerEvent, EventError};
@@ -32,9 +28,10 @@ use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 use tower_http::cors::{AllowHeaders, AllowOrigin, CorsLayer};
 
-use crate::guard::Caller;
-use answer::Refused;
-use body::{Budget, Held};
+use crate::answer::{self, Refused};
+use crate::body::{Budget, Held};
+use crate::guard::{Caller, asked_for};
+use crate::write_key;
 
 /// Where calls are posted. They need the same, so the first stands for all in the table of methods.
 const CALLS: [&str; 3] = ["/v1/{call}", "/api/s/{call}", "/api/s/s2s/{call}"];
@@ -93,8 +90,10 @@ impl SegmentApi {
         let shown = write_key::in_headers(&head.headers).map(|secret| admit(Some(secret))).transpose()?;
         let mut held = self.budget.hold();
         let (key, calls) = {
-            let body = held.read(&head.headers, body, endpoint.bytes_max()).await?;
-            let body = segment::as_json(&body);
+            let body = held.read(&head.headers, body, endpoint.bytes_max()).await?.unpacked;
+            let body =
+                str::from_utf8(&body).map_err(|error| Refused::Malformed(format!("the body is not UTF-8: {error}")))?;
+            let body = segment::as_json(body);
             let request = segment::Request::read(&body, endpoint).map_err(Refused::Malformed)?;
             let key = shown.map_or_else(|| admit(request.write_key().map(str::to_owned)), Ok)?;
             (key, calls(&request, &mut held)?)
@@ -125,21 +124,7 @@ impl SegmentApi {
 
     /// Scheme and address under which the caller reaches this listener.
     fn reached_at<'a>(&'a self, origin: &Origin, headers: &'a HeaderMap) -> (&'a str, &'a str) {
-        let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
-        self.url.as_deref().and_then(|url| url.split_once("://")).unwrap_or_else(|| {
-            let is_tls = origin.transport == Transport::Tls || header("x-forwarded-proto") == Some("https");
-            (if is_tls { "https" } else { "http" }, header(HOST.as_str()).unwrap_or_default())
-        })
-    }
-
-    async fn refuse(&self, refused: Refused) -> Response {
-        if let Some(reason) = refused.reason() {
-            self.gatekeeper.count(reason);
-        }
-        if matches!(refused, Refused::Access(Refusal::ManyFailures)) {
-            tokio::time::sleep(FAILURE_DELAY).await;
-        }
-        refused.into_response()
+        self.url.as_deref().and_then(|url| url.split_once("://")).unwrap_or_else(|| asked_for(origin, headers))
     }
 }
 
@@ -151,7 +136,7 @@ async fn take(
 ) -> Response {
     match api.take(&origin, &name, request).await {
         Ok(response) => response,
-        Err(refused) => api.refuse(refused).await,
+        Err(refused) => refused.tell(&*api.gatekeeper).await,
     }
 }
 
@@ -162,7 +147,7 @@ async fn settings(
     headers: HeaderMap,
 ) -> Response {
     if let Err(refusal) = api.admit(SETTINGS, &origin, &headers, Some(key.clone())) {
-        return api.refuse(refusal.into()).await;
+        return Refused::from(refusal).tell(&*api.gatekeeper).await;
     }
     let (protocol, address) = api.reached_at(&origin, &headers);
     let host = format!("{address}/v1");

@@ -10,6 +10,7 @@ use axum::middleware::from_fn_with_state;
 use baton_ports::intake::Intake;
 use baton_ports::preferences::Preferences;
 use baton_ports::readiness::Readiness;
+use baton_ports::webhooks::Webhooks;
 use baton_telemetry::Metrics;
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
@@ -18,6 +19,7 @@ use tokio::time::timeout;
 use crate::connections::{BoundedListener, CONNECTIONS_MAX, PUBLIC_CONNECTIONS_MAX};
 use crate::guard::{Caller, HttpEntrance, guard};
 use crate::segment::SegmentApi;
+use crate::webhook::WebhookApi;
 use crate::{public, routes};
 
 /// How long requests in flight may take once the server is told to stop. Then they are cut off.
@@ -43,6 +45,8 @@ pub struct Public {
     pub preferences: Arc<dyn Preferences>,
     /// Takes events.
     pub intake: Arc<dyn Intake>,
+    /// Takes what is posted to sources.
+    pub webhooks: Arc<dyn Webhooks>,
 }
 
 /// The address cannot be listened on.
@@ -68,8 +72,11 @@ impl HttpServer {
 
     /// Listens on `address` for the world.
     pub fn bind_public(address: SocketAddr, entrance: HttpEntrance, public: Public) -> Result<Self, BindError> {
-        let Public { url, path, request_max, preferences, intake } = public;
-        let events = SegmentApi::new(Arc::clone(&entrance.gatekeeper), intake, url, request_max).router(&path);
+        let Public { url, path, request_max, preferences, intake, webhooks } = public;
+        let webhooks =
+            WebhookApi::new(Arc::clone(&entrance.gatekeeper), webhooks, url.clone(), request_max).router(&path);
+        let events =
+            SegmentApi::new(Arc::clone(&entrance.gatekeeper), intake, url, request_max).router(&path).merge(webhooks);
         Self::serving(address, entrance, events.merge(public::router(preferences, &path)), PUBLIC_CONNECTIONS_MAX)
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_governance::Policies;
 use baton_model::catalogue::Catalogue;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::text_id::{JourneyId, TemplateId, TopicId};
+use baton_model::text_id::{JourneyId, SourceId, TemplateId, TopicId};
 
 use crate::digest::Digest;
 use crate::journey::{Journey, RunningPolicy, Trigger};
@@ -36,6 +36,8 @@ pub struct Definitions {
     pub catalogue: Catalogue,
     /// How customers read topics, where somebody wrote it.
     pub topic_texts: BTreeMap<TopicId, TopicTexts>,
+    /// Sources of events by id.
+    pub event_sources: BTreeMap<SourceId, Arc<baton_source::Source>>,
     /// Journeys by what lets customers in.
     pub(crate) entered_by: BTreeMap<Trigger, Vec<Arc<Journey>>>,
     /// Journeys that a date of the customer lets them into.
@@ -55,6 +57,7 @@ impl Definitions {
             templates: BTreeMap::new(),
             catalogue: Catalogue::default(),
             topic_texts: BTreeMap::new(),
+            event_sources: BTreeMap::new(),
             entered_by: BTreeMap::new(),
             by_own_date: Vec::new(),
         }

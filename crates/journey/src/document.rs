@@ -3,6 +3,7 @@
 use std::fmt;
 
 use baton_governance::PolicyDocument;
+use baton_source::SourceDocument;
 
 use crate::source::Source;
 use crate::source::node::Node;
@@ -59,12 +60,22 @@ pub enum Kind {
     Purpose,
     /// A channel.
     Channel,
+    /// A source of events.
+    Source,
 }
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 7] =
-        [Self::Journey, Self::Segment, Self::Policy, Self::Template, Self::Topic, Self::Purpose, Self::Channel];
+    pub const ALL: [Self; 8] = [
+        Self::Journey,
+        Self::Segment,
+        Self::Policy,
+        Self::Template,
+        Self::Topic,
+        Self::Purpose,
+        Self::Channel,
+        Self::Source,
+    ];
 
     /// What stands behind `kind:`.
     pub fn name(self) -> &'static str {
@@ -76,6 +87,7 @@ impl Kind {
             Self::Topic => "Topic",
             Self::Purpose => "Purpose",
             Self::Channel => "Channel",
+            Self::Source => "Source",
         }
     }
 
@@ -101,6 +113,7 @@ pub(crate) enum Body {
     Topic(TopicDocument),
     Purpose(PurposeDocument),
     Channel(ChannelDocument),
+    Source(Box<SourceDocument>),
 }
 
 /// Lays changes over a set: each document takes the place of the one of its kind and id. What the changes do not name

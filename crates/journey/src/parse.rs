@@ -94,6 +94,7 @@ fn body(kind: Kind, tree: &Node, reporter: &mut Reporter<'_>) -> Option<Body> {
         Kind::Topic => typed(tree, &root, reporter).map(Body::Topic),
         Kind::Purpose => typed(tree, &root, reporter).map(Body::Purpose),
         Kind::Channel => typed(tree, &root, reporter).map(Body::Channel),
+        Kind::Source => typed(tree, &root, reporter).map(Box::new).map(Body::Source),
     }
 }
 

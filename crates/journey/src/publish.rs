@@ -24,6 +24,7 @@ mod catalogue;
 mod charter;
 mod desk;
 mod due_date;
+mod event_sources;
 mod graph;
 mod journey;
 mod known;
@@ -75,6 +76,7 @@ pub fn publish(
     let journeys = compile_journeys(documents, &shared, &mut faults);
     let entered_by = by_entry(&journeys);
     let by_own_date = journeys.iter().filter(|journey| journey.entry.own_date().is_some()).cloned().collect();
+    let event_sources = event_sources::compile(documents, &mut faults);
     faults.finish(())?;
     Ok(Definitions {
         version,
@@ -86,6 +88,7 @@ pub fn publish(
         templates,
         catalogue,
         topic_texts,
+        event_sources,
         entered_by,
         by_own_date,
     })

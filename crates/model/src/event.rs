@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use jiff::Timestamp;
 
 use crate::text_id::{EventName, MessageId};
+use crate::time::saturating_add;
 use crate::value::{Fields, Packed, weight};
 
 /// What kind of call an event came by.
@@ -89,6 +90,18 @@ impl EventWarning {
 impl Event {
     /// The most bytes ([`Event::weight`]) of one event, so that one batch of them fits one proposal.
     pub const WEIGHT_MAX: usize = 32 * 1024;
+
+    /// How deep objects and lists may be nested in its fields. Deeper values cost stack in whatever walks them; no event of the Segment
+    /// specification is deeper than 5.
+    pub const NESTING_MAX: usize = 32;
+
+    /// The event as it is to be taken at `now` if it was received at `received_at`: the wait moves it in no way.
+    #[must_use]
+    pub fn after_waiting(self, received_at: Timestamp, now: Timestamp) -> Self {
+        let later = |sent_at| saturating_add(sent_at, now.duration_since(received_at));
+        let sent_at = self.timestamp.and(self.sent_at).map(later);
+        Self { timestamp: self.timestamp.or(Some(received_at)), sent_at, ..self }
+    }
 
     /// The bytes its fields take, roughly.
     pub fn weight(&self) -> usize {

@@ -11,6 +11,7 @@ use std::fmt;
 /// 4. Customers know when each thing was stated, where messages went, and up to where schedules have let them in.
 /// 5. Customers know who was asked to deliver each message, and what they answered. Templates have a sender, and texts by language. Topics
 ///    have names, and the cluster signs links to customers. It has keys, and can be closed.
+/// 6. There are sources. Shards have their offsets, an index of addresses, and the events of parked customers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Format(pub u32);
 
@@ -18,7 +19,7 @@ impl Format {
     /// The oldest that this release still writes.
     pub const OLDEST: Self = Self(1);
     /// The newest that this release reads.
-    pub const NEWEST: Self = Self(5);
+    pub const NEWEST: Self = Self(6);
     /// From here on the rows of snapshots travel compressed.
     pub const COMPRESSED_SNAPSHOTS: Self = Self(2);
     /// From here on sends that are over are [packed](crate::sends::EndedSends) in the rows of customers.
@@ -49,6 +50,12 @@ impl Format {
     pub const KEYS: Self = Self(5);
     /// From here on topics say how customers read them.
     pub const TOPIC_TEXTS: Self = Self(5);
+    /// From here on documents may be sources, and shards have their offsets.
+    pub const SOURCES: Self = Self(6);
+    /// From here on shards have an index of their customers' addresses.
+    pub const ADDRESS_INDEX: Self = Self(6);
+    /// From here on shards store events of parked customers.
+    pub const BACKLOGS: Self = Self(6);
 }
 
 impl fmt::Display for Format {

@@ -28,6 +28,7 @@ pub mod redaction;
 pub mod send;
 pub mod sends;
 pub mod small_map;
+pub mod source;
 pub mod span;
 pub mod text_id;
 pub mod time;

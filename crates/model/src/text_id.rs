@@ -166,6 +166,10 @@ text_id!(
     PurposeId, "purpose id", 128
 );
 text_id!(
+    /// A source of events.
+    SourceId, "source id", 64
+);
+text_id!(
     /// A channel on which messages are sent, such as `email`.
     ChannelId, "channel id", 64
 );

@@ -220,11 +220,12 @@ impl<'de> Visitor<'de> for ValueVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Value, A::Error> {
-        let mut fields = Fields::new();
-        while let Some((name, value)) = map.next_entry()? {
-            fields.insert(name, value);
+        // Sorted once: inserting each field would take seconds for a large object.
+        let mut fields: Vec<(String, Value)> = Vec::new();
+        while let Some(field) = map.next_entry()? {
+            fields.push(field);
         }
-        Ok(Value::Map(fields))
+        Ok(Value::Map(Fields::from_iter(fields)))
     }
 }
 

@@ -17,6 +17,7 @@ mod public;
 mod reader;
 mod secret_files;
 mod source;
+mod sources;
 mod warnings;
 mod written;
 
@@ -27,6 +28,7 @@ pub use error::ConfigError;
 pub use listeners::NodeConfig;
 pub use public::PublicConfig;
 pub use source::{ConfigRow, LoadedConfig};
+pub use sources::{BrokerSecurity, ConnectionConfig, SigningConfig, SourcesConfig};
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -58,6 +60,8 @@ pub struct Config {
     pub clock: ClockConfig,
     /// Providers and channels.
     pub delivery: DeliveryConfig,
+    /// What sources are signed with, and the brokers that they read.
+    pub sources: SourcesConfig,
     /// The pages for customers.
     pub public: PublicConfig,
     /// Logs.

@@ -31,9 +31,11 @@ use tokio::time::timeout;
 use crate::config::check::DAYS_MAX;
 use crate::settings::{days, history};
 use crate::shards::{ServedShard, Shards};
+use crate::sources::Means;
 use crate::system::audit::Call;
 use crate::system::{SystemGroup, SystemRowsError, Writer};
 use checked::Checked;
+pub(crate) use checked::source_ids;
 use guarded::guarded;
 pub(crate) use template_sources::template_sources;
 
@@ -52,6 +54,8 @@ pub(crate) struct DefinitionStore {
     clock: Arc<dyn Clock>,
     /// Whether messages have links, as this node is configured.
     has_links: bool,
+    /// What this node has for sources.
+    source_means: Arc<Means>,
     library: Arc<RwLock<Arc<Library>>>,
     templates: Arc<Versions>,
     published: RwLock<Vec<PublishedDocument>>,
@@ -90,11 +94,17 @@ impl LoadDefinitionsError {
 
 impl DefinitionStore {
     /// A store over the system group.
-    pub(crate) fn new(system: Arc<SystemGroup>, clock: Arc<dyn Clock>, has_links: bool) -> Arc<Self> {
+    pub(crate) fn new(
+        system: Arc<SystemGroup>,
+        clock: Arc<dyn Clock>,
+        has_links: bool,
+        source_means: Arc<Means>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             system,
             clock,
             has_links,
+            source_means,
             library: Arc::new(RwLock::new(Arc::new(Library::new()))),
             templates: Arc::new(Versions::default()),
             published: RwLock::default(),

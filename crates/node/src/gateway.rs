@@ -1,6 +1,7 @@
 //! What the outside may ask, answered over this node's shards.
 
 mod access;
+mod addresses;
 mod approvals;
 mod backups;
 mod check;
@@ -18,6 +19,7 @@ mod messages;
 mod placement;
 mod replicas;
 mod segments;
+mod sources;
 mod templates;
 
 use std::sync::Arc;
@@ -49,6 +51,7 @@ use crate::operations::Waits;
 use crate::provider_health::ProviderHealth;
 use crate::readiness::NodeReadiness;
 use crate::shards::{ServedShard, Shards};
+use crate::sources::{Means, Seen};
 use crate::system::SystemGroup;
 use crate::vitals::Vitals;
 
@@ -83,6 +86,9 @@ pub(crate) struct Gateway {
     pub(crate) event_warnings: EventWarnings,
     /// Who delivers messages, and how that goes.
     pub(crate) providers: Arc<ProviderHealth>,
+    /// What this node has for sources, and what it has seen of them.
+    pub(crate) source_means: Arc<Means>,
+    pub(crate) sources_seen: Seen,
     /// Held while the test clock is stepped, so that two callers do not step it at once.
     pub(crate) stepping: tokio::sync::Mutex<()>,
 }
@@ -161,7 +167,7 @@ impl Gateway {
 }
 
 /// Reads committed rows of one shard.
-async fn read_shard<T: Send + 'static>(
+pub(crate) async fn read_shard<T: Send + 'static>(
     shard: ShardId,
     served: &ServedShard,
     read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,

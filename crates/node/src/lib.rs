@@ -32,6 +32,7 @@ mod routing;
 mod settings;
 mod shards;
 mod sickness;
+mod sources;
 mod start_error;
 mod system;
 mod timed_disk;

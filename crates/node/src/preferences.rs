@@ -10,7 +10,7 @@ use baton_model::profile::{Stated, Subscription};
 use baton_model::text_id::TopicId;
 use baton_model::value::{Fields, Packed, Value};
 use baton_ports::clock::Clock;
-use baton_ports::gateway::{EventAnswer, IngestEvent};
+use baton_ports::gateway::{EventAnswer, IngestEvent, WhenParked};
 use baton_ports::preferences::{Choices, Preferences, PreferencesError, TopicChoice, Wish};
 use baton_rpc::OwnCalls;
 use futures::FutureExt;
@@ -104,7 +104,8 @@ impl CustomerPreferences {
                 let event = statement(&topic, value, stated.get(&topic), wish, &salt);
                 IngestEvent { customer: named.customer.clone(), event }
             };
-            let answers = self.calls.ingest(missing.into_iter().map(event).collect(), CALL_MAX).await;
+            let answers =
+                self.calls.ingest(missing.into_iter().map(event).collect(), WhenParked::Retry, CALL_MAX).await;
             if let Some(EventAnswer::Rejected { reason, .. }) =
                 answers.iter().find(|answer| matches!(answer, EventAnswer::Rejected { .. }))
             {

@@ -89,6 +89,14 @@ pub enum StartError {
     /// A provider cannot be used.
     #[error(transparent)]
     Provider(#[from] ProviderError),
+    /// A connection to a broker cannot be used.
+    #[error("sources.connections.{name}: {reason}")]
+    Connection {
+        /// As configured.
+        name: String,
+        /// Why, and what to do.
+        reason: String,
+    },
     /// The gRPC address cannot be used.
     #[error(transparent)]
     Rpc(#[from] baton_rpc::ServerError),

@@ -16,6 +16,7 @@ mod membership;
 mod messages;
 mod placement;
 mod read_level;
+mod sources;
 mod templates;
 
 pub use access::{Access, AccessReport, CloseRequest, Closing, IssuedKey, NewKey, OpenCaller};
@@ -26,13 +27,13 @@ pub use cluster::{
     Invitation, NodeView, Running, ShardView, Violation,
 };
 pub use customers::{
-    CustomerView, Customers, EnrolmentView, ExplainSubject, Explanation, MemberFilter, MemberPage, ParkingView,
-    PauseRequest, SegmentView, Stay, Timeline, TimelineEntry, TimelineFact,
+    AddressBook, CustomerView, Customers, EnrolmentView, ExplainSubject, Explanation, Holders, MemberFilter,
+    MemberPage, ParkingView, PauseRequest, Searched, SegmentView, Stay, Timeline, TimelineEntry, TimelineFact,
 };
 pub use definitions::{
     ApplyReport, ApplyRequest, Definitions, DefinitionsError, DocumentFault, DocumentSource, DocumentView,
 };
-pub use events::{Acceptance, EventAnswer, Events, IngestEvent, Position, RetryReason};
+pub use events::{Acceptance, EventAnswer, Events, IngestEvent, Position, RetryReason, WhenParked};
 pub use incarnation::{Incarnation, RecallRequest, Recalled};
 pub use journeys::{
     JourneyEnd, JourneyPreview, JourneyStats, Journeys, Preview, SimulateError, Simulated, SimulatedDocuments,
@@ -48,6 +49,7 @@ pub use placement::{
     Placement, PlanView, SettingsChange, Steered, Transfer,
 };
 pub use read_level::{Aged, ReadLevel, Staleness};
+pub use sources::{PartitionView, SourceView, Sources, Trial, Tried, TriedEvent};
 pub use templates::{MessageKind, TemplatePreview, TemplateRequest, TestError, TestMessage, Tested};
 
 use baton_model::ids::ShardId;

@@ -4,6 +4,7 @@
 //! Adapters implement them; `node` wires them together. Nothing here names a framework.
 
 pub mod attempts;
+pub mod broker;
 pub mod channel;
 pub mod clock;
 pub mod courier;
@@ -16,3 +17,4 @@ pub mod readiness;
 pub mod record_store;
 pub mod replica;
 pub mod routing;
+pub mod webhooks;

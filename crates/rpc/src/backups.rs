@@ -107,7 +107,11 @@ impl BackupService {
     }
 
     async fn read_here(&self, request: pb::ReadPartRequest, deadline: Deadline) -> Result<Pieces, Failure> {
-        let rows = deadline.bound(self.backups.read_part(part(request.shard), request.survivors)).await??;
+        let part = match part(request.shard) {
+            Part::Shard(shard) if request.offsets => Part::Offsets(shard),
+            part => part,
+        };
+        let rows = deadline.bound(self.backups.read_part(part, request.survivors)).await??;
         let (as_of, unconfirmed) = (Some(as_of_to_pb(&rows.as_of)), !rows.confirmed);
         let first = pb::PartPiece { as_of, unconfirmed, ..pb::PartPiece::default() };
         let pieces = rows.pieces.map(|piece| match piece {

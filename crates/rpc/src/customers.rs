@@ -1,6 +1,7 @@
 //! `baton.v1.CustomerService`: asks about one customer, and holds one. The node that leads the customer's shard answers,
 //! or any that has a replica of it if the answer may be stale.
 
+mod addresses;
 mod segments;
 mod view;
 
@@ -120,6 +121,17 @@ impl pb::customer_service_server::CustomerService for CustomerService {
             let there = method!(CustomerServiceClient::list_members);
             let pages = whole(self.way.ask_each(Whom::Leaders, deadline, request.get_ref(), here, there).await?)?;
             segments::merge(&segment, pages, limit)
+        })
+        .await
+    }
+
+    async fn find(
+        &self,
+        request: Request<pb::FindCustomersRequest>,
+    ) -> Result<Response<pb::FindCustomersResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            self.find_within(request.get_ref(), deadline).await
         })
         .await
     }

@@ -9,6 +9,7 @@ mod stream;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use baton_ports::gateway::WhenParked;
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
 use futures::{Stream, StreamExt};
@@ -40,8 +41,9 @@ impl pb::event_service_server::EventService for EventService {
             let request = request.into_inner();
             check_workspace(request.workspace)?;
             check_batch(request.events.len())?;
+            let parked = if request.store_if_parked { WhenParked::Store } else { WhenParked::Retry };
             let events = request.events.into_iter().map(batch::parse).collect();
-            let Taken { answers, hints } = batch::take(&self.router, events, deadline).await;
+            let Taken { answers, hints } = batch::take(&self.router, events, parked, deadline).await;
             answer::count(&*self.observer, &answers);
             Ok(pb::IngestResponse { results: answers.iter().map(answer::to_pb).collect(), hints })
         })

@@ -24,6 +24,7 @@ mod places;
 mod request;
 mod server;
 mod services;
+mod sources;
 mod status;
 
 pub use observer::{NoObserver, Observer};

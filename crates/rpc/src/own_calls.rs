@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::address::Address;
 use baton_model::profile::{Stated, Subscription};
 use baton_model::text_id::{CustomerId, TopicId};
-use baton_ports::gateway::{EventAnswer, IngestEvent};
+use baton_ports::gateway::{AddressBook, EventAnswer, Holders, IngestEvent, WhenParked};
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_server::CustomerService as _;
@@ -53,9 +54,14 @@ impl OwnCalls {
     }
 
     /// Takes events. Those that are not answered in time may have been taken.
-    pub fn ingest(&self, events: Vec<IngestEvent>, within: Duration) -> BoxFuture<'_, Vec<EventAnswer>> {
+    pub fn ingest(
+        &self,
+        events: Vec<IngestEvent>,
+        parked: WhenParked,
+        within: Duration,
+    ) -> BoxFuture<'_, Vec<EventAnswer>> {
         let ingest = async move {
-            let answers = self.events.take(events, Deadline::after(within)).await.answers;
+            let answers = self.events.take(events, parked, Deadline::after(within)).await.answers;
             answer::count(&*self.observer, &answers);
             answers
         };
@@ -84,5 +90,11 @@ impl OwnCalls {
             }
         };
         ask.boxed()
+    }
+}
+
+impl AddressBook for OwnCalls {
+    fn find(&self, addresses: Vec<Address>) -> BoxFuture<'_, Result<Vec<Holders>, String>> {
+        self.customers.find_all(addresses)
     }
 }

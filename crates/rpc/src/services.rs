@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use baton_ports::gateway::{
     Access, Approvals, Backups, Cluster, Customers, Definitions, Events, Journeys, Membership, Messages, Placement,
+    Sources,
 };
 use baton_ports::readiness::Readiness;
 use baton_ports::routing::Routing;
@@ -27,6 +28,8 @@ pub struct Services {
     pub journeys: Arc<dyn Journeys>,
     /// Knows what journeys ask people.
     pub approvals: Arc<dyn Approvals>,
+    /// Knows how sources do.
+    pub sources: Arc<dyn Sources>,
     /// Knows the cluster.
     pub cluster: Arc<dyn Cluster>,
     /// Founds clusters, and makes callers nodes of this one.

@@ -13,5 +13,6 @@ mod scripted_access;
 mod scripted_backups;
 pub(crate) mod scripted_cluster;
 mod scripted_placement;
+mod scripted_sources;
 mod server;
 mod streams;

@@ -19,6 +19,7 @@ mod brackets;
 mod call;
 mod datum;
 mod evaluate;
+mod formula;
 mod function;
 mod kind;
 mod lower;
@@ -45,6 +46,7 @@ use crate::place::RulePlace;
 use crate::reads::Reads;
 use crate::trace::{Silent, Trace};
 
+pub use self::formula::{Formula, NoValue};
 pub(crate) use self::operator::equal_values;
 pub(crate) use self::path::passing;
 
@@ -102,7 +104,8 @@ impl Expression {
     fn lower(source: &str, place: RulePlace, faults: &mut Faults) -> Option<Self> {
         let tree = parse::parse(source, faults)?;
         let mut reads = Reads::default();
-        let node = Lowering { source, place, faults, reads: &mut reads, items: Vec::new(), depth: 0 }.node(&tree)?;
+        let node =
+            Lowering { source, place, faults, reads: &mut reads, items: Vec::new(), given: 0, depth: 0 }.node(&tree)?;
         Some(Self { source: source.to_owned(), node, reads })
     }
 

@@ -36,7 +36,7 @@ pub use document::{
     SequenceDocument, SequenceStepDocument, TicketDocument, Times,
 };
 pub use error::RuleError;
-pub use expression::Expression;
+pub use expression::{Expression, Formula, NoValue};
 pub use facts::{Facts, Scope};
 pub use moment::Moment;
 pub use names::Names;

@@ -9,11 +9,16 @@
 //! 0x11  u16        customer 0x00 number                one decision record
 //! 0x20  u16        due customer 0x00 timer             an armed timer
 //! 0x21  u16        send                                a released send
+//! 0x22  u16        customer 0x00 number                an event that waits for its parked customer
 //! 0x30  u16        segment 0x00 customer               one member of a segment
 //! 0x31  u16        customer 0x00 enrolment             an enrolment that waits for a person
 //! 0x32  u16        segment                             how many members a segment has
+//! 0x34  u16        trait address 0x00 customer         a customer with that address
 //! 0x38  u16                                            the backup of which the shard's rows are, if it was restored
 //! 0x39  u16                                            how far customers have looked at newly published documents
+//! 0x3a  u16                                            how far addresses are indexed
+//! 0x3b  u16        source 0x00 topic 0x00 partition    how far a partition is read
+//! 0x3c  u16        source 0x00 topic 0x00 partition    the last records of a partition that are no events
 //! 0x40  u16        kind 0x00 id 0x00 version           a published document, in the system group
 //! 0x41  u16                                            the cluster, in the system group
 //! 0x42  u16        node                                a node, in the system group
@@ -32,10 +37,12 @@
 //! Numbers are big endian, instants biased, so that bytes sort as they mean. A customer id holds no control character, so
 //! the 0x00 after it ends it. Each value begins with its format version.
 
+mod addresses;
 mod adoption;
 mod approvals;
 mod attempts;
 mod audit;
+mod backlog;
 mod backups;
 mod cluster;
 mod customer;
@@ -56,6 +63,7 @@ mod ledger;
 mod link_key;
 mod marks;
 mod members;
+mod offsets;
 mod outbox;
 mod placement;
 mod profile;
@@ -66,11 +74,13 @@ mod tallies;
 mod timers;
 mod words;
 
+pub use addresses::{Indexed, address_writes, customers_with, index_some, indexed, indexed_write};
 pub use adoption::{Adoption, Behind, adoption, adoption_write, behind};
 pub use approvals::approvals;
 pub use attempts::attempts;
 pub use audit::{audit, audit_write};
-pub use backups::{has_customers, restored, restored_write, shard_rows, shared_rows};
+pub use backlog::{Deferred, backlog, backlogs, deferred, deferred_write};
+pub use backups::{has_customers, offset_rows, restored, restored_write, shard_rows, shared_rows};
 pub use cluster::{
     ClusterRecord, NodeRecord, PlacedReplica, ShardRecord, cluster, cluster_write, node_forget, node_write, nodes,
     shard_write, shards,
@@ -87,6 +97,7 @@ pub use kill_switches::{kill_switches, kill_switches_write, take_kill_switches};
 pub use layout::Malformed;
 pub use link_key::{LinkKey, link_key, link_key_write, take_link_key};
 pub use members::{members, segment_size_write, segment_sizes};
+pub use offsets::{all_progress, leftovers, leftovers_write, progress, progress_write};
 pub use outbox::{is_released, outbox, released};
 pub use placement::{
     Duty, DutyRecord, Pin, PlacementRecord, balancer, balancer_write, duties, duty_write, operation_forget,

@@ -7,5 +7,5 @@ mod metrics;
 
 pub use metrics::{
     Bound, DiskState, EventResult, METRICS_CONTENT_TYPE, Metrics, NodeState, PLAIN_METRICS_CONTENT_TYPE, PeerState,
-    ProviderState, ShardState,
+    ProviderState, ShardState, SourceState,
 };

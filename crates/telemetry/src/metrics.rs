@@ -21,6 +21,7 @@ mod labels;
 mod node_state;
 #[cfg(target_os = "linux")]
 mod process;
+mod sources;
 
 pub use access::AccessMetrics;
 pub use labels::{Bound, EventResult};
@@ -29,6 +30,7 @@ use labels::{
 };
 use node_state::NodeCollector;
 pub use node_state::{DiskState, NodeState, PeerState, ShardState};
+pub use sources::{SourceMetrics, SourceState};
 
 /// The `Content-Type` of [`Metrics::encode`].
 pub const METRICS_CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -57,6 +59,8 @@ pub struct Metrics {
     node: NodeCollector,
     /// Who may call.
     pub access: AccessMetrics,
+    /// Sources of events.
+    pub sources: SourceMetrics,
     calls: Family<CallLabels, Counter>,
     call: Family<MethodLabel, Histogram, fn() -> Histogram>,
     events: Family<ResultLabel, Counter>,
@@ -109,6 +113,7 @@ impl Metrics {
             registry: Registry::default(),
             node: NodeCollector::default(),
             access: AccessMetrics::default(),
+            sources: SourceMetrics::default(),
             calls: Family::default(),
             call: Family::new_with_constructor(|| Histogram::new(decades(-4, 1))),
             events: Family::default(),
@@ -242,6 +247,7 @@ impl Metrics {
         let r = self.registry.sub_registry_with_prefix(PREFIX);
         r.register_collector(Box::new(self.node.clone()));
         self.access.register(r);
+        self.sources.register(r);
         r.register("calls", "Calls of clients answered, by method and gRPC code", self.calls.clone());
         seconds(r, "call", "Time a call took; for a stream, until it began, by method", self.call.clone());
     }

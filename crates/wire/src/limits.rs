@@ -14,9 +14,11 @@ pub const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// same bound when it is one of ours.
 pub const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// How deep objects and lists may be nested in the fields of an event. Deeper values cost stack in whatever walks them;
-/// no event of the Segment specification is deeper than 5. A deeper event is rejected.
-pub const FIELDS_DEPTH_MAX: usize = 32;
+/// How deep objects and lists may be nested in the fields of an event. A deeper event is rejected.
+pub const FIELDS_DEPTH_MAX: usize = baton_model::event::Event::NESTING_MAX;
+
+/// The most bytes of a request to a webhook, packed and unpacked: as many as Kafka and NATS take of a record by default.
+pub const PAYLOAD_BYTES_MAX: usize = 1 << 20;
 
 /// The most bytes of a timestamp's text: a zone annotation fits, a text that is no timestamp is not kept. A longer one is
 /// rejected.
@@ -49,6 +51,6 @@ mod tests {
         let event = |id: &str| Event { customer_id: id.repeat(200), message_id: id.to_owned(), ..Event::default() };
         let events = vec![event("a"), event(""), event("c")];
         let sum: usize = events.iter().map(bytes_in_request).sum();
-        assert_eq!(IngestRequest { workspace: 0, events }.encoded_len(), sum);
+        assert_eq!(IngestRequest { workspace: 0, store_if_parked: false, events }.encoded_len(), sum);
     }
 }

@@ -12,7 +12,7 @@ use crate::tidy;
 
 /// Returns whether every stage passed.
 pub fn run(root: &Path) -> anyhow::Result<bool> {
-    let test = ["test", "--workspace", "--locked", "--no-fail-fast"];
+    let test = ["test", "--workspace", "--all-features", "--locked", "--no-fail-fast"];
     let outcomes = [
         cargo(root, &["fmt", "--all", "--check"])?,
         timed("cargo xtask tidy".to_owned(), || tidy::run(root))?,

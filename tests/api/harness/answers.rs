@@ -8,7 +8,11 @@ use tonic::Status;
 /// Sends a batch; one answer per event.
 pub(crate) async fn ingest(connection: &Connection, events: Vec<pb::Event>) -> Result<Vec<Answer>, Status> {
     let count = events.len();
-    let answered = connection.events().ingest(pb::IngestRequest { workspace: 0, events }).await?.into_inner();
+    let answered = connection
+        .events()
+        .ingest(pb::IngestRequest { workspace: 0, store_if_parked: false, events })
+        .await?
+        .into_inner();
     assert_eq!(answered.results.len(), count, "one answer per event");
     Ok(answered.results.into_iter().map(|result| result.result.unwrap()).collect())
 }

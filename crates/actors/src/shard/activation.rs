@@ -15,9 +15,10 @@ use baton_ports::replica::{Leadership, read_rows};
 use baton_shard::course::{Course, Next, Round};
 use baton_shard::entry::{Activate, Entry};
 use baton_shard::outcome::Outcome;
-use baton_storage::records::{self, Adoption, ReadError};
+use baton_storage::records::{self, Adoption, Indexed, ReadError};
 
 use crate::shard::ShardActor;
+use crate::shard::backlog::Backlogs;
 use crate::shard::context::ShardContext;
 use crate::shard::counts::Counts;
 use crate::shard::decided::Fate;
@@ -44,6 +45,25 @@ pub(super) struct Activation {
 impl Default for Activation {
     fn default() -> Self {
         Self { course: Course::default(), retry_after: RETRY_AFTER_MIN }
+    }
+}
+
+/// What a shard knows of itself when an epoch begins.
+struct Known {
+    counts: Counts,
+    adoption: Adoption,
+    backlogs: Backlogs,
+    indexed: Option<Indexed>,
+}
+
+impl Known {
+    fn read(rows: &dyn Records) -> Result<Self, ReadError> {
+        Ok(Self {
+            counts: Counts::read(rows)?,
+            adoption: records::adoption(rows)?,
+            backlogs: Backlogs::of(records::backlogs(rows)?),
+            indexed: records::indexed(rows)?,
+        })
     }
 }
 
@@ -121,6 +141,7 @@ impl ShardActor {
         self.deliveries.outbox.clear();
         self.adoption.stop();
         self.unheld = Unheld::default();
+        self.backlogs = Backlogs::default();
         // Also those that wait in a customer's mailbox: whatever it still decides, nobody writes.
         for number in self.in_flight.not_proposed() {
             self.answer(number, Fate::Retry(RetryReason::NoLeader), ctx);
@@ -186,14 +207,13 @@ impl ShardActor {
             self.activate(ctx);
             return;
         }
-        let read = |rows: &dyn Records| Ok((Counts::read(rows)?, records::adoption(rows)?));
-        let read = read_rows(Arc::clone(&self.ports.replica), read).into_actor(self);
-        ctx.spawn(read.map(move |known: Result<Result<_, ReadError>, _>, actor, ctx| {
+        let read = read_rows(Arc::clone(&self.ports.replica), |rows| Known::read(rows)).into_actor(self);
+        ctx.spawn(read.map(move |known, actor, ctx| {
             if !actor.activation.course.again(round) {
                 return;
             }
             match known.map_err(|error| error.to_string()).and_then(|known| known.map_err(|error| error.to_string())) {
-                Ok((counts, adoption)) => actor.open(epoch, library, counts, adoption, ctx),
+                Ok(known) => actor.open(epoch, library, known, ctx),
                 Err(error) => {
                     tracing::warn!(shard = %actor.shard, error, "what the shard knows of itself could not be read");
                     actor.activate_again_later(ctx);
@@ -202,26 +222,22 @@ impl ShardActor {
         }));
     }
 
-    fn open(
-        &mut self,
-        epoch: Epoch,
-        library: Arc<Library>,
-        counts: Counts,
-        adoption: Adoption,
-        ctx: &mut Context<Self>,
-    ) {
+    fn open(&mut self, epoch: Epoch, library: Arc<Library>, known: Known, ctx: &mut Context<Self>) {
+        let Known { counts, adoption, backlogs, indexed } = known;
         let at = self.ports.replica.gate().at;
         let (ports, attempts) = (self.ports.clone(), Rc::clone(&self.deliveries.attempts));
         let context = ShardContext::new(self.shard, epoch, ports, library, at, attempts, ctx.address());
         self.activation.course.open(Rc::clone(&context));
         self.writer.open(epoch, &self.config, counts);
         self.adoption.open(adoption);
+        self.backlogs = backlogs;
         tracing::info!(shard = %self.shard, %epoch, "the shard decides");
         self.refill_timers(&context, ctx);
         // What was released before this epoch is on the disk.
         self.deliveries.outbox.mark_unread();
         self.inherit_attempts(&context, ctx);
         self.let_everybody_look(&context, ctx);
+        self.open_index(&context, indexed, ctx);
         self.customers.standby().housekeeping_tick(&self.ports, true, &self.config);
         self.publish_status();
     }

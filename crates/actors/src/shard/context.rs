@@ -10,6 +10,7 @@ use std::sync::{Arc, PoisonError};
 use actix::Addr;
 use baton_customer::Environment;
 use baton_journey::library::Library;
+use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, Epoch, SendId, ShardId};
 use baton_ports::clock::MachineTime;
 use jiff::Timestamp;
@@ -40,6 +41,8 @@ pub(crate) struct ShardContext {
     attempts: ShardAttempts,
     attempts_free: Cell<usize>,
     dead_letters: Cell<u64>,
+    /// Decisions keep the index of addresses.
+    pub(crate) keeps_index: Cell<bool>,
     actor: Addr<ShardActor>,
 }
 
@@ -68,6 +71,7 @@ impl ShardContext {
             attempts,
             attempts_free: Cell::new(0),
             dead_letters: Cell::new(0),
+            keeps_index: Cell::new(false),
             actor,
         })
     }
@@ -86,6 +90,11 @@ impl ShardContext {
     /// The documents this shard decides under.
     pub(crate) fn version(&self) -> DefinitionsVersion {
         self.library.borrow().current().version
+    }
+
+    /// What all nodes read.
+    pub(crate) fn format(&self) -> Format {
+        self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).format
     }
 
     /// Machine time now.

@@ -22,6 +22,8 @@ impl ShardActor {
         self.end_stale_epoch(ctx);
         if let Some(context) = self.leading() {
             self.read_ahead(&context, ctx);
+            self.backlogs.retry_busy();
+            self.begin_index(&context, ctx);
             self.make_progress(&context, ctx);
             self.ask_unheld(&context, ctx);
         }
@@ -57,6 +59,7 @@ impl ShardActor {
         }
         self.start_waiting_calls(context, ctx);
         self.wake_customers(context, ctx);
+        self.release_backlogs(context, ctx);
         self.start_attempts(context, ctx);
         self.continue_walk(ctx);
     }

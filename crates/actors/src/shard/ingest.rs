@@ -10,10 +10,12 @@ use std::time::Duration;
 
 use actix::{Context, Handler, Message};
 use baton_customer::{Answer, Command, IngestAnswer, Rejection};
+use baton_model::event::Event;
+use baton_model::format::Format;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
-use baton_ports::gateway::{EventAnswer, IngestEvent, RetryReason};
+use baton_ports::gateway::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use tokio::sync::oneshot;
 
@@ -39,6 +41,7 @@ const RETRY_AFTER_PARKED: Duration = Duration::from_secs(30);
 #[rtype(result = "()")]
 pub(crate) struct Ingest {
     pub(crate) events: Vec<IngestEvent>,
+    pub(crate) parked: WhenParked,
     pub(crate) done: oneshot::Sender<Vec<EventAnswer>>,
 }
 
@@ -175,7 +178,8 @@ impl ShardActor {
     }
 
     fn take_events(&mut self, context: &Rc<ShardContext>, call: Ingest, ctx: &mut Context<Self>) {
-        let Ingest { events, done } = call;
+        let Ingest { events, parked, done } = call;
+        let stores = parked == WhenParked::Store && context.format() >= Format::BACKLOGS;
         let open = events.len();
         let call = Call { answers: vec![None; open], open, done: Some(done), broken: BTreeSet::new() };
         let call = Rc::new(RefCell::new(call));
@@ -188,12 +192,30 @@ impl ShardActor {
             let reply: Reply = Box::new(move |_, _, fate| {
                 reply_call.borrow_mut().answer(index, &reply_customer, event_answer(fate));
             });
-            self.send(context, &customer, Command::Ingest(Box::new(event)), reply, ctx);
+            match self.backlogs.in_the_way(&customer) {
+                Some(_) if stores => self.defer(context, (&customer, event), reply, ctx),
+                Some(reason) => reply(self, ctx, Fate::Retry(reason)),
+                None => {
+                    let reply = if stores { or_defer(context, &customer, &event, reply) } else { reply };
+                    self.send(context, &customer, Command::Ingest(Box::new(event)), reply, ctx);
+                }
+            }
         }
         self.customers.start_loads(context);
         self.take_given_back(context, ctx);
         self.propose_batches(context, ctx);
     }
+}
+
+/// A reply that stores the event first if its customer turns out to be parked.
+fn or_defer(context: &Rc<ShardContext>, customer: &CustomerId, event: &Event, reply: Reply) -> Reply {
+    let (context, customer, event) = (Rc::clone(context), customer.clone(), event.clone());
+    Box::new(move |actor, ctx, fate| match fate {
+        Fate::Retry(RetryReason::CustomerParked) if actor.leads_with(&context) => {
+            actor.defer(&context, (&customer, event), reply, ctx);
+        }
+        fate => reply(actor, ctx, fate),
+    })
 }
 
 /// What the client is told.
@@ -230,8 +252,8 @@ mod tests {
         let mut turns = Turns::default();
         let (given_up, _) = oneshot::channel();
         let (done, _waits) = oneshot::channel();
-        turns.add(at(1), Ingest { events: Vec::new(), done: given_up });
-        turns.add(at(2), Ingest { events: Vec::new(), done });
+        turns.add(at(1), Ingest { events: Vec::new(), parked: WhenParked::Retry, done: given_up });
+        turns.add(at(2), Ingest { events: Vec::new(), parked: WhenParked::Retry, done });
         assert_eq!(turns.next_since(), Some(at(2)), "how long the first waited says nothing about the second");
         assert!(turns.next().is_some() && turns.next_since().is_none());
     }

@@ -22,7 +22,7 @@ use crate::config::ActorsConfig;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 use crate::shard::counts::Counts;
-use crate::shard::decided::{CommandNumber, Decided, Fate};
+use crate::shard::decided::{CommandNumber, Decided, Fate, Reply};
 use crate::shard::delivery::WaitingSend;
 
 /// A batch of fewer decisions lingers for more.
@@ -56,15 +56,15 @@ pub(crate) struct Writer {
 enum Item {
     /// A decision takes effect.
     Decision(Decided),
-    /// The shard's documents have become part of its order.
-    Adoption(CommandNumber),
+    /// Something of the shard itself has become part of its order, such as its documents.
+    Own(CommandNumber),
 }
 
 impl Item {
     fn command(&self) -> CommandNumber {
         match self {
             Self::Decision(decided) => decided.command,
-            Self::Adoption(command) => *command,
+            Self::Own(command) => *command,
         }
     }
 }
@@ -106,18 +106,23 @@ impl ShardActor {
     /// Writes a batch without rows, so that the shard's documents become part of its order.
     pub(super) fn write_alone(&mut self, context: &Rc<ShardContext>, number: CommandNumber, ctx: &mut Context<Self>) {
         if let Some(chain) = &mut self.writer.chain {
-            chain.push_barrier(Item::Adoption(number));
+            chain.push_barrier(Item::Own(number));
         }
         self.propose_batches(context, ctx);
     }
 
     /// Writes a row that is no customer's.
     pub(super) fn write_row(&mut self, context: &Rc<ShardContext>, row: RowWrite, ctx: &mut Context<Self>) {
-        let number = self.in_flight.begin(Box::new(|_, _, _| {}), None);
-        if let Some(chain) = &mut self.writer.chain {
-            chain.push(vec![row], Item::Adoption(number));
-        }
+        self.push_rows(vec![row], Box::new(|_, _, _| {}));
         self.propose_batches(context, ctx);
+    }
+
+    /// Has rows that are no decision's go into the next batch. Only while the shard decides.
+    pub(super) fn push_rows(&mut self, rows: Vec<RowWrite>, reply: Reply) {
+        let number = self.in_flight.begin(reply, None);
+        if let Some(chain) = &mut self.writer.chain {
+            chain.push(rows, Item::Own(number));
+        }
     }
 
     /// Takes what was decided, and proposes what waits, as far as the bounds allow.
@@ -251,7 +256,7 @@ impl ShardActor {
                     }
                     self.answer(command, fate_of_command, ctx);
                 }
-                Item::Adoption(command) => self.answer(command, fate(Answer::Done), ctx),
+                Item::Own(command) => self.answer(command, fate(Answer::Done), ctx),
             }
         }
     }
@@ -262,7 +267,7 @@ impl ShardActor {
         for item in items {
             match item {
                 Item::Decision(decided) => self.decision_applied(context, seq, decided, ctx),
-                Item::Adoption(number) => self.answer(number, Fate::Applied(Answer::Done, position), ctx),
+                Item::Own(number) => self.answer(number, Fate::Applied(Answer::Done, position), ctx),
             }
         }
     }

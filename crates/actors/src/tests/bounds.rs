@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use baton_customer::Customer;
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::{EventAnswer, IngestEvent, RetryReason};
+use baton_ports::gateway::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_ports::replica::Leadership;
 use futures::FutureExt;
 use tokio::task::JoinHandle;
@@ -98,7 +98,7 @@ fn calls_wait_for_their_turn_and_are_taken_in_order() {
     let (world, taken) = busy(Duration::from_mins(1));
     let mut waiting = [["bob", "cid"], ["dan", "bob"]].map(|customers| {
         let events = customers.iter().map(|customer| sign_up(customer, "m1")).collect();
-        Box::pin(world.shard.ingest(events))
+        Box::pin(world.shard.ingest(events, WhenParked::Retry))
     });
     assert!(waiting.iter_mut().all(|call| call.now_or_never().is_none()), "they are in flight in this order");
     // Two housekeeping ticks.
@@ -129,7 +129,7 @@ fn whoever_waits_for_too_long_is_refused_and_others_are_taken_later() {
 #[test]
 fn whoever_waits_is_sent_away_when_leadership_is_lost() {
     let (world, _taken) = busy(Duration::from_mins(1));
-    let mut waiting = Box::pin(world.shard.ingest(vec![sign_up("bob", "m1")]));
+    let mut waiting = Box::pin(world.shard.ingest(vec![sign_up("bob", "m1")], WhenParked::Retry));
     assert_eq!((&mut waiting).now_or_never(), None);
     world.replica.tell(Leadership::Following { leader: None });
     let answers = world.wait(waiting);
@@ -140,7 +140,7 @@ fn whoever_waits_is_sent_away_when_leadership_is_lost() {
 fn what_nobody_waits_for_any_more_is_not_begun() {
     let world = World::new();
     world.arbiters.next().spawn_fn(|| std::thread::sleep(Duration::from_millis(100)));
-    let given_up = world.shard.ingest(vec![sign_up("ana", "m1")]).now_or_never();
+    let given_up = world.shard.ingest(vec![sign_up("ana", "m1")], WhenParked::Retry).now_or_never();
     assert!(given_up.is_none());
     assert!(matches!(world.ingest(&[("ana", "m1")])[..], [EventAnswer::Accepted(_)]), "the first call was not decided");
 }

@@ -9,7 +9,6 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, JourneyId, Owner};
 use baton_ports::gateway::{EventAnswer, RetryReason};
-use baton_ports::replica::Leadership;
 use baton_storage::records;
 use jiff::Timestamp;
 
@@ -42,7 +41,7 @@ steps:
 const NEXT_DAY: &str = "2024-01-09T09:00:01Z";
 
 /// A shard whose splits have no variants.
-fn damaged_world() -> World {
+pub(super) fn damaged_world() -> World {
     let world = World::with(config(), DOCUMENTS);
     publish_damaged(&world, DefinitionsVersion(2));
     world
@@ -64,12 +63,12 @@ fn publish_damaged(world: &World, version: DefinitionsVersion) {
 }
 
 /// Takes a risk and says how it was answered.
-fn risk(world: &World, customer: &str, id: &str) -> EventAnswer {
+pub(super) fn risk(world: &World, customer: &str, id: &str) -> EventAnswer {
     world.ingest_all(vec![named(customer, id, "Risk Taken")]).remove(0)
 }
 
 #[track_caller]
-fn park(world: &World, customer: &str) {
+pub(super) fn park(world: &World, customer: &str) {
     for id in ["r1", "r2", "r3"] {
         let EventAnswer::Rejected { reason, .. } = risk(world, customer, id) else { panic!("{id} was decided") };
         assert_eq!(reason.code, ReasonCode::Internal);
@@ -83,7 +82,7 @@ fn assert_parked(world: &World, customer: &str) {
     assert_eq!(risk(world, customer, "r4"), retry(RetryReason::CustomerParked));
 }
 
-fn resume(world: &World, customer: &str) -> Result<Answer, CommandError> {
+pub(super) fn resume(world: &World, customer: &str) -> Result<Answer, CommandError> {
     let command = Command::Resume { by: Owner::new("eve").unwrap(), reason: String::new() };
     let asked = world.shard.command(CustomerId::new(customer).unwrap(), command);
     world.wait(asked).map(|(answer, _)| answer)
@@ -107,9 +106,7 @@ fn the_third_panic_parks_the_customer_and_nobody_else() {
 fn the_next_leader_knows_who_is_parked() {
     let world = damaged_world();
     park(&world, "ana");
-    let old = world.shard.status().epoch;
-    world.replica.tell(Leadership::Leading { term: old.0 + 1 });
-    world.until_epoch_after(old);
+    world.change_leader();
     assert_parked(&world, "ana");
 }
 

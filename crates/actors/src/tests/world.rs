@@ -6,10 +6,12 @@ use std::sync::{Arc, Mutex, RwLock};
 use std::time::{Duration, Instant};
 
 use baton_customer::Customer;
+use baton_customer::Settings;
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
 use baton_journey::source::Source;
 use baton_model::event::{Event, EventKind};
+use baton_model::format::Format;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, NodeId, ShardId};
 use baton_model::text_id::{ChannelId, CustomerId, EventName, MessageId, TopicId};
 use baton_model::value::{Fields, Packed};
@@ -17,8 +19,9 @@ use baton_ports::attempts::{HeldElsewhere, OtherReplicas};
 use baton_ports::channel::{Delivery, Note, Outcome, RenderError, RenderRequest, Rendered, Renderer};
 use baton_ports::clock::{Clock, MachineTime};
 use baton_ports::courier::{Attempted, Courier};
-use baton_ports::gateway::{EventAnswer, IngestEvent};
+use baton_ports::gateway::{EventAnswer, IngestEvent, WhenParked};
 use baton_ports::preferences::UnsubscribeLinks;
+use baton_ports::replica::Leadership;
 use baton_storage::records;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -64,6 +67,7 @@ pub(super) struct World {
     pub(super) shard: ShardHandle,
     pub(super) replica: Arc<TestReplica>,
     library: Arc<RwLock<Arc<Library>>>,
+    settings: Arc<RwLock<Arc<Settings>>>,
     pub(super) clock: Arc<StepClock>,
     pub(super) courier: Arc<TestCourier>,
     pub(super) observer: Arc<Counts>,
@@ -83,6 +87,7 @@ impl World {
     /// A shard on a node whose customers may take so many bytes.
     pub(super) fn within(memory_max: usize, config: ActorsConfig, documents: &str) -> Self {
         let replica = Arc::<TestReplica>::default();
+        replica.write(&[records::indexed_write(Some(&records::Indexed::Everybody))]);
         let others = Arc::<Others>::default();
         let runtime = Runtime::new().unwrap();
         let arbiters = Arbiters::start(1).unwrap();
@@ -94,6 +99,7 @@ impl World {
         first.insert(Arc::new(compile(documents, DefinitionsVersion(1))));
         let library = Arc::new(RwLock::new(Arc::new(first)));
         let memory = Arc::new(CustomerMemory::new(memory_max));
+        let settings = Arc::default();
         let ports = ShardPorts {
             node: NodeId(1),
             cluster: ClusterId(1),
@@ -104,15 +110,27 @@ impl World {
             links: Arc::new(Plain),
             courier: courier.clone(),
             library: library.clone(),
-            settings: Arc::default(),
+            settings: Arc::clone(&settings),
             runtime: runtime.handle().clone(),
             observer: observer.clone(),
             memory: Arc::clone(&memory),
         };
         let shard = ShardHandle::start(ShardId(0), &arbiters.next(), config, ports);
         let patience = PATIENCE;
-        let world =
-            Self { runtime, patience, arbiters, shard, replica, library, clock, courier, observer, memory, others };
+        let world = Self {
+            runtime,
+            patience,
+            arbiters,
+            shard,
+            replica,
+            library,
+            settings,
+            clock,
+            courier,
+            observer,
+            memory,
+            others,
+        };
         world.until("the shard decides", || world.shard.status().leading);
         world
     }
@@ -120,7 +138,7 @@ impl World {
     /// Sends events in one call.
     pub(super) fn call(&self, events: &[(&str, &str)]) -> JoinHandle<Vec<EventAnswer>> {
         let (shard, events) = (self.shard.clone(), events.iter().map(|(who, id)| sign_up(who, id)).collect());
-        self.runtime.spawn(async move { shard.ingest(events).await })
+        self.runtime.spawn(async move { shard.ingest(events, WhenParked::Retry).await })
     }
 
     /// Sends events in one call, and waits for the answers.
@@ -130,7 +148,7 @@ impl World {
 
     /// Sends any events in one call, and waits for the answers.
     pub(super) fn ingest_all(&self, events: Vec<IngestEvent>) -> Vec<EventAnswer> {
-        self.wait(self.shard.ingest(events))
+        self.wait(self.shard.ingest(events, WhenParked::Retry))
     }
 
     /// Waits for a future.
@@ -192,6 +210,18 @@ impl World {
         library.insert(Arc::new(definitions));
         *self.library.write().unwrap() = Arc::new(library);
         assert!(self.wait(self.shard.adopt(version)));
+    }
+
+    /// The cluster writes that format from now on.
+    pub(super) fn set_format(&self, format: Format) {
+        *self.settings.write().unwrap() = Arc::new(Settings { format, ..Settings::default() });
+    }
+
+    /// Another leader takes over, with the same rows.
+    pub(super) fn change_leader(&self) {
+        let old = self.shard.status().epoch;
+        self.replica.tell(Leadership::Leading { term: old.0 + 1 });
+        self.until_epoch_after(old);
     }
 
     /// The customer as the rows tell.

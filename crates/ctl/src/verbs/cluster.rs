@@ -98,7 +98,7 @@ impl ClusterVerb {
             Self::Close(verb) => verb.run(connection).await,
             Self::Diagnose(verb) => verb.run(connection).await,
             Self::Status => status::run(connection).await,
-            Self::Health => health::run(connection).await,
+            Self::Health => health::run(connection, surroundings.now).await,
             Self::Check => check::run(connection).await,
             Self::Settings(verb) => verb.run(connection).await,
             Self::Plan => plan::run(connection).await,

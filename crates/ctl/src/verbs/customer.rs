@@ -1,6 +1,7 @@
 //! `baton customer`
 
 mod explain;
+mod find;
 mod get;
 mod pause;
 mod resume;
@@ -14,6 +15,8 @@ use crate::{Answer, Connection, Failure};
 pub enum CustomerVerb {
     /// What is known of a customer, where they stand and what happens next
     Get(get::GetCustomer),
+    /// Who has a mail address or a phone number
+    Find(find::Find),
     /// What happened to a customer and what was decided on it
     Timeline(timeline::Timeline),
     /// Why a message was sent or not, a segment entered, a journey refused
@@ -28,6 +31,7 @@ impl CustomerVerb {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         match self {
             Self::Get(verb) => verb.run(connection).await,
+            Self::Find(verb) => verb.run(connection).await,
             Self::Timeline(verb) => verb.run(connection).await,
             Self::Explain(verb) => verb.run(connection).await,
             Self::Pause(verb) => verb.run(connection).await,

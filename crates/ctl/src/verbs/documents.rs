@@ -84,7 +84,7 @@ fn read_file(path: &Path) -> Result<pb::DocumentFile, Failure> {
 }
 
 /// UTF-8, or UTF-16 behind its byte-order mark, as some editors of Windows save.
-fn decode(bytes: Vec<u8>) -> Option<String> {
+pub(super) fn decode(bytes: Vec<u8>) -> Option<String> {
     let utf16 = |unit: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = bytes[2..].chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
         String::from_utf16(&units).ok()

@@ -3,7 +3,7 @@
 use crate::{Exit, Failure};
 
 /// As documents write them.
-const KINDS: [&str; 7] = ["Journey", "Segment", "Policy", "Template", "Topic", "Purpose", "Channel"];
+const KINDS: [&str; 8] = ["Journey", "Segment", "Policy", "Template", "Topic", "Purpose", "Channel", "Source"];
 
 /// Reads a kind in any letter case, also when it means several: `journeys`. One that is not known here may be known to the node.
 #[expect(clippy::unnecessary_wraps, reason = "clap wants a parser that may fail")]

@@ -8,6 +8,7 @@ use baton_model::text_id::TopicId;
 use baton_ports::gateway::EventAnswer;
 use baton_ports::intake::{Intake, Posted, Unreadable};
 use baton_ports::preferences::{Choices, TopicChoice};
+use baton_ports::webhooks::{Proof, WebhookError, WebhookReceipt, WebhookRequest, Webhooks};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -58,10 +59,21 @@ impl Intake for Told {
     }
 }
 
+impl Webhooks for Told {
+    fn proof(&self, _: &str) -> Result<Proof, WebhookError> {
+        Err(WebhookError::NoSource)
+    }
+
+    fn take(&self, _: WebhookRequest) -> BoxFuture<'_, Result<WebhookReceipt, WebhookError>> {
+        unreachable!("there is no source here")
+    }
+}
+
 fn start() -> (SocketAddr, Arc<Told>) {
     let told = Arc::new(Told::default());
-    let (preferences, intake) = (Arc::clone(&told) as _, Arc::clone(&told) as _);
-    let public = Public { url: None, path: "/mail".to_owned(), request_max: Duration::MAX, preferences, intake };
+    let (preferences, intake, webhooks) = (Arc::clone(&told) as _, Arc::clone(&told) as _, Arc::clone(&told) as _);
+    let public =
+        Public { url: None, path: "/mail".to_owned(), request_max: Duration::MAX, preferences, intake, webhooks };
     let server = HttpServer::bind_public(([127, 0, 0, 1], 0).into(), crate::guard::tests::open(), public).unwrap();
     let address = server.address();
     tokio::spawn(server.run(std::future::pending().boxed()));

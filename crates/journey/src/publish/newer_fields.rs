@@ -33,6 +33,7 @@ fn newest_word(body: &Body) -> Option<(Path, Format)> {
             Some((Path::root().field(field), Format::TOPIC_TEXTS))
         }
         Body::Template(template) => Some((Path::root().field(template.newest_field()?), Format::TEMPLATE_LANGUAGES)),
+        Body::Source(_) => Some((Path::root().field("kind"), Format::SOURCES)),
         _ => None,
     }
 }
@@ -63,6 +64,9 @@ mod tests {
         check(&topic(", name: Offers"), 4, Some("name"));
         check(&topic(", description: Each Friday"), 4, Some("description"));
         check(&topic(", name: Offers"), 5, None);
+        let source = "{kind: Source, id: a, webhook: {}, format: cloudevents}";
+        check(source, 5, Some("kind"));
+        check(source, 6, None);
         let template = |field: &str| format!("kind: Template\nid: hello\ntext: Hello\n{field}\n");
         check(&template("subject: Hi"), 1, None);
         check(&template("from: a@b.example"), 4, Some("from"));

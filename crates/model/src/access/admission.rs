@@ -129,7 +129,9 @@ impl Keyring {
             (Transport::Socket, _) => return Ok(Principal::Socket),
             _ if need == Need::Nothing => return Ok(Principal::Anonymous),
             (Transport::Plain, _) if is_closed => return Err(Refusal::Plaintext),
-            (_, None) if is_closed || matches!(need, Need::AdminAlways | Need::WriteKey) => return Err(Refusal::NoKey),
+            (_, None) if is_closed || matches!(need, Need::AdminAlways | Need::WriteKey | Need::SecretWriteKey) => {
+                return Err(Refusal::NoKey);
+            }
             (_, None) => return Ok(Principal::Anonymous),
             (_, Some(hash)) => hash,
         };

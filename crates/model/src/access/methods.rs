@@ -15,6 +15,8 @@ pub enum Need {
     AdminAlways,
     /// A key that includes `ingest`, or a browser key, even while the cluster is open: the whole world reaches the port.
     WriteKey,
+    /// The same, but no browser key.
+    SecretWriteKey,
 }
 
 /// A row of the table.
@@ -43,7 +45,9 @@ pub const METHODS: &[Method] = &[
     stream("/baton.v1.EventService/IngestStream", INGEST),
     unary("/v1/{call}", Need::WriteKey),
     unary("/v1/projects/{key}/settings", Need::WriteKey),
+    unary("/in/{source}", Need::SecretWriteKey),
     unary("/baton.v1.CustomerService/Get", READ),
+    unary("/baton.v1.CustomerService/Find", READ),
     unary("/baton.v1.CustomerService/Timeline", READ),
     unary("/baton.v1.CustomerService/Explain", READ),
     unary("/baton.v1.CustomerService/ListSegments", READ),
@@ -68,6 +72,8 @@ pub const METHODS: &[Method] = &[
     unary("/baton.v1.DefinitionService/Validate", AUTHOR),
     unary("/baton.v1.DefinitionService/Apply", AUTHOR),
     unary("/baton.v1.DefinitionService/SendTest", AUTHOR),
+    unary("/baton.v1.SourceService/List", READ),
+    unary("/baton.v1.SourceService/Try", AUTHOR),
     unary("/baton.admin.v1.ClusterService/GetCluster", Need::AnyKey),
     unary("/baton.admin.v1.ClusterService/GetSettings", READ),
     unary("/baton.admin.v1.ClusterService/ListOperations", READ),
@@ -129,7 +135,7 @@ impl Need {
             Self::Nothing | Self::AnyKey => &[],
             Self::OneOf(roles) => roles,
             Self::AdminAlways => &[Role::Admin],
-            Self::WriteKey => &[Role::Ingest],
+            Self::WriteKey | Self::SecretWriteKey => &[Role::Ingest],
         }
     }
 

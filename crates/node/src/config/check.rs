@@ -25,6 +25,7 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
     storage(&config.storage)?;
     actors(&config.actors)?;
     delivery(&config.delivery)?;
+    config.sources.check()?;
     within("node.capacity", config.node.capacity, 1..=CAPACITY_MAX)?;
     within("clock.time_scale", config.clock.time_scale, 1..=1_000_000)?;
     if config.clock.time_scale != 1 && config.clock.test_start.is_some() {

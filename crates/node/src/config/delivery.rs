@@ -106,7 +106,7 @@ pub enum SmtpSecurity {
     Plaintext,
 }
 
-fn masked<S: serde::Serializer>(_: &Secret, serializer: S) -> Result<S::Ok, S::Error> {
+pub(super) fn masked<S: serde::Serializer>(_: &Secret, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str("(hidden)")
 }
 

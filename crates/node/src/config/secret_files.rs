@@ -19,6 +19,10 @@ const SECRETS: &[&str] = &[
     "delivery.providers.*.authorization",
     "delivery.providers.*.password",
     "delivery.providers.*.secret",
+    "sources.connections.*.password",
+    "sources.connections.*.token",
+    "sources.secrets.*.previous",
+    "sources.secrets.*.secret",
 ];
 
 /// No password or token is longer. A longer file is the wrong one, and is refused.

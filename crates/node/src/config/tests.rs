@@ -145,3 +145,32 @@ fn attempts_outlive_a_weekend_without_a_provider() {
     let hours = waits.take(actors.attempts_max as usize - 1).sum::<std::time::Duration>().as_secs() / 3_600;
     assert!(hours >= 64, "{hours} hours");
 }
+
+#[test]
+fn the_page_has_every_key_of_secrets_and_connections() {
+    let required = ["secret", "type", "servers"];
+    let toml = "[sources]\nsecrets.one.secret = 's'\nconnections.one = {type = 'nats', servers = ['localhost:4222']}";
+    let sources = serde_json::to_value(load(toml).unwrap().sources).unwrap();
+    for (table, heading) in [("secrets", "Secrets of webhooks"), ("connections", "Connections")] {
+        let default = |key: &str, value| if required.contains(&key) { "required".to_owned() } else { shown(value) };
+        let keys = sources[table]["one"].as_object().unwrap().iter();
+        compare(&keys.map(|(key, value)| (key.clone(), default(key, value))).collect(), |row| row.heading == heading);
+    }
+}
+
+#[test]
+fn a_connection_that_would_never_work_is_refused_without_its_secret() {
+    for (keys, key, words) in [
+        ("servers = []", "servers", "is empty"),
+        ("servers = ['ada:s3cret@localhost:4222']", "servers", "has a login"),
+        ("servers = ['localhost']", "servers", "port"),
+        ("servers = ['a:1'], password = 's3cret'", "password", "go together"),
+        ("servers = ['a:1'], user = 'ada', password = 's3cret', token = 's3cret'", "user", "write one of them"),
+        ("servers = ['a:1'], security = 'plaintext', authority = 'ca.pem'", "security", "write `tls`"),
+        ("servers = ['a:1'], group = 'baton'", "group", "is for Kafka"),
+    ] {
+        let error = load(&format!("[sources.connections]\nshop = {{type = 'nats', {keys}}}")).unwrap_err();
+        let is_told = error.contains(&format!("sources.connections.shop.{key}")) && error.contains(words);
+        assert!(is_told && !error.contains("s3cret"), "{error}");
+    }
+}

@@ -23,7 +23,7 @@ pub(super) fn of(config: &Config, written: &Written) -> Vec<ConfigError> {
         warnings.extend(wrong.map(|what| ConfigError::new(key, format!("{what}. No node reaches it as it is"))));
     }
     if config.public.listen.is_some() && config.public.url.is_none() {
-        let message = "has no effect without `public.url`: no message has a link to it";
+        let message = "has no `public.url` beside it: events are taken there, but no message has a link to it";
         warnings.push(ConfigError::new("public.listen", message));
     }
     if config.public.is_plaintext() {

@@ -1,7 +1,7 @@
 //! Whether a set may be published. Whoever publishes asks here, and so does whoever wants to know what a publish would do, so that
 //! nobody is shown what is refused later.
 
-use baton_journey::document::{Document, overlay};
+use baton_journey::document::{Document, Kind, overlay};
 use baton_journey::parse::parse_all;
 use baton_journey::publish::{check_dates, check_format, check_migrations};
 use baton_journey::source::Source;
@@ -52,9 +52,18 @@ impl DefinitionStore {
         check_dates(&changed, &compiled.definitions).map_err(|errors| invalid(&errors))?;
         let format = self.format().await.map_err(|error| unavailable(&error))?;
         check_format(&changed, format).map_err(|errors| invalid(&errors))?;
-        let warnings = self.check_links(&compiled, &whole, &changed)?;
+        let mut warnings = self.check_links(&compiled, &whole, &changed)?;
+        warnings
+            .extend(compiled.definitions.event_sources.values().filter_map(|source| self.source_means.warning(source)));
         Ok(Checked { compiled, next, changed, unchanged, warnings })
     }
+}
+
+/// The ids of the sources of events in files that were checked.
+pub(crate) fn source_ids(files: &[DocumentSource]) -> Vec<String> {
+    let files: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+    let documents = parse_all(&files).unwrap_or_default().into_iter();
+    documents.filter(|document| document.kind == Kind::Source).map(|document| document.id).collect()
 }
 
 /// Of the changes, those that are new or say something else than what is published, and how many are not.

@@ -18,8 +18,8 @@ use baton_shard::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use baton_shard::gate::Gate;
 use baton_storage::priority::at_low_priority;
 use baton_storage::records::{
-    LinkKey, ReadError, has_customers, restored, restored_write, shard_rows, shared_rows, take_kill_switches,
-    take_link_key,
+    LinkKey, ReadError, has_customers, indexed_write, offset_rows, restored, restored_write, shard_rows, shared_rows,
+    take_kill_switches, take_link_key,
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -41,6 +41,7 @@ impl Backups for Gateway {
             let (replica, ranges) = match part {
                 Part::Documents => (self.system.replica(), shared_rows().to_vec()),
                 Part::Shard(shard) => (self.replica(shard)?, vec![shard_rows()]),
+                Part::Offsets(shard) => (self.replica(shard)?, vec![offset_rows()]),
             };
             let confirmed = timeout(CONFIRM_WAIT_MAX, replica.confirm_leadership()).await.map_err(unavailable);
             let confirmed = confirmed.and_then(|confirmed| confirmed.map_err(unavailable));
@@ -64,7 +65,8 @@ impl Backups for Gateway {
             let damaged = |error| refused(format!("the piece is damaged: {error}"));
             let chunk = Chunk::of_bytes(piece.rows.clone()).map_err(damaged)?;
             let mut rows = chunk.rows().map_err(damaged)?;
-            let ranges = if piece.part == Part::Documents { shared_rows().to_vec() } else { vec![shard_rows()] };
+            let ranges =
+                if piece.part == Part::Documents { shared_rows().to_vec() } else { vec![shard_rows(), offset_rows()] };
             rows.retain(|row| ranges.iter().any(|range| range.contains(&row.key)));
             let damaged = |error| refused(format!("the piece is damaged: {error}"));
             let link_key = take_link_key(&mut rows).map_err(damaged)?;
@@ -85,7 +87,9 @@ impl Backups for Gateway {
                     }
                     self.restore_documents(&piece, rows, chunk.last.then_some(switches)).await
                 }
-                Part::Shard(shard) => restore_shard(self.replica(shard)?, self.activate(&piece), &piece, rows).await,
+                Part::Shard(shard) | Part::Offsets(shard) => {
+                    restore_shard(self.replica(shard)?, self.activate(&piece), &piece, rows).await
+                }
             }
         };
         restore.boxed()
@@ -175,6 +179,8 @@ async fn restore_shard(
             return Err(refused(reason.to_owned()));
         }
     }
+    // The backup may be from before the index, or from the midst of its making.
+    writes.push(indexed_write(None));
     let Gate { definitions_version, at, .. } = piece.as_of;
     match replica.propose(Entry::Batch(Batch { epoch, seq: Seq(1), definitions_version, at, writes })).await {
         Ok(Applied::Taken) => Ok(()),

@@ -1,6 +1,7 @@
 //! Questions about one customer, from the committed rows of its shard; stale ones, from what of them is applied here.
 
 use baton_customer::{Answer, Asked, AttemptOutcome, Command, Customer, Enrolment, HistoryRow, Input, Parked, Waiting};
+use baton_model::address::Address;
 use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::profile::Pause;
@@ -8,10 +9,10 @@ use baton_model::text_id::{CustomerId, Owner};
 use baton_model::value::Fields;
 use baton_ports::gateway::{
     Aged, AskError, CustomerView, Customers, EnrolmentView, ExplainSubject, Explanation, MemberFilter, MemberPage,
-    ParkingView, PauseRequest, ReadLevel, SegmentView, Timeline, TimelineEntry, TimelineFact,
+    ParkingView, PauseRequest, ReadLevel, Searched, SegmentView, Timeline, TimelineEntry, TimelineFact,
 };
 use baton_ports::record_store::Records;
-use baton_storage::records::{ReadError, decision_records, inputs, load_customer};
+use baton_storage::records::{ReadError, backlog, decision_records, inputs, load_customer};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
@@ -24,7 +25,13 @@ impl Customers for Gateway {
             let found = self.customer_at(level, &customer).await?;
             let cluster = self.system.topology().cluster.clone();
             let fallback_zone = cluster.map_or_else(|| "UTC".to_owned(), |cluster| cluster.fallback_zone);
-            Ok(found.map(|customer| view(&customer, self.definitions.version(), fallback_zone)))
+            let mut found = found.map(|customer| view(&customer, self.definitions.version(), fallback_zone));
+            if let Some(parking) = &mut found.answer.parking {
+                let id = customer.clone();
+                let numbers = self.read_at(level, &customer, move |records| backlog(records, &id)).await?.answer;
+                parking.stored_events = numbers.end - numbers.start;
+            }
+            Ok(found)
         };
         get.boxed()
     }
@@ -91,6 +98,10 @@ impl Customers for Gateway {
     fn members(&self, filter: MemberFilter) -> BoxFuture<'_, Result<MemberPage, AskError>> {
         self.list_members(filter).boxed()
     }
+
+    fn holders(&self, addresses: Vec<Address>) -> BoxFuture<'_, Result<Searched, AskError>> {
+        self.find_holders(addresses).boxed()
+    }
 }
 
 impl Gateway {
@@ -146,7 +157,12 @@ fn view(customer: &Customer, version: DefinitionsVersion, fallback_zone: String)
 }
 
 fn parking_view(parked: &Parked) -> ParkingView {
-    ParkingView { since: parked.since, dead_letter: parked.dead_letter.clone(), version: parked.version }
+    ParkingView {
+        since: parked.since,
+        dead_letter: parked.dead_letter.clone(),
+        version: parked.version,
+        stored_events: 0,
+    }
 }
 
 fn enrolment_view(enrolment: &Enrolment) -> EnrolmentView {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use baton_model::event::EventWarning;
 use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::{EventAnswer, Events, IngestEvent, RetryReason};
+use baton_ports::gateway::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_telemetry::Bound;
 use futures::FutureExt;
@@ -32,7 +32,7 @@ struct Odd {
 }
 
 impl Events for Gateway {
-    fn ingest(&self, events: Vec<IngestEvent>) -> BoxFuture<'_, Vec<EventAnswer>> {
+    fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>> {
         let count = events.len();
         if self.readiness.disk_is_low() {
             self.metrics.refusal(Bound::DiskSpace);
@@ -46,7 +46,7 @@ impl Events for Gateway {
             part.events.push(event);
         }
         let ingest = async move {
-            let answered = join_all(parts.into_iter().map(|(shard, part)| self.ingest_part(shard, part))).await;
+            let answered = join_all(parts.into_iter().map(|(shard, part)| self.ingest_part(shard, part, parked))).await;
             let mut answers = vec![EventAnswer::Unknown; count];
             for (place, answer) in answered.into_iter().flatten() {
                 answers[place] = answer;
@@ -58,14 +58,14 @@ impl Events for Gateway {
 }
 
 impl Gateway {
-    async fn ingest_part(&self, shard: ShardId, part: Part) -> Vec<(usize, EventAnswer)> {
+    async fn ingest_part(&self, shard: ShardId, part: Part, parked: WhenParked) -> Vec<(usize, EventAnswer)> {
         let Part { places, events } = part;
         let Some(served) = self.shards.get(shard) else {
             let refused = EventAnswer::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
             return places.into_iter().map(|place| (place, refused.clone())).collect();
         };
         let odd = self.odd(&events);
-        let mut answers = served.handle.ingest(events).await;
+        let mut answers = served.handle.ingest(events, parked).await;
         for Odd { index, customer, warnings } in odd {
             if let Some(EventAnswer::Accepted(taken)) = answers.get_mut(index) {
                 for warning in &warnings {

@@ -51,12 +51,14 @@ use crate::leadership::ShardLeadership;
 use crate::peer_watch::PeerWatch;
 use crate::providers::Providers;
 use crate::readiness::NodeReadiness;
+use crate::sources::Means;
 use crate::start_error::StartError;
 use crate::vitals::{Vitals, watch_disk};
 
 /// Refuses what [`start`] would refuse of a configuration, as far as that needs no folder to be opened and no port.
 pub(super) fn check(config: &Config) -> Result<(), StartError> {
     Providers::of(&config.delivery)?;
+    Means::of(config)?;
     load_certificates(config)?;
     birth::check(config)
 }
@@ -64,6 +66,7 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
 /// Starts a node and returns when its servers listen.
 pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, StartError> {
     let providers = Providers::of(&config.delivery)?;
+    let source_means = Means::of(&config)?;
     let certificates = load_certificates(&config)?;
     open_files::allow()?;
     let _held_until_servers_listen = free_ports::hold(&mut config)?;
@@ -78,7 +81,7 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     let (clocks, peer_watch) = context.clocks.compare(&system, &raft, &disk.readiness, &context.background);
     context.clocks.follow(&system, &context.background);
     let has_links = context.config.public.url.is_some();
-    let definitions = DefinitionStore::new(Arc::clone(&system), context.clock(), has_links);
+    let definitions = DefinitionStore::new(Arc::clone(&system), context.clock(), has_links, Arc::clone(&source_means));
     definitions.load().await?;
 
     let StartedShards { shards, arbiters, providers } =
@@ -87,7 +90,7 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     disk.readiness.started(leadership.clone());
 
     let vitals = vitals(&context, &leadership, &disk.readiness, peer_watch);
-    let gateway = gateway::over(&context, &raft.peers, vitals, definitions, &disk, providers);
+    let gateway = gateway::over(&context, &raft.peers, vitals, definitions, &disk, providers, source_means);
     let asked = Arc::downgrade(&gateway);
     context.metrics.ask_node(move || Some(asked.upgrade()?.vitals.state()));
     let servers = servers::open(&context, &raft, &gateway, &leadership, web)?;

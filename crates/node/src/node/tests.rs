@@ -46,7 +46,7 @@ async fn documents_are_compiled_for_the_history_of_the_cluster_before_the_node_k
     let (group, clock) = (node.leadership.system.group().clone(), Arc::new(WallClock::default()));
     let system = SystemGroup::new(group, clock.clone(), node.leadership.system.node());
     assert_eq!(system.topology().cluster, None);
-    let definitions = DefinitionStore::new(system, clock, false);
+    let definitions = DefinitionStore::new(system, clock, false, Arc::default());
     let sources = vec![DocumentSource { name: "long.yaml".to_owned(), text: LONG.to_owned() }];
     let applied =
         definitions.apply(&ApplyRequest { sources, dry_run: false, wait: false, by: "ada".to_owned() }).await.unwrap();

@@ -24,6 +24,8 @@ pub enum Part {
     Documents,
     /// The customers of a shard.
     Shard(ShardId),
+    /// How far the partitions of a shard are read. Its pieces are given back among those of the shard.
+    Offsets(ShardId),
 }
 
 /// The rows of a part.

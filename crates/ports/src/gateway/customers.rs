@@ -1,5 +1,6 @@
 //! Asking about one customer, and holding one.
 
+use baton_model::address::Address;
 use baton_model::attempted::Attempted;
 use baton_model::decision::{Check, DecisionRecord};
 use baton_model::history::{InputNumber, StoredEvent};
@@ -48,6 +49,41 @@ pub trait Customers: Send + Sync {
 
     /// Who is in a segment, in order of shard and id.
     fn members(&self, filter: MemberFilter) -> BoxFuture<'_, Result<MemberPage, AskError>>;
+
+    /// Who has each of these addresses in the shards that this node leads.
+    fn holders(&self, addresses: Vec<Address>) -> BoxFuture<'_, Result<Searched, AskError>>;
+}
+
+/// Finds customers in the whole cluster.
+pub trait AddressBook: Send + Sync {
+    /// Who has each of these addresses, in their order. It sees every event that was answered before; the error says why nobody can tell now.
+    fn find(&self, addresses: Vec<Address>) -> BoxFuture<'_, Result<Vec<Holders>, String>>;
+}
+
+/// What some shards know of addresses.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Searched {
+    /// In the order of the addresses.
+    pub holders: Vec<Holders>,
+    /// The shards.
+    pub shards: Vec<ShardId>,
+}
+
+/// The customers with one address: the first [`Holders::MAX`] by id.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Holders(pub Vec<CustomerId>);
+
+impl Holders {
+    /// More than a household has. An address that more share is a placeholder.
+    pub const MAX: usize = 20;
+
+    /// Adds those of other shards.
+    pub fn add(&mut self, more: Vec<CustomerId>) {
+        self.0.extend(more);
+        self.0.sort();
+        self.0.dedup();
+        self.0.truncate(Self::MAX);
+    }
 }
 
 /// A segment.
@@ -112,6 +148,8 @@ pub struct ParkingView {
     pub dead_letter: String,
     /// The documents under which the decisions failed.
     pub version: DefinitionsVersion,
+    /// The events that wait for the customer.
+    pub stored_events: u64,
 }
 
 /// One live run through a journey.

@@ -12,7 +12,16 @@ use futures::future::BoxFuture;
 pub trait Events: Send + Sync {
     /// Takes a batch and answers each event, in the order of the batch. Events of one customer are decided in that order;
     /// once one of a customer could not be taken, the later ones of that customer are answered `retry: predecessor`.
-    fn ingest(&self, events: Vec<IngestEvent>) -> BoxFuture<'_, Vec<EventAnswer>>;
+    fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>>;
+}
+
+/// What becomes of the events of a parked customer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WhenParked {
+    /// The sender keeps them: `retry: customer_parked`.
+    Retry,
+    /// The shard stores them in order, and they count as accepted. For senders that cannot hold one customer back.
+    Store,
 }
 
 /// One event of one customer.

@@ -104,6 +104,7 @@ fn parking(view: &ParkingView) -> pb::Parking {
         since: Some(instant::to_pb(view.since)),
         dead_letter: view.dead_letter.clone(),
         definitions_version: view.version.0,
+        stored_events: view.stored_events,
     }
 }
 

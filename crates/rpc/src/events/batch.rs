@@ -1,6 +1,6 @@
 //! One batch: what is no event is answered at once, the rest goes to the leaders of its shards, and the answers keep the order.
 
-use baton_ports::gateway::{EventAnswer, IngestEvent};
+use baton_ports::gateway::{EventAnswer, IngestEvent, WhenParked};
 use baton_wire::event::{CustomerEvent, EventError};
 use baton_wire::pb::v1 as pb;
 
@@ -18,7 +18,7 @@ pub(super) fn parse(message: pb::Event) -> Parsed {
 }
 
 /// Takes a batch and answers each event in its order. Events that were not answered within the deadline may have been taken.
-pub(super) async fn take(router: &Router, batch: Vec<Parsed>, deadline: Deadline) -> Taken {
+pub(super) async fn take(router: &Router, batch: Vec<Parsed>, parked: WhenParked, deadline: Deadline) -> Taken {
     let mut events = Vec::with_capacity(batch.len());
     let mut answers = Vec::with_capacity(batch.len());
     for parsed in batch {
@@ -30,7 +30,7 @@ pub(super) async fn take(router: &Router, batch: Vec<Parsed>, deadline: Deadline
             Err(error) => answers.push(Some(answer::rejected(error))),
         }
     }
-    let Taken { answers: taken, hints } = router.take(events, deadline).await;
+    let Taken { answers: taken, hints } = router.take(events, parked, deadline).await;
     let mut taken = taken.into_iter();
     let answer = |edge: Option<EventAnswer>| edge.or_else(|| taken.next()).unwrap_or(EventAnswer::Unknown);
     Taken { answers: answers.into_iter().map(answer).collect(), hints }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::{EventAnswer, Events, IngestEvent, RetryReason};
+use baton_ports::gateway::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::v1 as pb;
@@ -54,12 +54,12 @@ enum Destination {
 
 impl Router {
     /// Takes a batch. Events that were not answered within the deadline may have been taken.
-    pub(crate) async fn take(&self, events: Vec<IngestEvent>, deadline: Deadline) -> Taken {
+    pub(crate) async fn take(&self, events: Vec<IngestEvent>, parked: WhenParked, deadline: Deadline) -> Taken {
         let mut answers = vec![EventAnswer::Unknown; events.len()];
         let mut hints = Vec::new();
         let asked = self.split(events).into_iter().map(|part| async move {
             let Part { route, places, shards, events } = part;
-            (places, self.ask(route, shards, events, deadline).await)
+            (places, self.ask(route, shards, events, parked, deadline).await)
         });
         for (places, taken) in join_all(asked).await {
             debug_assert_eq!(places.len(), taken.answers.len(), "each event is answered");
@@ -106,6 +106,7 @@ impl Router {
         route: Route,
         shards: BTreeSet<ShardId>,
         events: Vec<IngestEvent>,
+        parked: WhenParked,
         deadline: Deadline,
     ) -> Taken {
         // Events without a leader go alone, by shard.
@@ -116,11 +117,11 @@ impl Router {
         match route {
             Route::Here => {
                 let count = events.len();
-                let answers = deadline.bound(self.local.ingest(events)).await;
+                let answers = deadline.bound(self.local.ingest(events, parked)).await;
                 let answers = answers.unwrap_or_else(|_| vec![EventAnswer::Unknown; count]);
                 Taken { answers, hints: Vec::new() }
             }
-            Route::Peer(node) => self.forward(node, &shards, events, deadline).await,
+            Route::Peer(node) => self.forward(node, &shards, events, parked, deadline).await,
             Route::NoLeader { after, .. } => {
                 Taken { answers: not_taken(&customers(&events), after), hints: Vec::new() }
             }
@@ -132,11 +133,13 @@ impl Router {
         node: PeerNode,
         shards: &BTreeSet<ShardId>,
         events: Vec<IngestEvent>,
+        parked: WhenParked,
         deadline: Deadline,
     ) -> Taken {
         let peer = self.way.peer(node);
         let customers = customers(&events);
-        let request = pb::IngestRequest { workspace: 0, events: events.into_iter().map(to_pb).collect() };
+        let (events, store_if_parked) = (events.into_iter().map(to_pb).collect(), parked == WhenParked::Store);
+        let request = pb::IngestRequest { workspace: 0, events, store_if_parked };
         let answered = peer.ask(deadline, request, method!(EventServiceClient::ingest)).await;
         let answers = match answered {
             Ok(response) => {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_ports::gateway::{EventAnswer, IngestEvent, RetryReason};
+use baton_ports::gateway::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
 use futures::future::BoxFuture;
@@ -204,7 +204,7 @@ impl Session {
         let mut asked = Vec::with_capacity(count);
         let slots = batch.into_iter().map(|waiting| self.slot(waiting, &mut asked)).collect();
         let router = Arc::clone(&self.router);
-        let answers = async move { router.take(asked, answer_by).await };
+        let answers = async move { router.take(asked, WhenParked::Retry, answer_by).await };
         Call { slots, answers: Box::pin(answers) }
     }
 

@@ -13,6 +13,7 @@ use baton_wire::pb::v1::definition_service_server::DefinitionServiceServer;
 use baton_wire::pb::v1::event_service_server::EventServiceServer;
 use baton_wire::pb::v1::journey_service_server::JourneyServiceServer;
 use baton_wire::pb::v1::message_service_server::MessageServiceServer;
+use baton_wire::pb::v1::source_service_server::SourceServiceServer;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tonic::body::Body;
@@ -33,10 +34,12 @@ use crate::forward::Way;
 use crate::journeys::JourneyService;
 use crate::messages::MessageService;
 use crate::observer::{NoObserver, Observer};
+use crate::own_calls::OwnCalls;
 use crate::peer::MESSAGE_BYTES_MAX;
 use crate::peer::aside::Aside;
 use crate::server::timed::Timed;
 use crate::services::Services;
+use crate::sources::SourceService;
 
 /// Who asks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,6 +88,7 @@ pub(crate) fn add(
             $service.max_decoding_message_size(request_bytes_max).max_encoding_message_size(response_bytes_max)
         };
     }
+    let own_calls = OwnCalls::new(&services);
     let Services {
         events,
         definitions,
@@ -92,6 +96,7 @@ pub(crate) fn add(
         messages,
         approvals,
         journeys,
+        sources,
         cluster,
         membership,
         placement,
@@ -117,6 +122,7 @@ pub(crate) fn add(
         .add(bounded!(MessageServiceServer::new(MessageService { messages, way: way.clone() })))
         .add(bounded!(ApprovalServiceServer::new(ApprovalService { approvals, way: way.clone() })))
         .add(bounded!(JourneyServiceServer::new(JourneyService { journeys, way: way.clone() })))
+        .add(bounded!(SourceServiceServer::new(SourceService { sources, calls: own_calls, way: way.clone() })))
         .add(bounded!(BackupServiceServer::new(BackupService { backups, way: way.clone() })))
         .add(bounded!(AccessServiceServer::new(AccessService { access, way: way.clone() })))
         .add(bounded!(ClusterServiceServer::new(ClusterService { cluster, membership, placement, gatekeeper, way })));

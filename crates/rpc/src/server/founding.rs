@@ -19,6 +19,7 @@ use baton_wire::pb::v1::definition_service_server::DefinitionServiceServer;
 use baton_wire::pb::v1::event_service_server::EventServiceServer;
 use baton_wire::pb::v1::journey_service_server::JourneyServiceServer;
 use baton_wire::pb::v1::message_service_server::MessageServiceServer;
+use baton_wire::pb::v1::source_service_server::SourceServiceServer;
 use futures::future::BoxFuture;
 use tonic::body::Body;
 use tonic::codegen::{Service, http};
@@ -38,6 +39,7 @@ use crate::definitions::DefinitionService;
 use crate::events::EventService;
 use crate::journeys::JourneyService;
 use crate::messages::MessageService;
+use crate::sources::SourceService;
 use crate::status::{Failure, answer};
 
 /// Serves one address until a cluster is founded. After that the address is free for [`super::Server`].
@@ -76,6 +78,7 @@ impl FoundingServer {
                 .add_service(Absent::<EventServiceServer<EventService>>::new())
                 .add_service(Absent::<DefinitionServiceServer<DefinitionService>>::new())
                 .add_service(Absent::<CustomerServiceServer<CustomerService>>::new())
+                .add_service(Absent::<SourceServiceServer<SourceService>>::new())
                 .add_service(Absent::<MessageServiceServer<MessageService>>::new());
             let server = tonic::transport::Server::builder();
             let serve = Guard::of_callers(self.entrance).serve(server, routes.routes(), self.incoming, &drain);

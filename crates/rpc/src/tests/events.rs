@@ -11,7 +11,7 @@ use super::fixture::{Fixture, event, short};
 
 async fn ingest(fixture: &Fixture, events: Vec<Event>) -> Result<Vec<String>, Status> {
     let mut client = EventServiceClient::new(fixture.channel.clone());
-    let response = client.ingest(IngestRequest { workspace: 0, events }).await?.into_inner();
+    let response = client.ingest(IngestRequest { workspace: 0, store_if_parked: false, events }).await?.into_inner();
     Ok(response.results.iter().map(short).collect())
 }
 
@@ -79,7 +79,7 @@ async fn a_request_over_4_mib_is_refused_by_the_transport() {
 async fn another_workspace_is_refused_clearly() {
     let fixture = Fixture::start().await;
     let mut client = EventServiceClient::new(fixture.channel.clone());
-    let request = IngestRequest { workspace: 7, events: vec![event("a", "m", "buy")] };
+    let request = IngestRequest { workspace: 7, store_if_parked: false, events: vec![event("a", "m", "buy")] };
     let status = client.ingest(request).await.unwrap_err();
     assert_eq!(status.code(), Code::InvalidArgument);
     let violations = status.get_details_bad_request().unwrap().field_violations;
@@ -92,7 +92,7 @@ async fn what_is_not_answered_within_the_deadline_is_unknown_and_the_client_hear
     let fixture = Fixture::start().await;
     let mut client = EventServiceClient::new(fixture.channel.clone());
     let events = vec![event("a", "m1", "buy"), event("", "m2", "buy"), event("b", "m3", "hang")];
-    let mut request = Request::new(IngestRequest { workspace: 0, events });
+    let mut request = Request::new(IngestRequest { workspace: 0, store_if_parked: false, events });
     request.set_timeout(Duration::from_secs(1));
     let results = client.ingest(request).await.unwrap().into_inner().results;
     let results: Vec<_> = results.iter().map(short).collect();

@@ -79,6 +79,7 @@ pub(super) fn services(gateway: &Arc<Scripted>) -> Services {
         messages: gateway.clone(),
         approvals: gateway.clone(),
         journeys: gateway.clone(),
+        sources: gateway.clone(),
         cluster: gateway.clone(),
         membership: gateway.clone(),
         placement: gateway.clone(),

@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use baton_model::address::Address;
 use baton_model::decision::Tally;
 use baton_model::format::Format;
 use baton_model::history::InputNumber;
@@ -19,11 +20,12 @@ use baton_ports::gateway::{
     Aged, ApplyReport, ApplyRequest, ApprovalAnswer, ApprovalFilter, ApprovalPage, ApprovalView, Approvals, AskError,
     CheckReport, Cluster, ClusterError, ClusterSettings, ClusterView, CustomerView, Customers, Definitions,
     DefinitionsError, DiagnosticFile, DocumentFault, DocumentSource, DocumentView, EventAnswer, Events, ExplainSubject,
-    Explanation, IngestEvent, Invitation, JoinRequest, JoinToken, JourneyEnd, JourneyPreview, JourneyStats, Journeys,
-    MemberFilter, MemberPage, MessageContent, MessageFilter, MessageKind, MessagePage, MessagePlace, Messages,
-    NodeView, OutcomeReport, PauseRequest, Position, Preview, ReadLevel, Redelivery, ResendRequest, RetryReason,
-    SegmentView, SendView, ShardView, SimulateError, Simulated, Simulation, Staleness, TemplatePreview,
-    TemplateRequest, TestError, TestMessage, Tested, Timeline, TimelineEntry, TimelineFact,
+    Explanation, Holders, IngestEvent, Invitation, JoinRequest, JoinToken, JourneyEnd, JourneyPreview, JourneyStats,
+    Journeys, MemberFilter, MemberPage, MessageContent, MessageFilter, MessageKind, MessagePage, MessagePlace,
+    Messages, NodeView, OutcomeReport, PauseRequest, Position, Preview, ReadLevel, Redelivery, ResendRequest,
+    RetryReason, Searched, SegmentView, SendView, ShardView, SimulateError, Simulated, Simulation, Staleness,
+    TemplatePreview, TemplateRequest, TestError, TestMessage, Tested, Timeline, TimelineEntry, TimelineFact,
+    WhenParked,
 };
 use baton_ports::preview::{Hole, Preview as TextPreview};
 use baton_ports::readiness::{Obstacle, Readiness};
@@ -76,7 +78,7 @@ fn answer(event: &IngestEvent) -> EventAnswer {
 }
 
 impl Events for Scripted {
-    fn ingest(&self, events: Vec<IngestEvent>) -> BoxFuture<'_, Vec<EventAnswer>> {
+    fn ingest(&self, events: Vec<IngestEvent>, _: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>> {
         let ids = events.iter().map(|event| event.event.message_id.to_string()).collect();
         self.batches.lock().unwrap().push(ids);
         async move {
@@ -117,6 +119,12 @@ fn aged<T>(level: ReadLevel, customer: &CustomerId, answer: T) -> Aged<T> {
 }
 
 impl Customers for Scripted {
+    /// Leads the first shard, and knows nobody.
+    fn holders(&self, addresses: Vec<Address>) -> BoxFuture<'_, Result<Searched, AskError>> {
+        futures::future::ok(Searched { holders: vec![Holders::default(); addresses.len()], shards: vec![ShardId(0)] })
+            .boxed()
+    }
+
     fn get(&self, customer: CustomerId, level: ReadLevel) -> BoxFuture<'_, Result<Aged<CustomerView>, AskError>> {
         self.got.fetch_add(1, Ordering::SeqCst);
         async move {

@@ -25,6 +25,8 @@ pub(super) struct Lowering<'f> {
     pub(super) faults: &'f mut Faults,
     pub(super) reads: &'f mut Reads,
     pub(super) items: Vec<String>,
+    /// So many of the first `items` are no variables of loops, but all that a formula has.
+    pub(super) given: usize,
     pub(super) depth: u16,
 }
 
@@ -88,7 +90,11 @@ impl Lowering<'_> {
             let fields = names[1..].iter().map(|&field| field.to_owned()).collect();
             return Some(Node::Path(Path { root: Root::Item(depth), fields, text: names.join(".") }));
         }
-        match Path::resolve(names, self.place) {
+        let resolved = match &self.items[..self.given] {
+            [] => Path::resolve(names, self.place),
+            given => Err(format!("`{}` is no variable: write `{}`, or quote a text", names[0], given.join("`, `"))),
+        };
+        match resolved {
             Err(message) => {
                 let message = self.subtrahend(names).unwrap_or(message);
                 self.fault(message)
@@ -106,7 +112,7 @@ impl Lowering<'_> {
 
     /// What to write where a name with a `-` was read as a subtraction of these names.
     fn subtrahend(&self, names: &[&str]) -> Option<String> {
-        if VARIABLES.contains(&names[0]) {
+        if self.given == 0 && VARIABLES.contains(&names[0]) {
             return None;
         }
         let subtracted = names.join(".");

@@ -18,6 +18,11 @@ pub fn shard_rows() -> KeyRange {
     }
 }
 
+/// How far the partitions of a shard are read. A backup has them as they were before it read any customer.
+pub fn offset_rows() -> KeyRange {
+    KeyRange::prefix(key::prefix(key::Kind::Progress))
+}
+
 /// What every shard decides under, and what signs its links: the key of links, the published documents and the kill switches, in the system
 /// group. The kill switches come last: they count with the last piece of a backup.
 pub fn shared_rows() -> [KeyRange; 3] {

@@ -1,13 +1,13 @@
 //! The keys of rows: bytes that sort as they mean.
 
-use baton_customer::TimerKey;
+mod timers;
+
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, NodeId, SendId, ShardId, WorkspaceId};
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId};
-use baton_model::time::from_millis;
 use bytes::Bytes;
-use jiff::Timestamp;
 
 use super::shown_key::shown_key;
+pub(crate) use timers::{read_timer, timer, timers_from};
 
 /// The workspace of every row today.
 const WORKSPACE: WorkspaceId = WorkspaceId(0);
@@ -24,6 +24,8 @@ pub(crate) enum Kind {
     Timer = 0x20,
     /// A released send.
     Outbox = 0x21,
+    /// An event that waits for its parked customer.
+    Deferred = 0x22,
     /// A member of a segment.
     Member = 0x30,
     /// An enrolment that waits for a person.
@@ -32,10 +34,18 @@ pub(crate) enum Kind {
     SegmentSize = 0x32,
     /// What has become of the enrolments of a journey.
     Tally = 0x33,
+    /// A customer with an address.
+    Address = 0x34,
     /// The backup of which the shard's rows are.
     Restored = 0x38,
     /// How far the customers have looked at newly published documents.
     Adoption = 0x39,
+    /// How far addresses are indexed.
+    Indexed = 0x3a,
+    /// How far a partition is read.
+    Progress = 0x3b,
+    /// The last records of a partition that are no events.
+    Leftovers = 0x3c,
     /// A published document, in the system group.
     Document = 0x40,
     /// The cluster itself, in the system group.
@@ -84,7 +94,7 @@ pub struct MalformedKey {
 }
 
 impl MalformedKey {
-    fn new(kind: &'static str, key: &[u8]) -> Self {
+    pub(super) fn new(kind: &'static str, key: &[u8]) -> Self {
         Self { kind, key: shown_key(key) }
     }
 }
@@ -189,39 +199,6 @@ pub(crate) fn decision(customer: &CustomerId, number: u64) -> Bytes {
     let mut key = customer_prefix(Kind::Decision, customer);
     key.extend_from_slice(&number.to_be_bytes());
     key.into()
-}
-
-/// An armed timer.
-pub(crate) fn timer(due: Timestamp, customer: &CustomerId, timer: TimerKey) -> Bytes {
-    let mut key = timers_at(due);
-    put_text(&mut key, customer.as_str());
-    put_timer(&mut key, timer);
-    key.into()
-}
-
-/// What all timers of an instant begin with.
-fn timers_at(due: Timestamp) -> Vec<u8> {
-    timers_from(due.as_millisecond())
-}
-
-/// What sorts before all timers of an instant, in milliseconds from 1970, and after all timers of earlier ones.
-pub(crate) fn timers_from(millis: i64) -> Vec<u8> {
-    let mut key = prefix(Kind::Timer);
-    // Flipping the sign bit makes negative numbers sort before positive ones.
-    key.extend_from_slice(&(millis ^ i64::MIN).to_be_bytes());
-    key
-}
-
-/// Reads a timer's key.
-pub(crate) fn read_timer(key: &[u8]) -> Result<(Timestamp, CustomerId, TimerKey), MalformedKey> {
-    let start = prefix(Kind::Timer).len();
-    let read = || {
-        let due = key.get(start..start + 8)?.try_into().ok()?;
-        let due = from_millis(i64::from_be_bytes(due) ^ i64::MIN);
-        let (customer, end) = take_customer(key, start + 8)?;
-        Some((due, customer, take_timer(key.get(end..)?)?))
-    };
-    read().ok_or_else(|| MalformedKey::new("timer", key))
 }
 
 /// A released send.
@@ -350,50 +327,14 @@ pub(crate) fn shard(shard: ShardId) -> Bytes {
 }
 
 /// A text and the 0x00 that ends it: identifiers hold no control characters.
-fn put_text(key: &mut Vec<u8>, text: &str) {
+pub(super) fn put_text(key: &mut Vec<u8>, text: &str) {
     key.extend_from_slice(text.as_bytes());
     key.push(0);
 }
 
-fn take_customer(key: &[u8], start: usize) -> Option<(CustomerId, usize)> {
+pub(super) fn take_customer(key: &[u8], start: usize) -> Option<(CustomerId, usize)> {
     let rest = key.get(start..)?;
     let len = rest.iter().position(|byte| *byte == 0)?;
     let customer = CustomerId::new(std::str::from_utf8(&rest[..len]).ok()?).ok()?;
     Some((customer, start + len + 1))
-}
-
-/// The tags keep the order of [`TimerKey`]: at one instant, a customer's timers fire in it.
-fn put_timer(key: &mut Vec<u8>, timer: TimerKey) {
-    let (tag, enrolment) = match timer {
-        TimerKey::PauseEnd => (1, None),
-        TimerKey::Segments => (2, None),
-        TimerKey::Step(enrolment) => (3, Some(enrolment)),
-        TimerKey::WaitFlip(enrolment) => (4, Some(enrolment)),
-        TimerKey::ExitFlip(enrolment) => (5, Some(enrolment)),
-        TimerKey::MaxAge(enrolment) => (6, Some(enrolment)),
-        TimerKey::Sends => (7, None),
-        TimerKey::Retention => (8, None),
-        TimerKey::Invitations => (9, None),
-    };
-    key.push(tag);
-    if let Some(enrolment) = enrolment {
-        key.extend_from_slice(&enrolment.0.to_be_bytes());
-    }
-}
-
-fn take_timer(bytes: &[u8]) -> Option<TimerKey> {
-    let (tag, rest) = bytes.split_first()?;
-    let enrolment = rest.try_into().ok().map(|id| EnrolmentId(u128::from_be_bytes(id)));
-    match (tag, enrolment, rest.is_empty()) {
-        (1, None, true) => Some(TimerKey::PauseEnd),
-        (2, None, true) => Some(TimerKey::Segments),
-        (3, Some(enrolment), _) => Some(TimerKey::Step(enrolment)),
-        (4, Some(enrolment), _) => Some(TimerKey::WaitFlip(enrolment)),
-        (5, Some(enrolment), _) => Some(TimerKey::ExitFlip(enrolment)),
-        (6, Some(enrolment), _) => Some(TimerKey::MaxAge(enrolment)),
-        (7, None, true) => Some(TimerKey::Sends),
-        (8, None, true) => Some(TimerKey::Retention),
-        (9, None, true) => Some(TimerKey::Invitations),
-        _ => None,
-    }
 }

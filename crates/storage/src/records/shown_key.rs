@@ -8,6 +8,9 @@ use super::key::{Kind, prefix};
 /// In hexadecimal digits, with the pseudonym in the place of a customer id. The key may be malformed.
 pub(super) fn shown_key(key: &[u8]) -> String {
     let hex = |bytes: &[u8]| format!("{:x}", Bytes::copy_from_slice(bytes));
+    if key.first() == Some(&(Kind::Address as u8)) {
+        return format!("{}({})", hex(&key[..1]), Pseudonym::of(key));
+    }
     let Some((before, rest)) = start_of_customer(key).and_then(|start| key.split_at_checked(start)) else {
         return hex(key);
     };
@@ -17,7 +20,7 @@ pub(super) fn shown_key(key: &[u8]) -> String {
 
 /// Where the id of the customer begins, if keys of this kind have one.
 fn start_of_customer(key: &[u8]) -> Option<usize> {
-    let kinds = [Kind::Customer, Kind::Decision, Kind::Approval, Kind::Timer, Kind::Member];
+    let kinds = [Kind::Customer, Kind::Decision, Kind::Approval, Kind::Timer, Kind::Member, Kind::Deferred];
     let kind = kinds.into_iter().find(|kind| key.first() == Some(&(*kind as u8)))?;
     let start = prefix(kind).len();
     Some(match kind {

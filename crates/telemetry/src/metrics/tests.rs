@@ -35,6 +35,9 @@ fn used() -> Metrics {
     metrics.disks_put_back.inc();
     metrics.call("CustomerService/Get", "not_found", 0.002);
     metrics.access.refusal("no_key");
+    let source = "shop".parse().unwrap();
+    metrics.sources.count(&source, baton_model::source::SourceCounts { events: 4, ..Default::default() }, 1);
+    metrics.sources.set(&source, SourceState { is_failing: true, lag: 7, lost: 2 });
     metrics.ask_node(|| Some(state()));
     metrics
 }
@@ -57,7 +60,7 @@ fn state() -> NodeState {
 }
 
 /// Family, type, unit, help, and one line that it has after [`used`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 48] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 52] = [
     (
         "access_refusals",
         "counter",
@@ -72,6 +75,34 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 48] = [
         "seconds",
         "When the certificate of the node ends, since 1970; 0 without one.",
         "certificate_expiry_timestamp_seconds 0",
+    ),
+    (
+        "source_items",
+        "counter",
+        "",
+        "What came from sources, by source and result.",
+        "source_items_total{source=\"shop\",result=\"event\"} 4",
+    ),
+    (
+        "source_failing",
+        "gauge",
+        "",
+        "Whether something keeps a source from working: 1 or 0.",
+        "source_failing{source=\"shop\"} 1",
+    ),
+    (
+        "source_lag_records",
+        "gauge",
+        "",
+        "Records that are not taken yet, by source.",
+        "source_lag_records{source=\"shop\"} 7",
+    ),
+    (
+        "source_lost_records",
+        "gauge",
+        "",
+        "Records found gone before they were read within the last day, by source.",
+        "source_lost_records{source=\"shop\"} 2",
     ),
     ("events", "counter", "", "Events answered, by result.", "events_total{result=\"accepted\"} 5"),
     (

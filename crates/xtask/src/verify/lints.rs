@@ -17,12 +17,12 @@ use serde_json::Value;
 use crate::stage::cargo_in;
 
 /// What a person types to see the same lints.
-pub const REPEATED_BY: &str = "cargo clippy --workspace --all-targets --locked -- -D warnings";
+pub const REPEATED_BY: &str = "cargo clippy --workspace --all-targets --all-features --locked -- -D warnings";
 
 /// Whether everything compiles without a warning. Each is printed.
 pub fn run(root: &Path) -> anyhow::Result<bool> {
     let mut build = linted(root);
-    build.args(["build", "--workspace", "--all-targets", "--locked", "--keep-going"]);
+    build.args(["build", "--workspace", "--all-targets", "--all-features", "--locked", "--keep-going"]);
     let mut build = build
         .arg("--message-format=json-diagnostic-rendered-ansi")
         .stdout(Stdio::piped())

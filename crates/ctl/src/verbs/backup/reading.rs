@@ -1,10 +1,13 @@
 //! How a backup is read from a cluster, part by part.
 
+use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
+use baton_model::format::Format;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
+use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
 use tokio::time::sleep;
@@ -69,7 +72,11 @@ impl Reading {
         let settings = settings(connection).await?;
         let count = settings.shard_count;
         let bar = bar(count.into(), "{bar:30} {pos}/{len} shards {elapsed}");
-        let source = Source { reading: self, connection, to, older };
+        let mut source = Source { reading: self, connection, to, older, offsets: BTreeMap::new() };
+        if cluster(connection).await?.format >= Format::SOURCES.0 {
+            let offsets = stream::iter(0..count).map(|shard| source.read_offsets(shard));
+            source.offsets = offsets.buffer_unordered(self.at_once.get()).try_collect().await?;
+        }
         let read = stream::iter(0..count).map(|shard| source.read_shard(shard, &bar));
         let read: Vec<Option<Read>> = read.buffer_unordered(self.at_once.get()).try_collect().await?;
         let mut read: Vec<Read> = read.into_iter().flatten().collect();
@@ -92,6 +99,9 @@ struct Source<'a> {
     connection: &'a Connection,
     to: &'a Place,
     older: Option<&'a Whole>,
+    /// How far each shard had read its partitions before any customer was read here. Shards are read at different instants, so later offsets
+    /// could lie behind records whose events the backup lacks.
+    offsets: BTreeMap<u32, Vec<Bytes>>,
 }
 
 /// A part that is in the folder.
@@ -111,21 +121,32 @@ impl Source<'_> {
         Ok(read)
     }
 
-    async fn read_part(&self, shard: Option<u32>) -> Result<Read, Failure> {
-        let mut tries = 1;
-        loop {
-            match self.try_part(shard).await {
-                Err(failure) if failure.exit == Exit::Unavailable && tries < TRIES_MAX => tries += 1,
-                read => return read,
+    /// Those of a shard; none if no replica of it is left and that was to be expected.
+    async fn read_offsets(&self, shard: u32) -> Result<(u32, Vec<Bytes>), Failure> {
+        let read = async || {
+            let pieces = self.ask(Some(shard), true).await?.skip(1);
+            pieces.map_ok(|piece| piece.rows).map_err(broken_off).try_collect().await
+        };
+        match again(read).await {
+            Err(failure) if failure.exit == Exit::Unavailable && self.reading.survivors_of.is_some() => {
+                Ok((shard, Vec::new()))
             }
-            sleep(TRY_AGAIN_AFTER).await;
+            read => Ok((shard, read?)),
         }
     }
 
-    async fn try_part(&self, shard: Option<u32>) -> Result<Read, Failure> {
+    async fn read_part(&self, shard: Option<u32>) -> Result<Read, Failure> {
+        again(async || self.try_part(shard).await).await
+    }
+
+    async fn ask(&self, shard: Option<u32>, offsets: bool) -> Result<Streaming<admin::PartPiece>, Failure> {
         let call = async |node: baton_client::Node, request| node.backups().read_part(request).await;
-        let request = admin::ReadPartRequest { shard, survivors: self.reading.survivors_of.is_some() };
-        let mut pieces = self.connection.client().ask(request, call).await?;
+        let request = admin::ReadPartRequest { shard, survivors: self.reading.survivors_of.is_some(), offsets };
+        Ok(self.connection.client().ask(request, call).await?)
+    }
+
+    async fn try_part(&self, shard: Option<u32>) -> Result<Read, Failure> {
+        let mut pieces = self.ask(shard, false).await?;
         // It says where the part stands. The cluster reads on only as we do.
         let first = pieces.message().await.map_err(broken_off)?.unwrap_or_default();
         let mut part = part(shard, first.as_of, !first.unconfirmed);
@@ -133,7 +154,8 @@ impl Source<'_> {
             return Ok(Read { part: known, is_unchanged: true });
         }
         let mut file = self.to.write(&part.file)?;
-        match copy(&mut pieces, &mut file).await {
+        let offsets = shard.and_then(|shard| self.offsets.get(&shard)).cloned().unwrap_or_default();
+        match copy(&mut pieces, offsets, &mut file).await {
             Ok(()) => (part.bytes, part.sha256) = file.finish().await?,
             Err(failure) => {
                 file.abort().await;
@@ -168,9 +190,28 @@ fn part(shard: Option<u32>, as_of: Option<admin::AsOf>, confirmed: bool) -> Part
     }
 }
 
-async fn copy(pieces: &mut Streaming<admin::PartPiece>, file: &mut PartWriter<'_>) -> Result<(), Failure> {
+/// Reads again from the beginning while the node that is asked goes away.
+async fn again<T>(read: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Failure> {
+    let mut tries = 1;
+    loop {
+        match read().await {
+            Err(failure) if failure.exit == Exit::Unavailable && tries < TRIES_MAX => tries += 1,
+            read => return read,
+        }
+        sleep(TRY_AGAIN_AFTER).await;
+    }
+}
+
+async fn copy(
+    pieces: &mut Streaming<admin::PartPiece>,
+    offsets: Vec<Bytes>,
+    file: &mut PartWriter<'_>,
+) -> Result<(), Failure> {
     while let Some(piece) = pieces.message().await.map_err(broken_off)? {
         file.push(piece.rows).await?;
+    }
+    for piece in offsets {
+        file.push(piece).await?;
     }
     Ok(())
 }

@@ -5,18 +5,21 @@ use std::collections::BTreeMap;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::google;
 use baton_wire::pb::v1 as pb;
+use jiff::Timestamp;
 use serde_json::json;
 
 use crate::reading::when;
+use crate::verbs::source;
 use crate::{Answer, Connection, Exit, Failure};
 
 /// Replicas of a shard, if there are as many nodes.
 const REPLICAS: usize = 3;
 
-pub(super) async fn run(connection: &Connection) -> Result<Answer, Failure> {
+pub(super) async fn run(connection: &Connection, now: Timestamp) -> Result<Answer, Failure> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
-    let (findings, warnings) = (findings(&cluster), event_warnings(&cluster));
+    let (mut findings, warnings) = (findings(&cluster), event_warnings(&cluster));
+    findings.extend(source::status::findings(connection, now).await);
     let value = json!({"healthy": findings.is_empty(), "closed": cluster.closed, "findings": findings, "event_warnings": warnings});
     let is_healthy = findings.is_empty();
     let mut lines = findings;

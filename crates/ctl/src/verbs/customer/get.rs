@@ -92,8 +92,9 @@ fn text(customer: &pb::Customer, traits: &Value, pseudonym: Pseudonym) -> String
         facts.push(["held".to_owned(), format!("by {}", pause.by), pause.reason.clone()]);
     }
     if let Some(parking) = &customer.parking {
-        let why =
-            format!("since {}: decisions failed under version {}", when(parking.since), parking.definitions_version);
+        let pb::Parking { since, definitions_version, stored_events, .. } = parking;
+        let waiting = if *stored_events > 0 { format!("; {stored_events} events wait") } else { String::new() };
+        let why = format!("since {}: decisions failed under version {definitions_version}{waiting}", when(*since));
         facts.push(["parked".to_owned(), parking.dead_letter.clone(), why]);
     }
     if customer.next_deadline.is_some() {

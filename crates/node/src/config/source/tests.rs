@@ -259,7 +259,7 @@ fn what_has_no_effect_is_a_warning_with_what_was_meant() {
             "[node]\nadvertise_peer = 'http://node-1:7401'\n".to_owned(),
             "node.advertise_peer is `http://node-1:7401`: write `node-1:7401`",
         ),
-        ("[public]\nlisten = '0.0.0.0:7403'\n".to_owned(), "public.listen has no effect without `public.url`"),
+        ("[public]\nlisten = '0.0.0.0:7403'\n".to_owned(), "public.listen has no `public.url` beside it"),
         ("[public]\nurl = 'http://news.shop.example'\n".to_owned(), "public.url begins with `http://`"),
     ];
     for (toml, expected) in table {

@@ -13,6 +13,7 @@ use crate::event_warnings::EventWarnings;
 use crate::gateway::Gateway;
 use crate::links::Links;
 use crate::provider_health::ProviderHealth;
+use crate::sources::{Means, Seen};
 use crate::vitals::Vitals;
 
 pub(super) fn over(
@@ -22,6 +23,7 @@ pub(super) fn over(
     definitions: Arc<DefinitionStore>,
     disk: &Disk,
     providers: Arc<ProviderHealth>,
+    source_means: Arc<Means>,
 ) -> Arc<Gateway> {
     let (here, config) = (context.here(), &context.config);
     let (leadership, readiness) = (vitals.leadership.clone(), Arc::clone(&vitals.readiness));
@@ -53,6 +55,8 @@ pub(super) fn over(
         metrics: Arc::clone(&context.metrics),
         event_warnings: EventWarnings::default(),
         providers,
+        source_means,
+        sources_seen: Seen::default(),
         stepping: tokio::sync::Mutex::new(()),
     })
 }

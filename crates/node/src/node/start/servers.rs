@@ -19,6 +19,7 @@ use crate::leadership::ShardLeadership;
 use crate::observer::CallsObserver;
 use crate::preferences::CustomerPreferences;
 use crate::routing::Routes;
+use crate::sources::Sources;
 use crate::start_error::StartError;
 
 /// Servers that listen.
@@ -40,7 +41,8 @@ pub(super) fn open(
     let (config, background) = (&context.config.node, &context.background);
     let services = services(context, raft, gateway, leadership);
     let (cluster, inbox) = (context.cluster(), Arc::new(raft.groups.inbox()));
-    let world = world(context, gateway, &services)?;
+    let sources = Sources::new(Arc::clone(gateway), OwnCalls::new(&services));
+    let world = world(context, gateway, &services, &sources)?;
     let public = world.as_ref().map(HttpServer::address);
     let peer = PeerServices { cluster, inbox, api: services.clone(), calls: Handle::current() };
     let peer = PeerServer::bind(config.peer, peer)?;
@@ -49,12 +51,18 @@ pub(super) fn open(
     let peer = raft.threads.handle().spawn(ended("the peer server", peer.run(Box::pin(background.stopped()))));
     let rpc = tokio::spawn(ended("the gRPC server", rpc.run(Box::pin(background.stopped()))));
     let world = world.map(|world| tokio::spawn(web::run(world, background)));
+    background.spawn(sources.read_topics());
     let (http, web) = web.serves(Arc::clone(&gateway.readiness));
     Ok(Servers { grpc, http, public, running: [rpc, peer, web].into_iter().chain(world).collect() })
 }
 
-/// The pages for customers and the Segment API, if they are served here.
-fn world(context: &Context, gateway: &Arc<Gateway>, services: &Services) -> Result<Option<HttpServer>, StartError> {
+/// The pages for customers, the Segment API and webhooks, if they are served here.
+fn world(
+    context: &Context,
+    gateway: &Arc<Gateway>,
+    services: &Services,
+    sources: &Arc<Sources>,
+) -> Result<Option<HttpServer>, StartError> {
     let public = &context.config.public;
     let Some(address) = public.listen else { return Ok(None) };
     let preferences = CustomerPreferences {
@@ -69,6 +77,7 @@ fn world(context: &Context, gateway: &Arc<Gateway>, services: &Services) -> Resu
         request_max: Duration::from_secs(context.config.limits.request_seconds),
         preferences: Arc::new(preferences),
         intake: Arc::new(LibraryIntake { gateway: Arc::clone(gateway), calls: OwnCalls::new(services) }),
+        webhooks: Arc::clone(sources) as _,
     };
     Ok(Some(HttpServer::bind_public(address, context.guard.http_entrance(), public)?))
 }
@@ -81,6 +90,7 @@ fn services(context: &Context, raft: &Raft, gateway: &Arc<Gateway>, leadership: 
         messages: Arc::clone(gateway) as _,
         approvals: Arc::clone(gateway) as _,
         journeys: Arc::clone(gateway) as _,
+        sources: Arc::clone(gateway) as _,
         cluster: Arc::clone(gateway) as _,
         membership: Arc::clone(gateway) as _,
         placement: Arc::clone(gateway) as _,

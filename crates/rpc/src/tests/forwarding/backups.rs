@@ -12,7 +12,11 @@ async fn a_part_is_read_where_it_is_led_up_to_what_fails() {
     let two = Two::start().await;
     let mut client = BackupServiceClient::new(two.first.channel.clone());
     for (shard, rows) in [(Some(0), "Shard(ShardId(0))"), (Some(1), "Shard(ShardId(1))"), (None, "Documents")] {
-        let mut pieces = client.read_part(pb::ReadPartRequest { shard, survivors: false }).await.unwrap().into_inner();
+        let mut pieces = client
+            .read_part(pb::ReadPartRequest { shard, survivors: false, offsets: false })
+            .await
+            .unwrap()
+            .into_inner();
         let as_of = pieces.message().await.unwrap().unwrap().as_of.unwrap();
         assert_eq!((as_of.epoch, as_of.seq, as_of.definitions_version), (7, 2, 1));
         let piece = pieces.message().await.unwrap().unwrap();
@@ -20,7 +24,8 @@ async fn a_part_is_read_where_it_is_led_up_to_what_fails() {
         let error = pieces.message().await.unwrap_err();
         assert_eq!((error.code(), error.message()), (Code::Unavailable, "gone; try again"));
     }
-    let error = client.read_part(pb::ReadPartRequest { shard: Some(9), survivors: false }).await.unwrap_err();
+    let error =
+        client.read_part(pb::ReadPartRequest { shard: Some(9), survivors: false, offsets: false }).await.unwrap_err();
     assert_eq!((error.code(), error.message()), (Code::InvalidArgument, "shard: is 9: the cluster has shards 0 to 3"));
 }
 
@@ -28,9 +33,10 @@ async fn a_part_is_read_where_it_is_led_up_to_what_fails() {
 async fn a_part_without_a_leader_is_read_from_a_survivor_if_that_is_asked_for() {
     let two = Two::start_with(|routing| routing.lead(2, no_leader())).await;
     let mut client = BackupServiceClient::new(two.first.channel.clone());
-    let error = client.read_part(pb::ReadPartRequest { shard: Some(2), survivors: false }).await.unwrap_err();
+    let error =
+        client.read_part(pb::ReadPartRequest { shard: Some(2), survivors: false, offsets: false }).await.unwrap_err();
     assert_eq!(error.code(), Code::Unavailable);
-    let request = pb::ReadPartRequest { shard: Some(2), survivors: true };
+    let request = pb::ReadPartRequest { shard: Some(2), survivors: true, offsets: false };
     let first = client.read_part(request).await.unwrap().into_inner().message().await.unwrap().unwrap();
     assert!(first.unconfirmed && first.as_of.is_some(), "{first:?}");
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_ports::gateway::{EventAnswer, IngestEvent};
+use baton_ports::gateway::{EventAnswer, IngestEvent, WhenParked};
 use baton_ports::routing::Route;
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::google::{Kind, Struct, Value};
@@ -25,7 +25,8 @@ use crate::tests::scripted_cluster::{ScriptedRouting, no_leader, node};
 
 async fn ingest(fixture: &Fixture, events: Vec<Event>) -> (Vec<String>, Vec<RoutingHint>) {
     let mut client = EventServiceClient::new(fixture.channel.clone());
-    let response = client.ingest(IngestRequest { workspace: 0, events }).await.unwrap().into_inner();
+    let response =
+        client.ingest(IngestRequest { workspace: 0, store_if_parked: false, events }).await.unwrap().into_inner();
     (response.results.iter().map(short).collect(), response.hints)
 }
 
@@ -106,7 +107,8 @@ async fn events_wait_a_moment_for_whoever_is_being_elected() {
     let way = Way { routing: Arc::clone(&routing) as _, peers: channels(CLUSTER), port: Port::Public };
     let router = Router { local: Arc::new(Scripted::default()), way };
     let CustomerEvent { customer, event } = event("ada1", "m1", "buy").try_into().unwrap();
-    let taking = router.take(vec![IngestEvent { customer, event }], Deadline::after(Duration::from_secs(30)));
+    let taking =
+        router.take(vec![IngestEvent { customer, event }], WhenParked::Retry, Deadline::after(Duration::from_secs(30)));
     let election = async {
         tokio::time::sleep(Duration::from_millis(10)).await;
         routing.lead(1, Route::Peer(peer));
@@ -175,7 +177,7 @@ async fn streams_forward_as_batches_do() {
 async fn the_other_node_answers_before_the_time_of_the_caller_is_over() {
     let two = Two::start().await;
     let events = vec![event("ada1", "m1", "hang"), event("bob0", "m2", "buy")];
-    let mut request = Request::new(IngestRequest { workspace: 0, events });
+    let mut request = Request::new(IngestRequest { workspace: 0, store_if_parked: false, events });
     request.set_timeout(Duration::from_secs(1));
     let response = EventServiceClient::new(two.first.channel.clone()).ingest(request).await.unwrap().into_inner();
     let answers: Vec<_> = response.results.iter().map(short).collect();
@@ -199,7 +201,7 @@ async fn a_batch_of_the_largest_events_is_handed_on() {
     };
     // As many as a stream collects from requests that are each within their bound.
     let events = (0..1_000).map(event).collect();
-    let taken = router.take(events, Deadline::after(Duration::from_secs(30))).await;
+    let taken = router.take(events, WhenParked::Retry, Deadline::after(Duration::from_secs(30))).await;
     assert_eq!(taken.answers.len(), 1_000);
     assert!(taken.answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))), "{:?}", taken.answers[0]);
 }

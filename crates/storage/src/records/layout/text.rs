@@ -3,7 +3,7 @@
 use baton_model::encoding::put_text;
 use baton_model::text_id::{
     ChannelId, CorrelationKey, CustomerId, EventName, JourneyId, KeyName, MessageId, Owner, PolicyId, PurposeId,
-    SegmentId, StepId, TemplateId, TextIdError, TicketId, TopicId,
+    SegmentId, SourceId, StepId, TemplateId, TextIdError, TicketId, TopicId,
 };
 
 use super::latest::Latest;
@@ -55,7 +55,7 @@ macro_rules! text_ids {
     }};
 }
 
-text_ids!(new: CorrelationKey, CustomerId, KeyName, MessageId, Owner, TicketId);
+text_ids!(new: CorrelationKey, CustomerId, KeyName, MessageId, Owner, SourceId, TicketId);
 text_ids!(shared: ChannelId, EventName, JourneyId, PolicyId, PurposeId, SegmentId, StepId, TemplateId, TopicId);
 
 fn invalid(error: &TextIdError) -> Malformed {

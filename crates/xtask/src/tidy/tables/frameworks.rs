@@ -29,6 +29,8 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["clap"],                                                 &["baton", "baton-ctl", "baton-local-cluster", "xtask"]),
     row(&["clap_complete"],                                        &["baton"]),
     row(&["lettre", "standardwebhooks"],                           &["baton-channels"]),
+    row(&["async-nats"],                                           &["baton-brokers", "tests"]),
+    row(&["rdkafka"],                                              &["baton-brokers"]),
     row(&["object_store"],                                         &["baton-ctl"]),
     // ctl calls it through object_store alone, which leaves the choice of TLS to others.
     row(&["reqwest"],                                              &["baton-channels", "baton-ctl"]),

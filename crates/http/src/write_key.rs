@@ -7,7 +7,7 @@ use baton_model::access::KEY_PREFIX;
 use baton_ports::gatekeeper::Visit;
 
 /// The key: as the user of basic authentication, as a bearer token, or where Jitsu has it.
-pub(super) fn in_headers(headers: &HeaderMap) -> Option<String> {
+pub(crate) fn in_headers(headers: &HeaderMap) -> Option<String> {
     let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let authorization = header(AUTHORIZATION.as_str());
     let pair = authorization.and_then(basic).or_else(|| header("x-write-key").map(str::to_owned));

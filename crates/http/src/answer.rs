@@ -1,4 +1,4 @@
-//! Answers, in the form of Segment's. Libraries look at the status alone: they send again after 408, 429 and 5xx, and never after another 4xx.
+//! Answers to those who send events, in the form of Segment's. Libraries look at the status alone: they send again after 408, 429 and 5xx, and never after another 4xx.
 
 use std::time::Duration;
 
@@ -7,7 +7,9 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, X_CONTENT_TYP
 use axum::response::{IntoResponse, Response};
 use baton_model::access::Refusal;
 use baton_model::printable::one_line;
+use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper};
 use baton_ports::gateway::EventAnswer;
+use baton_ports::webhooks::WebhookError;
 use serde_json::{Value, json};
 
 use crate::guard::status_of;
@@ -20,12 +22,16 @@ const MESSAGE_CHARS_MAX: usize = 300;
 
 /// Why a request is not answered with 200.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Refused {
+pub(crate) enum Refused {
     #[error("there is no such call: POST to /v1/identify, track, page, screen, group, alias or batch")]
     NoCall,
     #[error(transparent)]
     Access(#[from] Refusal),
-    #[error("the body has more than {0} bytes: a call may have 32 KB, and a batch 500 KB")]
+    #[error(transparent)]
+    Webhook(#[from] WebhookError),
+    #[error(
+        "the body has more than {0} bytes: a call may have 32 KB, a batch 500 KB, and a request to a webhook 1 MiB"
+    )]
     TooLarge(usize),
     #[error("this `Content-Encoding` is not taken: send gzip, or none")]
     Encoding,
@@ -38,7 +44,7 @@ pub(super) enum Refused {
 }
 
 /// The answer to a request whose calls came to this. A rejected call does not fail its request: it would be rejected again.
-pub(super) fn of(answers: &[EventAnswer]) -> Result<Response, Refused> {
+pub(crate) fn of(answers: &[EventAnswer]) -> Result<Response, Refused> {
     let mut rejected = Vec::new();
     for (index, answer) in answers.iter().enumerate() {
         match answer {
@@ -59,7 +65,7 @@ pub(super) fn of(answers: &[EventAnswer]) -> Result<Response, Refused> {
     Ok(json(StatusCode::OK, &body))
 }
 
-pub(super) fn json(status: StatusCode, body: &Value) -> Response {
+pub(crate) fn json(status: StatusCode, body: &Value) -> Response {
     let headers =
         [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store"), (X_CONTENT_TYPE_OPTIONS, "nosniff")];
     (status, headers, format!("{body}\n")).into_response()
@@ -67,30 +73,50 @@ pub(super) fn json(status: StatusCode, body: &Value) -> Response {
 
 impl Refused {
     /// Its word among the refusals of the node. Events that are not taken yet are counted as events.
-    pub(super) fn reason(&self) -> Option<&'static str> {
+    fn reason(&self) -> Option<&'static str> {
         match self {
-            Self::NoCall | Self::NotYet { .. } => None,
+            Self::NoCall | Self::NotYet { .. } | Self::Webhook(WebhookError::NoSource | WebhookError::NotYet(_)) => {
+                None
+            }
+            Self::Webhook(WebhookError::Unsigned(_)) => Some("signature"),
             Self::Access(refusal) => Some(refusal.reason()),
             Self::TooLarge(_) => Some("too_large"),
             Self::Encoding => Some("compressed"),
-            Self::Malformed(_) => Some("malformed"),
+            Self::Malformed(_) | Self::Webhook(WebhookError::Unreadable(_)) => Some("malformed"),
             Self::Memory => Some("memory"),
         }
     }
 
-    pub(super) fn into_response(self) -> Response {
+    /// Counts it, and answers.
+    pub(crate) async fn tell(self, gatekeeper: &dyn Gatekeeper) -> Response {
+        if let Some(reason) = self.reason() {
+            gatekeeper.count(reason);
+        }
+        if matches!(self, Self::Access(Refusal::ManyFailures)) {
+            tokio::time::sleep(FAILURE_DELAY).await;
+        }
+        self.into_response()
+    }
+
+    fn into_response(self) -> Response {
         let status = match &self {
-            Self::NoCall => StatusCode::NOT_FOUND,
+            Self::NoCall | Self::Webhook(WebhookError::NoSource) => StatusCode::NOT_FOUND,
+            Self::Webhook(WebhookError::Unsigned(_)) => StatusCode::UNAUTHORIZED,
+            // After 429 Intercom sends nothing for up to two hours.
+            Self::Webhook(WebhookError::NotYet(_)) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Access(refusal) => status_of(refusal),
-            Self::TooLarge(_) | Self::Malformed(_) => StatusCode::BAD_REQUEST,
+            Self::TooLarge(_) | Self::Malformed(_) | Self::Webhook(WebhookError::Unreadable(_)) => {
+                StatusCode::BAD_REQUEST
+            }
             Self::Encoding => StatusCode::UNSUPPORTED_MEDIA_TYPE,
             Self::Memory | Self::NotYet { .. } => StatusCode::TOO_MANY_REQUESTS,
         };
         let (code, message) = match &self {
             Self::NoCall => ("no_call", self.to_string()),
+            Self::Webhook(WebhookError::NoSource) => ("no_source", self.to_string()),
             Self::Access(Refusal::NoKey) => (
                 "no_key",
-                "this call needs a write key: as the user of basic authentication, or as `writeKey`".to_owned(),
+                "this call needs a write key: as a bearer token or the user of basic authentication; to the Segment API also as `writeKey`".to_owned(),
             ),
             _ => (self.reason().unwrap_or("not_yet"), self.to_string()),
         };

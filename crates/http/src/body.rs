@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::time::Duration;
 
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_ENCODING, CONTENT_LENGTH};
 use baton_model::access::Refusal;
@@ -13,7 +13,7 @@ use futures::StreamExt;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-use super::answer::Refused;
+use crate::answer::Refused;
 
 /// What all requests in flight may have beyond the size of one call each. Further batches are told to come back; single calls and small
 /// batches never wait for large ones.
@@ -23,31 +23,38 @@ const BUDGET_BYTES: usize = 32 * 1024 * 1024;
 const READ_MAX: Duration = Duration::from_secs(20);
 
 /// The memory and the time that bodies may take.
-pub(super) struct Budget {
+pub(crate) struct Budget {
     bytes: Semaphore,
     read_max: Duration,
 }
 
 /// What one request holds of the budget.
-pub(super) struct Held<'b> {
+pub(crate) struct Held<'b> {
     budget: &'b Budget,
     bytes: SemaphorePermit<'b>,
 }
 
+/// A body that has arrived.
+pub(crate) struct Arrived {
+    pub(crate) unpacked: Bytes,
+    /// As it came, if that was packed.
+    pub(crate) packed: Option<Bytes>,
+}
+
 impl Budget {
-    pub(super) fn new(request_max: Duration) -> Self {
+    pub(crate) fn new(request_max: Duration) -> Self {
         Self { bytes: Semaphore::new(BUDGET_BYTES), read_max: request_max.min(READ_MAX) }
     }
 
     /// For a request that holds nothing yet.
-    pub(super) fn hold(&self) -> Held<'_> {
+    pub(crate) fn hold(&self) -> Held<'_> {
         Held { budget: self, bytes: self.bytes.try_acquire_many(0).expect("the semaphore is never closed") }
     }
 }
 
 impl Held<'_> {
-    /// The text of a body that has at most `bytes_max`, packed and unpacked. Only what has arrived is held, so a slow sender holds little.
-    pub(super) async fn read(&mut self, headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<String, Refused> {
+    /// A body that has at most `bytes_max`, packed and unpacked. Only what has arrived is held, so a slow sender holds little.
+    pub(crate) async fn read(&mut self, headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<Arrived, Refused> {
         let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
         let is_packed = match header(CONTENT_ENCODING).map(str::to_ascii_lowercase).as_deref() {
             None | Some("" | "identity") => false,
@@ -60,12 +67,16 @@ impl Held<'_> {
         }
         let arrived =
             timeout(self.budget.read_max, self.arrive(body, bytes_max)).await.map_err(|_| Refusal::Slow)??;
-        let bytes = if is_packed { unpack(&arrived, bytes_max)? } else { arrived };
-        String::from_utf8(bytes).map_err(|error| Refused::Malformed(format!("the body is not UTF-8: {error}")))
+        if !is_packed {
+            return Ok(Arrived { unpacked: arrived.into(), packed: None });
+        }
+        let unpacked = unpack(&arrived, bytes_max)?;
+        self.grow_to(arrived.len() + unpacked.len())?;
+        Ok(Arrived { unpacked: unpacked.into(), packed: Some(arrived.into()) })
     }
 
     /// The request takes so many bytes from now on.
-    pub(super) fn grow_to(&mut self, bytes: usize) -> Result<(), Refused> {
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Refused> {
         let more = bytes.saturating_sub(CALL_BYTES_MAX + self.bytes.num_permits());
         let more = u32::try_from(more).ok().and_then(|more| self.budget.bytes.try_acquire_many(more).ok());
         self.bytes.merge(more.ok_or(Refused::Memory)?);
@@ -104,7 +115,7 @@ mod tests {
         let mut large = budget.hold();
         large.grow_to(CALL_BYTES_MAX + BUDGET_BYTES).unwrap();
         assert!(matches!(read(CALL_BYTES_MAX + 1).await, Err(Refused::Memory)));
-        assert_eq!(read(CALL_BYTES_MAX).await.unwrap().len(), CALL_BYTES_MAX);
+        assert_eq!(read(CALL_BYTES_MAX).await.unwrap().unpacked.len(), CALL_BYTES_MAX);
         drop(large);
         assert!(read(CALL_BYTES_MAX + 1).await.is_ok());
     }

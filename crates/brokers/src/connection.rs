@@ -1,0 +1,67 @@
+//! Where a broker is, and how Baton shows who it is.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// How long a broker may take to answer a question.
+pub(crate) const ANSWER_MAX: Duration = Duration::from_secs(5);
+
+/// How long a fetch waits for a first record.
+pub(crate) const FETCH_WAIT: Duration = Duration::from_millis(200);
+
+/// One connection. It has no `Debug`, for the sake of its secrets.
+#[derive(Clone)]
+pub struct Connection {
+    /// As `host:port`. They tell of the others.
+    pub servers: Vec<String>,
+    /// Without it everything goes in plain text.
+    pub tls: Option<Tls>,
+    /// Who asks.
+    pub login: Login,
+    /// Kafka: the consumer group that is named. It is never joined, and has no offsets.
+    pub group: String,
+}
+
+/// Whom to trust, and what to show.
+#[derive(Clone, Default)]
+pub struct Tls {
+    /// A file of PEM; without one, the authorities of the machine.
+    pub authority: Option<PathBuf>,
+    /// The files of a client's certificate and of its key.
+    pub identity: Option<(PathBuf, PathBuf)>,
+}
+
+/// How Baton logs in.
+#[derive(Clone)]
+pub enum Login {
+    /// It does not.
+    Anonymous,
+    /// As a user.
+    Password {
+        /// Who.
+        user: String,
+        /// With what.
+        password: String,
+        /// Kafka: by which.
+        mechanism: Mechanism,
+    },
+    /// NATS: with a token.
+    Token(String),
+    /// NATS: with a `.creds` file.
+    Credentials(PathBuf),
+}
+
+/// A mechanism of SASL.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
+pub enum Mechanism {
+    /// `PLAIN`.
+    #[default]
+    #[serde(rename = "plain")]
+    Plain,
+    /// `SCRAM-SHA-256`.
+    #[serde(rename = "scram_sha_256")]
+    ScramSha256,
+    /// `SCRAM-SHA-512`.
+    #[serde(rename = "scram_sha_512")]
+    ScramSha512,
+}

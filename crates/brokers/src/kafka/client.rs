@@ -1,0 +1,127 @@
+//! A client of librdkafka: its settings, and what it says when something fails.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use baton_model::printable::one_line;
+use baton_ports::broker::BrokerError;
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::{ClientConfig, ClientContext};
+
+use crate::connection::{Connection, Login, Mechanism};
+
+/// So much of what librdkafka says is told.
+const REASON_CHARS_MAX: usize = 400;
+
+/// The most errors that are heard at once: a client makes a few a second.
+const ERRORS_MAX: usize = 1_000;
+
+/// As librdkafka's `CONFIGURATION.md` names them.
+const SETTINGS: [(&str, &str); 11] = [
+    ("client.id", "baton"),
+    ("isolation.level", "read_committed"),
+    ("enable.auto.commit", "false"),
+    ("enable.auto.offset.store", "false"),
+    // Records that are gone are to be counted, not skipped.
+    ("auto.offset.reset", "error"),
+    ("allow.auto.create.topics", "false"),
+    ("check.crcs", "true"),
+    ("enable.metrics.push", "false"),
+    ("socket.keepalive.enable", "true"),
+    // What is fetched ahead for one partition. When that is full, the default is to wait a second.
+    ("queued.max.messages.kbytes", "2048"),
+    ("fetch.queue.backoff.ms", "20"),
+];
+
+pub(super) fn config(connection: &Connection) -> ClientConfig {
+    let mut config = ClientConfig::new();
+    config.set("bootstrap.servers", connection.servers.join(",")).set_log_level(RDKafkaLogLevel::Warning);
+    for (name, value) in SETTINGS {
+        config.set(name, value);
+    }
+    let mut protocol = if connection.tls.is_some() { "ssl" } else { "plaintext" }.to_owned();
+    if let Login::Password { user, password, mechanism } = &connection.login {
+        let mechanism = match mechanism {
+            Mechanism::Plain => "PLAIN",
+            Mechanism::ScramSha256 => "SCRAM-SHA-256",
+            Mechanism::ScramSha512 => "SCRAM-SHA-512",
+        };
+        config.set("sasl.mechanisms", mechanism).set("sasl.username", user).set("sasl.password", password);
+        protocol.insert_str(0, "sasl_");
+    }
+    config.set("security.protocol", protocol);
+    let tls = connection.tls.clone().unwrap_or_default();
+    let (certificate, key) = tls.identity.unzip();
+    for (name, file) in [("ca", tls.authority), ("certificate", certificate), ("key", key)] {
+        if let Some(file) = file {
+            config.set(format!("ssl.{name}.location"), file.to_string_lossy());
+        }
+    }
+    config
+}
+
+/// Why there is no client. The error of a setting repeats its value, which may be a secret.
+pub(super) fn refused(error: &KafkaError) -> BrokerError {
+    match error {
+        KafkaError::ClientConfig(_, _, name, _) => BrokerError(format!("librdkafka does not take its `{name}`")),
+        other => BrokerError(other.to_string()),
+    }
+}
+
+pub(super) struct Client {
+    pub(super) consumer: BaseConsumer<Listener>,
+}
+
+/// Keeps the last cause that librdkafka gave: its errors say only that a broker cannot be reached, not why.
+#[derive(Default)]
+pub(super) struct Listener {
+    cause: Mutex<Option<String>>,
+}
+
+impl ClientContext for Listener {
+    fn log(&self, _: RDKafkaLogLevel, facility: &str, message: &str) {
+        tracing::debug!(facility, message, "librdkafka");
+    }
+
+    fn error(&self, error: KafkaError, reason: &str) {
+        if error.rdkafka_error_code() != Some(RDKafkaErrorCode::AllBrokersDown) {
+            *self.cause.lock().unwrap_or_else(PoisonError::into_inner) = Some(one_line(reason, REASON_CHARS_MAX));
+        }
+    }
+}
+
+impl ConsumerContext for Listener {}
+
+impl Client {
+    pub(super) fn new(config: &ClientConfig) -> Result<Self, BrokerError> {
+        config
+            .create_with_context(Listener::default())
+            .map(|consumer| Self { consumer })
+            .map_err(|error| refused(&error))
+    }
+
+    /// Hears what went wrong since the last time, in a client that reads no records.
+    pub(super) fn hear_errors(&self) {
+        for _ in 0..ERRORS_MAX {
+            if self.consumer.poll(Duration::from_millis(1)).is_none() {
+                return;
+            }
+        }
+    }
+
+    pub(super) fn explain(&self, topic: &str, error: &KafkaError) -> BrokerError {
+        let cause = self.consumer.context().cause.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        BrokerError(match (error.rdkafka_error_code(), cause) {
+            (Some(RDKafkaErrorCode::UnknownTopicOrPartition | RDKafkaErrorCode::UnknownTopic), _) => {
+                format!("there is no topic `{topic}`")
+            }
+            (Some(RDKafkaErrorCode::TopicAuthorizationFailed), _) => {
+                format!("this user may not read the topic `{topic}`")
+            }
+            (_, Some(cause)) => cause,
+            (_, None) => error.to_string(),
+        })
+    }
+}

@@ -1,0 +1,108 @@
+//! One partition, read one fetch ahead by a thread that ends when nobody listens any more.
+
+use std::thread;
+use std::time::Duration;
+
+use baton_model::source::Payload;
+use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, Fetched, Partition, Reading};
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use jiff::Timestamp;
+use rdkafka::consumer::Consumer as _;
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
+use rdkafka::message::{BorrowedMessage, Headers};
+use rdkafka::{ClientConfig, Message as _, Offset, TopicPartitionList};
+use tokio::sync::mpsc;
+
+use super::client::Client;
+use crate::connection::FETCH_WAIT;
+
+struct KafkaPartition(mpsc::Receiver<Result<Fetched, BrokerError>>);
+
+pub(super) fn open(config: ClientConfig, reading: Reading) -> Result<Box<dyn Partition>, BrokerError> {
+    let (sender, fetches) = mpsc::channel(1);
+    let read = move || {
+        let read = Client::new(&config).and_then(|client| {
+            read(&client, &reading, &sender).map_err(|error| client.explain(&reading.topic, &error))
+        });
+        if let Err(error) = read {
+            // Nobody may listen any more.
+            let _ = sender.blocking_send(Err(error));
+        }
+    };
+    thread::Builder::new().name("kafka".to_owned()).spawn(read).map_err(|error| BrokerError(error.to_string()))?;
+    Ok(Box::new(KafkaPartition(fetches)))
+}
+
+impl Partition for KafkaPartition {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched, BrokerError>> {
+        let ended = || Err(BrokerError("the thread that reads has ended".to_owned()));
+        self.0.recv().map(move |fetched| fetched.unwrap_or_else(ended)).boxed()
+    }
+
+    /// Kafka keeps records by their age, whoever has read them.
+    fn acknowledge(&mut self, _: u64) -> BoxFuture<'_, Result<(), BrokerError>> {
+        futures::future::ok(()).boxed()
+    }
+}
+
+fn read(client: &Client, reading: &Reading, sender: &mpsc::Sender<Result<Fetched, BrokerError>>) -> KafkaResult<()> {
+    let mut assigned = TopicPartitionList::new();
+    let from = Offset::Offset(reading.from.cast_signed());
+    assigned.add_partition_offset(&reading.topic, reading.partition.cast_signed(), from)?;
+    client.consumer.assign(&assigned)?;
+    let mut next = reading.from;
+    loop {
+        let records = fetch(client)?;
+        // The position is also behind the markers of transactions, and behind those that were aborted.
+        let position = || Some(client.consumer.position().ok()?.elements().first()?.offset());
+        next = match (records.last(), records.is_empty().then(position).flatten()) {
+            (Some(last), _) => last.offset + 1,
+            (None, Some(Offset::Offset(position))) => next.max(position.cast_unsigned()),
+            (None, _) => next,
+        };
+        if sender.blocking_send(Ok(Fetched { records, next })).is_err() {
+            return Ok(());
+        }
+    }
+}
+
+/// The records that are there, or the first that comes within a moment.
+fn fetch(client: &Client) -> KafkaResult<Vec<Payload>> {
+    let (mut records, mut bytes) = (Vec::new(), 0);
+    while records.len() < FETCH_RECORDS_MAX && bytes < FETCH_BYTES_MAX {
+        match client.consumer.poll(if records.is_empty() { FETCH_WAIT } else { Duration::ZERO }) {
+            None => break,
+            Some(Ok(message)) => {
+                let record = record(&message);
+                bytes += record.body.len() + record.headers.values().map(String::len).sum::<usize>();
+                records.push(record);
+            }
+            // librdkafka goes on by itself, with another broker if need be; and nothing is asked of the group.
+            Some(Err(KafkaError::MessageConsumption(
+                RDKafkaErrorCode::BrokerTransportFailure
+                | RDKafkaErrorCode::Resolve
+                | RDKafkaErrorCode::GroupAuthorizationFailed,
+            ))) => {}
+            Some(Err(error)) => return Err(error),
+        }
+    }
+    Ok(records)
+}
+
+fn record(message: &BorrowedMessage<'_>) -> Payload {
+    let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+    let headers =
+        message.headers().into_iter().flat_map(|headers| (0..headers.count()).filter_map(|at| headers.try_get(at)));
+    let headers = headers.filter_map(|header| Some((header.key.to_ascii_lowercase(), text(header.value?))));
+    let millis = message.timestamp().to_millis().filter(|millis| *millis > 0);
+    Payload {
+        offset: message.offset().cast_unsigned(),
+        name: format!("{}:{}:{}@{}", message.topic(), message.partition(), message.offset(), millis.unwrap_or(0)),
+        at: millis.and_then(|millis| Timestamp::from_millisecond(millis).ok()),
+        headers: headers.collect(),
+        key: message.key().map(text),
+        body: Bytes::copy_from_slice(message.payload().unwrap_or_default()),
+    }
+}

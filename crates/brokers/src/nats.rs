@@ -1,0 +1,156 @@
+//! NATS `JetStream`. A stream is one partition, and its sequence numbers are the offsets.
+//!
+//! Each reading has a durable consumer of its own, which replaces those before it: one that was taken over would deliver what was not
+//! acknowledged late, and out of order.
+
+mod partition;
+
+use std::fmt::Display;
+use std::ops::Range;
+use std::time::Duration;
+
+use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, pull};
+use async_nats::jetstream::context::GetStreamErrorKind;
+use async_nats::jetstream::stream::{RetentionPolicy, State, Stream};
+use async_nats::jetstream::{self, ErrorCode};
+use async_nats::{Client, ConnectOptions};
+use baton_ports::broker::{Broker, BrokerError, FETCH_RECORDS_MAX, Partition, Reading};
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryStreamExt};
+use tokio::sync::OnceCell;
+
+use crate::connection::{ANSWER_MAX, Connection, Login};
+use partition::NatsPartition;
+
+/// Messages that are delivered and not acknowledged: those that are being taken, the fetch before them, and some ahead.
+const UNACKNOWLEDGED_MAX: usize = 4 * FETCH_RECORDS_MAX;
+
+/// After this time the server delivers a message again, which ends the reading.
+const ACKNOWLEDGE_WITHIN: Duration = Duration::from_hours(1);
+
+/// What is asked for ahead, unless single messages may be larger.
+const AHEAD_BYTES: usize = 4 << 20;
+
+/// How often the server says that it is there while no message comes.
+const HEARTBEAT: Duration = Duration::from_secs(5);
+
+/// One cluster.
+pub(crate) struct Nats {
+    connection: Connection,
+    /// Once it was connected it connects again by itself.
+    client: OnceCell<Client>,
+}
+
+impl Nats {
+    pub(crate) fn new(connection: Connection) -> Self {
+        Self { connection, client: OnceCell::new() }
+    }
+
+    async fn connect(&self) -> Result<Client, BrokerError> {
+        let Connection { servers, tls, login, .. } = self.connection.clone();
+        let options = ConnectOptions::new().name("baton").connection_timeout(ANSWER_MAX).require_tls(tls.is_some());
+        let mut options = match login {
+            Login::Anonymous => options,
+            Login::Password { user, password, .. } => options.user_and_password(user, password),
+            Login::Token(token) => options.token(token),
+            Login::Credentials(file) => {
+                options.credentials_file(&file).await.map_err(|error| failed(file.display(), error))?
+            }
+        };
+        let tls = tls.unwrap_or_default();
+        if let Some(authority) = tls.authority {
+            options = options.add_root_certificates(authority);
+        }
+        if let Some((certificate, key)) = tls.identity {
+            options = options.add_client_certificate(certificate, key);
+        }
+        options.connect(servers.clone()).await.map_err(|error| failed(servers.join(", "), error))
+    }
+
+    async fn client(&self) -> Result<&Client, BrokerError> {
+        self.client.get_or_try_init(|| self.connect()).await
+    }
+
+    /// The stream as it is now.
+    async fn stream(&self, name: &str) -> Result<Stream, BrokerError> {
+        let mut context = jetstream::new(self.client().await?.clone());
+        context.set_timeout(ANSWER_MAX);
+        context.get_stream(name).await.map_err(|error| match error.kind() {
+            GetStreamErrorKind::JetStream(said) if said.error_code() == ErrorCode::STREAM_NOT_FOUND => {
+                BrokerError(format!("there is no stream `{name}`"))
+            }
+            _ => failed(format_args!("stream `{name}`"), error),
+        })
+    }
+
+    async fn begin(&self, reading: Reading) -> Result<Box<dyn Partition>, BrokerError> {
+        let (client, stream) = (self.client().await?, self.stream(&reading.topic).await?);
+        // A work queue has one consumer, which begins at its oldest message. Other streams may forget what no consumer waits for.
+        let is_queue = stream.cached_info().config.retention == RetentionPolicy::WorkQueue;
+        let earlier = earlier_consumers(&stream, &reading).await?;
+        if is_queue {
+            delete(&stream, &earlier).await?;
+        }
+        let unique: String = client.new_inbox().chars().rev().take_while(char::is_ascii_alphanumeric).take(8).collect();
+        let from = DeliverPolicy::ByStartSequence { start_sequence: reading.from };
+        let config = pull::Config {
+            durable_name: Some(format!("{}-{}-{unique}", reading.reader, reading.epoch)),
+            deliver_policy: if is_queue { DeliverPolicy::All } else { from },
+            ack_policy: AckPolicy::Explicit,
+            ack_wait: ACKNOWLEDGE_WITHIN,
+            max_ack_pending: i64::try_from(UNACKNOWLEDGED_MAX).unwrap_or(i64::MAX),
+            ..pull::Config::default()
+        };
+        let consumer = stream.create_consumer(config).await.map_err(|error| failed("no consumer is made", error))?;
+        if !is_queue {
+            delete(&stream, &earlier).await?;
+        }
+        let bytes = AHEAD_BYTES.max(2 * client.server_info().max_payload);
+        let asked = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(FETCH_RECORDS_MAX);
+        let messages =
+            asked.heartbeat(HEARTBEAT).messages().await.map_err(|error| failed("no message is asked for", error))?;
+        Ok(Box::new(NatsPartition::new(stream, messages, reading.from)))
+    }
+}
+
+impl Broker for Nats {
+    fn partitions(&self, topic: &str) -> BoxFuture<'_, Result<u32, BrokerError>> {
+        let name = topic.to_owned();
+        async move { self.stream(&name).await.map(|_| 1) }.boxed()
+    }
+
+    fn extent(&self, topic: &str, _: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>> {
+        let name = topic.to_owned();
+        async move { Ok(extent(&self.stream(&name).await?.cached_info().state)) }.boxed()
+    }
+
+    fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>> {
+        self.begin(reading).boxed()
+    }
+}
+
+/// A stream that never had a message begins at 0, and its first one is 1.
+fn extent(state: &State) -> Range<u64> {
+    state.first_sequence.max(1)..state.last_sequence + 1
+}
+
+/// Those of this reader from its epoch or an earlier one.
+async fn earlier_consumers(stream: &Stream, reading: &Reading) -> Result<Vec<String>, BrokerError> {
+    let epoch = |name: &str| {
+        let (epoch, unique) = name.strip_prefix(&reading.reader)?.strip_prefix('-')?.split_once('-')?;
+        epoch.parse::<u64>().ok().filter(|_| !unique.contains('-'))
+    };
+    let names: Vec<String> = stream.consumer_names().try_collect().await.map_err(|error| failed("consumers", error))?;
+    Ok(names.into_iter().filter(|name| epoch(name).is_some_and(|epoch| epoch <= reading.epoch.0)).collect())
+}
+
+async fn delete(stream: &Stream, consumers: &[String]) -> Result<(), BrokerError> {
+    for name in consumers {
+        stream.delete_consumer(name).await.map_err(|error| failed(format_args!("consumer `{name}` stays"), error))?;
+    }
+    Ok(())
+}
+
+fn failed(what: impl Display, error: impl Display) -> BrokerError {
+    BrokerError(format!("{what}: {error}"))
+}

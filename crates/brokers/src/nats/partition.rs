@@ -1,0 +1,97 @@
+//! The messages of one consumer, each acknowledged once it is not needed again.
+
+use std::collections::VecDeque;
+
+use async_nats::jetstream::Message;
+use async_nats::jetstream::consumer::pull;
+use async_nats::jetstream::message::Acker;
+use async_nats::jetstream::stream::Stream;
+use baton_model::source::Payload;
+use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, Fetched, Partition};
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt};
+use jiff::Timestamp;
+use tokio::task::coop::unconstrained;
+use tokio::time::timeout;
+
+use super::{extent, failed};
+use crate::connection::FETCH_WAIT;
+
+pub(super) struct NatsPartition {
+    stream: Stream,
+    messages: pull::Stream,
+    /// The sequence number that is expected.
+    next: u64,
+    /// How many were delivered. The server counts, too: where it has more, one was lost on its way.
+    delivered: u64,
+    unacknowledged: VecDeque<(u64, Acker)>,
+}
+
+impl NatsPartition {
+    pub(super) fn new(stream: Stream, messages: pull::Stream, from: u64) -> Self {
+        Self { stream, messages, next: from, delivered: 0, unacknowledged: VecDeque::new() }
+    }
+
+    async fn fetch_some(&mut self) -> Result<Fetched, BrokerError> {
+        let (mut records, mut bytes, expected) = (Vec::new(), 0, self.next);
+        let mut coming = timeout(FETCH_WAIT, self.messages.next()).await.ok();
+        while let Some(message) = coming.take() {
+            let message = message.ok_or_else(|| BrokerError("the consumer has ended".to_owned()))?;
+            if let Some(record) = self.take(message.map_err(|error| failed("no message comes", error))?)? {
+                bytes += record.body.len();
+                records.push(record);
+            }
+            if records.len() < FETCH_RECORDS_MAX && bytes < FETCH_BYTES_MAX {
+                coming = unconstrained(self.messages.next()).now_or_never();
+            }
+        }
+        // Single messages may be deleted. Where the stream begins behind a gap, they were lost to its limits.
+        let after_gap = records.iter().zip(expected..).position(|(record, expected)| record.offset != expected);
+        if let Some(place) = after_gap {
+            let info = self.stream.get_info().await.map_err(|error| failed("the stream", error))?;
+            if extent(&info.state).start > expected + place as u64 {
+                return Err(BrokerError("messages are gone that were not read".to_owned()));
+            }
+        }
+        Ok(Fetched { records, next: self.next })
+    }
+
+    /// The record of a message; `None` for one of a work queue that was taken before and not acknowledged.
+    fn take(&mut self, message: Message) -> Result<Option<Payload>, BrokerError> {
+        let info = message.info().map_err(|error| failed("a message is none of the stream", error))?;
+        self.delivered += 1;
+        if info.consumer_sequence != self.delivered || info.delivered > 1 {
+            return Err(BrokerError("a message was lost on its way here".to_owned()));
+        }
+        let (offset, nanos) = (info.stream_sequence, info.published.unix_timestamp_nanos());
+        let name = format!("{}:{offset}@{}", info.stream, nanos / 1_000_000);
+        let (message, acker) = message.split();
+        self.unacknowledged.push_back((offset, acker));
+        if offset < self.next {
+            return Ok(None);
+        }
+        self.next = offset + 1;
+        let headers = message.headers.iter().flat_map(async_nats::HeaderMap::iter).map(|(name, values)| {
+            let values: Vec<&str> = values.iter().map(async_nats::HeaderValue::as_str).collect();
+            (name.to_string().to_ascii_lowercase(), values.join(", "))
+        });
+        let (at, key) = (Timestamp::from_nanosecond(nanos).ok(), Some(message.subject.to_string()));
+        Ok(Some(Payload { offset, name, at, headers: headers.collect(), key, body: message.payload }))
+    }
+}
+
+impl Partition for NatsPartition {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched, BrokerError>> {
+        self.fetch_some().boxed()
+    }
+
+    fn acknowledge(&mut self, before: u64) -> BoxFuture<'_, Result<(), BrokerError>> {
+        let acknowledge = async move {
+            while let Some((_, acker)) = self.unacknowledged.pop_front_if(|(offset, _)| *offset < before) {
+                acker.ack().await.map_err(|error| failed("a message is not acknowledged", error))?;
+            }
+            Ok(())
+        };
+        acknowledge.boxed()
+    }
+}

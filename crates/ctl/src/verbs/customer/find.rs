@@ -1,0 +1,29 @@
+//! `baton customer find`
+
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::address::Address;
+use serde_json::json;
+
+use crate::{Answer, Connection, Exit, Failure};
+
+/// Who has an address.
+#[derive(Debug, clap::Args)]
+pub struct Find {
+    /// A mail address, or a phone number with its country code
+    address: String,
+}
+
+impl Find {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let address = if self.address.contains('@') { Address::Email } else { Address::Phone }(self.address.clone());
+        let request =
+            pb::FindCustomersRequest { workspace: 0, addresses: vec![pb::Address { address: Some(address) }] };
+        let call = async |node: baton_client::Node, request| node.customers().find(request).await;
+        let found = connection.client().ask(request, call).await?.holders.pop().unwrap_or_default().customer_ids;
+        if found.is_empty() {
+            let advice = "the traits `email` and `phone` are searched, each as a whole";
+            return Err(Failure::new(Exit::NotFound, format!("no customer has `{}`", self.address), advice));
+        }
+        Ok(Answer::new(json!({"customer_ids": found}), found.join("\n")))
+    }
+}

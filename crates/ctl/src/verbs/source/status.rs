@@ -1,0 +1,118 @@
+//! `baton source list` and `baton source show`
+
+use baton_model::printable::one_line;
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use jiff::Timestamp;
+
+use crate::reading::when;
+use crate::{Answer, Connection, Failure, table};
+
+/// So much of a payload is shown to people; `--output json` has all that is kept.
+const EXCERPT_CHARS_MAX: usize = 300;
+
+/// For how long lost records make a cluster unhealthy, in seconds.
+const LOSS_TOLD_FOR: i64 = 24 * 60 * 60;
+
+pub(super) async fn list(connection: &Connection) -> Result<Answer, Failure> {
+    let listed = ask(connection, String::new()).await?;
+    let row = |source: &pb::SourceStatus| {
+        let pb::SourceStatus { id, origin, payloads, events, unmatched, set_aside, .. } = source;
+        let [payloads, events, unmatched, set_aside] = [payloads, events, unmatched, set_aside].map(u64::to_string);
+        let lag = source.partitions.iter().filter_map(lag).reduce(|sum, lag| sum + lag);
+        [id.clone(), origin.clone(), state(source).to_owned(), payloads, events, unmatched, set_aside, or_dash(lag)]
+    };
+    let heading = ["SOURCE", "FROM", "STATE", "PAYLOADS", "EVENTS", "UNMATCHED", "SET ASIDE", "LAG"];
+    let text = table(heading, listed.sources.iter().map(row)) + &missing(&listed);
+    Ok(Answer::new(json::from_pb(&listed), text))
+}
+
+pub(super) async fn show(connection: &Connection, source: String) -> Result<Answer, Failure> {
+    if source.is_empty() {
+        return Err(Failure::usage("no source is named", "`baton source list` shows them"));
+    }
+    let listed = ask(connection, source).await?;
+    let source = listed.sources.first().cloned().unwrap_or_default();
+    Ok(Answer::new(json::from_pb(&source), text(&source) + &missing(&listed)))
+}
+
+/// What is wrong with sources, for `baton cluster health`. Nothing for a key that may not read, or from a release without sources.
+pub(in crate::verbs) async fn findings(connection: &Connection, now: Timestamp) -> Vec<String> {
+    let is_recent = |partition: &&pb::PartitionStatus| {
+        partition.loss_time.is_some_and(|time| now.as_second() - time.seconds < LOSS_TOLD_FOR)
+    };
+    let mut findings = Vec::new();
+    for source in ask(connection, String::new()).await.unwrap_or_default().sources {
+        let losses = source.partitions.iter().filter(is_recent).filter_map(loss);
+        findings.extend(losses.chain(source.problems.clone()).map(|what| format!("source {}: {what}", source.id)));
+    }
+    findings
+}
+
+async fn ask(connection: &Connection, source: String) -> Result<pb::ListSourcesResponse, Failure> {
+    let call = async |node: baton_client::Node, request| node.sources().list(request).await;
+    Ok(connection.client().ask(pb::ListSourcesRequest { workspace: 0, source }, call).await?)
+}
+
+fn text(source: &pb::SourceStatus) -> String {
+    let pb::SourceStatus { id, origin, payloads, events, unmatched, set_aside, refused, last_refusal, .. } = source;
+    let mut lines = vec![
+        format!("{id}: {origin}, {}", state(source)),
+        format!("{payloads} payloads: {events} events, {unmatched} items that no line takes, {set_aside} set aside"),
+    ];
+    lines.extend((*refused > 0).then(|| format!("{refused} requests refused; the last: {last_refusal}")));
+    lines.extend(source.problems.iter().cloned().chain(source.partitions.iter().filter_map(loss)));
+    if !source.partitions.is_empty() {
+        let row = |partition: &pb::PartitionStatus| {
+            let pb::PartitionStatus { partition: number, node, next_offset, .. } = partition;
+            [number.to_string(), node.to_string(), next_offset.to_string(), or_dash(lag(partition))]
+        };
+        lines.push(format!(
+            "\n{}",
+            table(["PARTITION", "NODE", "NEXT OFFSET", "LAG"], source.partitions.iter().map(row))
+        ));
+    }
+    for (heading, set_aside) in [("set aside", true), ("taken by no line", false)] {
+        let mut leftovers = source.leftovers.iter().filter(|leftover| leftover.set_aside == set_aside).peekable();
+        lines.extend(leftovers.peek().map(|_| format!("\nlast {heading}:")));
+        for pb::Leftover { reason, time, partition, offset, excerpt, .. } in leftovers {
+            let place =
+                partition.zip(*offset).map(|(partition, offset)| format!(", partition {partition}, offset {offset}"));
+            lines.push(format!("  {}{}: {reason}", when(*time), place.unwrap_or_default()));
+            lines.push(format!("    {}", one_line(excerpt, EXCERPT_CHARS_MAX)));
+        }
+    }
+    lines.join("\n")
+}
+
+fn state(source: &pb::SourceStatus) -> &'static str {
+    match (source.paused, source.problems.is_empty()) {
+        (true, _) => "paused",
+        (false, true) => "working",
+        (false, false) => "failing",
+    }
+}
+
+fn lag(partition: &pb::PartitionStatus) -> Option<u64> {
+    partition.end_offset.map(|end| end.saturating_sub(partition.next_offset))
+}
+
+fn loss(partition: &pb::PartitionStatus) -> Option<String> {
+    let pb::PartitionStatus { partition, lost_records, loss_time, .. } = partition;
+    loss_time.map(|_| {
+        format!("partition {partition}: {lost_records} records were gone before they were read ({})", when(*loss_time))
+    })
+}
+
+fn or_dash(number: Option<u64>) -> String {
+    number.map_or_else(|| "-".to_owned(), |number| number.to_string())
+}
+
+fn missing(listed: &pb::ListSourcesResponse) -> String {
+    listed
+        .missing_nodes
+        .iter()
+        .map(|node| format!("\nnode {node} does not answer: what it knows is missing"))
+        .collect::<Vec<_>>()
+        .concat()
+}

@@ -1,0 +1,157 @@
+//! The webhooks of sources, on the listener that the whole world may reach.
+//!
+//! | request | answer |
+//! |---|---|
+//! | `POST /in/SOURCE` | 200 once each event is durable or set aside; 503 if the request has to come again |
+//! | `GET`, `HEAD` | 200: senders ask whether the URL is there |
+//! | `OPTIONS` | the handshake of `CloudEvents` for webhooks |
+//!
+//! A request is signed, or has a key, also in an open cluster.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{ConnectInfo, Path, Request, State};
+use axum::http::header::{ALLOW, ORIGIN};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderName, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::post;
+use baton_model::access::{Method, Principal, Refusal};
+use baton_model::source::SourceCounts;
+use baton_net::Origin;
+use baton_ports::gatekeeper::{Gatekeeper, Visit};
+use baton_ports::webhooks::{Proof, WebhookReceipt, WebhookRequest, Webhooks};
+use baton_wire::limits::PAYLOAD_BYTES_MAX;
+use serde_json::json;
+
+use crate::answer::{self, Refused};
+use crate::body::{Arrived, Budget};
+use crate::guard::{Caller, asked_for};
+use crate::write_key;
+
+const ROUTE: &str = "/in/{source}";
+
+/// Headers that no expression sees.
+const CREDENTIALS: [&str; 4] = ["authorization", "proxy-authorization", "cookie", "x-write-key"];
+
+/// What the routes ask.
+pub(crate) struct WebhookApi {
+    gatekeeper: Arc<dyn Gatekeeper>,
+    webhooks: Arc<dyn Webhooks>,
+    /// Under which the world reaches this listener.
+    url: Option<String>,
+    /// Of its own: a body is read before anybody knows whose it is.
+    budget: Budget,
+}
+
+impl WebhookApi {
+    /// `request_max` is the time for a body to arrive.
+    pub(crate) fn new(
+        gatekeeper: Arc<dyn Gatekeeper>,
+        webhooks: Arc<dyn Webhooks>,
+        url: Option<String>,
+        request_max: Duration,
+    ) -> Self {
+        Self { gatekeeper, webhooks, url, budget: Budget::new(request_max) }
+    }
+
+    /// The routes, with and without `path` before them: a proxy may leave it in requests or take it out.
+    pub(crate) fn router(self, path: &str) -> Router {
+        let mut router = Router::new();
+        for before in std::iter::once("").chain(Some(path).filter(|path| !path.is_empty())) {
+            for after in ["", "/"] {
+                router = router.route(&format!("{before}{ROUTE}{after}"), post(take).get(look).options(shake_hands));
+            }
+        }
+        router.with_state(Arc::new(self))
+    }
+
+    async fn take(&self, origin: &Origin, source: String, request: Request) -> Result<WebhookReceipt, Refused> {
+        let (head, body) = request.into_parts();
+        let proof = self.webhooks.proof(&source)?;
+        if proof == Proof::Key {
+            self.admit(origin, &head)?;
+        }
+        let mut held = self.budget.hold();
+        let Arrived { unpacked, packed } = held.read(&head.headers, body, PAYLOAD_BYTES_MAX).await?;
+        let (url, headers) = (self.url_of(origin, &head), without_credentials(&head.headers));
+        let receipt =
+            self.webhooks.take(WebhookRequest { source, proof, url, headers, body: unpacked, packed }).await?;
+        // It has earned its place at a full port.
+        origin.admitted.get_or_init(|| None);
+        Ok(receipt)
+    }
+
+    fn admit(&self, origin: &Origin, head: &Parts) -> Result<(), Refusal> {
+        let mut query = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
+        let in_query = || query.find(|(name, _)| name == "access_token").map(|(_, key)| key.into_owned());
+        let key = write_key::in_headers(&head.headers).or_else(in_query);
+        let visit = Visit { method: Method::of(ROUTE), transport: origin.transport, from: origin.address, key };
+        let principal = self.gatekeeper.admit(&visit)?;
+        match &principal {
+            // Senders of CloudEvents name themselves there, without a scheme.
+            Principal::Key(key)
+                if head.headers.get(ORIGIN).is_some_and(|page| page.as_bytes().starts_with(b"http")) =>
+            {
+                Err(Refusal::SecretInPage(key.name.clone()))
+            }
+            Principal::Key(_) => self.gatekeeper.pace(&principal),
+            Principal::Anonymous | Principal::Socket => Err(Refusal::NoKey),
+        }
+    }
+
+    /// The URL as the sender has it.
+    fn url_of(&self, origin: &Origin, head: &Parts) -> String {
+        let target = head.uri.path_and_query().map_or("", |target| target.as_str());
+        let (scheme, host) = asked_for(origin, &head.headers);
+        let route = head.uri.path().trim_end_matches('/').rmatch_indices('/').nth(1).map_or(0, |(at, _)| at);
+        self.url
+            .as_ref()
+            .map_or_else(|| format!("{scheme}://{host}{target}"), |url| format!("{url}{}", &target[route..]))
+    }
+}
+
+async fn take(
+    State(api): State<Arc<WebhookApi>>,
+    ConnectInfo(Caller(origin)): ConnectInfo<Caller>,
+    Path(source): Path<String>,
+    request: Request,
+) -> Response {
+    match api.take(&origin, source, request).await {
+        Ok(WebhookReceipt { counts: SourceCounts { events, unmatched, set_aside, .. }, set_aside: reasons }) => {
+            let body = json!({"success": true, "events": events, "unmatched": unmatched, "set_aside": set_aside, "reasons": reasons});
+            answer::json(StatusCode::OK, &body)
+        }
+        Err(refused) => refused.tell(&*api.gatekeeper).await,
+    }
+}
+
+async fn look(State(api): State<Arc<WebhookApi>>, Path(source): Path<String>) -> Response {
+    match api.webhooks.proof(&source) {
+        Ok(_) => answer::json(StatusCode::OK, &json!({"success": true, "message": "this is a webhook: POST to it"})),
+        Err(error) => Refused::from(error).tell(&*api.gatekeeper).await,
+    }
+}
+
+/// Whoever asks may deliver, at any rate: a key decides.
+async fn shake_hands(State(api): State<Arc<WebhookApi>>, Path(source): Path<String>) -> Response {
+    let any = |name| (HeaderName::from_static(name), "*");
+    match api.webhooks.proof(&source) {
+        Ok(_) => [(ALLOW, "GET, HEAD, OPTIONS, POST"), any("webhook-allowed-origin"), any("webhook-allowed-rate")]
+            .into_response(),
+        Err(error) => Refused::from(error).tell(&*api.gatekeeper).await,
+    }
+}
+
+/// One that comes several times has its values behind each other (RFC 9110 §5.3).
+fn without_credentials(headers: &HeaderMap) -> BTreeMap<String, String> {
+    let joined = |name: &HeaderName| {
+        let values: Vec<_> =
+            headers.get_all(name).iter().map(|value| String::from_utf8_lossy(value.as_bytes())).collect();
+        (name.as_str().to_owned(), values.join(", "))
+    };
+    headers.keys().filter(|name| !CREDENTIALS.contains(&name.as_str())).map(joined).collect()
+}

@@ -1,0 +1,202 @@
+//! Some payloads of one source on their way: mapped, given their customers, and sent.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use baton_model::address::Address;
+use baton_model::event::EventWarning;
+use baton_model::printable::one_line;
+use baton_model::source::{Found, Leftover, LeftoverKind, Payload, SourceCounts};
+use baton_model::text_id::SourceId;
+use baton_ports::gateway::{AddressBook, EventAnswer, IngestEvent};
+use baton_source::{Customers, Draft, Gap, Left, Source, Unreadable};
+use jiff::Timestamp;
+use tokio::time::{Instant, sleep};
+
+use super::Sources;
+use crate::intake::persist::{TRY_AGAIN_AFTER, persist};
+
+/// A batch ends with the payload that brings it to so many events, items that are none, or bytes.
+const EVENTS_MAX: usize = 2_000;
+const WEIGHT_MAX: usize = 4 << 20;
+
+/// For how long customers are looked up again: it outlives an election.
+const LOOK_UP_MAX: Duration = Duration::from_secs(3);
+
+/// So much of a payload is kept with a leftover, and so much of the reason.
+const EXCERPT_BYTES_MAX: usize = 2_000;
+const REASON_CHARS_MAX: usize = 400;
+
+/// Payloads, and what has become of them so far. Everything else knows its payload by its place.
+pub(crate) struct Batch {
+    source: SourceId,
+    payloads: Vec<Payload>,
+    /// Each with its place among those of its payload.
+    drafts: Vec<(usize, u32, Draft)>,
+    /// Not answered for good yet.
+    pub(crate) events: Vec<Addressed>,
+    pub(crate) left: Vec<(usize, Left)>,
+    /// Why the last payload cannot be read at all, if it cannot.
+    pub(crate) unreadable: Option<String>,
+    /// The bytes of the events, roughly.
+    pub(crate) weight: usize,
+    durable: u64,
+}
+
+/// An event with its customer.
+pub(crate) struct Addressed {
+    payload: usize,
+    origin: String,
+    pub(crate) gaps: Vec<Gap>,
+    pub(crate) event: IngestEvent,
+}
+
+impl Batch {
+    /// Maps as many of the first payloads as make a batch, and none from the offset `until` on.
+    pub(crate) fn map(source: &Source, waiting: &mut VecDeque<Payload>, until: u64) -> Self {
+        let mut batch = Self {
+            source: source.id.clone(),
+            payloads: Vec::new(),
+            drafts: Vec::new(),
+            events: Vec::new(),
+            left: Vec::new(),
+            unreadable: None,
+            weight: 0,
+            durable: 0,
+        };
+        while batch.drafts.len() + batch.left.len() < EVENTS_MAX
+            && batch.weight < WEIGHT_MAX
+            && let Some(payload) = waiting.pop_front_if(|payload| payload.offset < until)
+        {
+            let place = batch.payloads.len();
+            match source.map(&payload) {
+                Ok(mapped) => {
+                    batch.drafts.extend((0..).zip(mapped.drafts).map(|(number, draft)| (place, number, draft)));
+                    batch.left.extend(mapped.left.into_iter().map(|left| (place, left)));
+                    batch.weight += mapped.weight;
+                }
+                Err(Unreadable(reason)) => {
+                    batch.unreadable = Some(reason.clone());
+                    batch.set_aside(place, reason);
+                }
+            }
+            batch.payloads.push(payload);
+        }
+        batch
+    }
+
+    /// The offset behind its last payload.
+    pub(crate) fn end(&self) -> u64 {
+        self.payloads.last().map_or(0, |last| last.offset + 1)
+    }
+
+    /// Gives each draft its customer. Whom `found` has is not looked up again, and who is looked up is added to it.
+    pub(crate) async fn address(&mut self, book: &dyn AddressBook, found: &mut Found) -> Result<(), String> {
+        let is_new = |(payload, number, _): &&(usize, u32, Draft)| {
+            !found.contains_key(&(self.payloads[*payload].offset, *number))
+        };
+        let asked: BTreeSet<&Address> =
+            self.drafts.iter().filter(is_new).flat_map(|(.., draft)| draft.addresses()).collect();
+        let mut customers = look_up(book, asked.into_iter().cloned().collect()).await?;
+        for (payload, number, draft) in std::mem::take(&mut self.drafts) {
+            let key = (self.payloads[payload].offset, number);
+            let whose = match found.get(&key) {
+                Some(Some(customer)) => Ok(customer.clone()),
+                Some(None) => {
+                    Err(format!("{}.customer: nobody or several had the address when it was first read", draft.origin))
+                }
+                None => customers.whose(&draft),
+            };
+            if draft.addresses().next().is_some() {
+                found.insert(key, whose.as_ref().ok().cloned());
+            }
+            match whose {
+                Ok(customer) => {
+                    customers.note(&customer, &draft);
+                    let Draft { origin, event, gaps, .. } = draft;
+                    self.events.push(Addressed { payload, origin, gaps, event: IngestEvent { customer, event } });
+                }
+                Err(reason) => self.set_aside(payload, reason),
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the events for some seconds. The error says what those wait for that are left.
+    pub(super) async fn send(&mut self, sources: &Sources) -> Result<(), String> {
+        let events: Vec<&IngestEvent> = self.events.iter().map(|addressed| &addressed.event).collect();
+        let answers = persist(&sources.calls, &events).await;
+        let mut waits_for = None;
+        for (addressed, answer) in std::mem::take(&mut self.events).into_iter().zip(answers) {
+            match answer {
+                EventAnswer::Accepted(_) | EventAnswer::Duplicate => {
+                    self.durable += 1;
+                    self.warn(sources, &addressed);
+                }
+                EventAnswer::Rejected { reason, field } => {
+                    let field = field.map(|field| format!(".{field}")).unwrap_or_default();
+                    self.set_aside(addressed.payload, format!("{}{field}: {}", addressed.origin, reason.detail));
+                }
+                EventAnswer::Retry { reason, .. } => {
+                    waits_for.get_or_insert(reason.as_str());
+                    self.events.push(addressed);
+                }
+                EventAnswer::Unknown => {
+                    waits_for.get_or_insert("unknown");
+                    self.events.push(addressed);
+                }
+            }
+        }
+        waits_for.map_or(Ok(()), |reason| Err(format!("not every event is taken yet ({reason})")))
+    }
+
+    /// What has become of the payloads.
+    pub(super) fn counts(&self) -> SourceCounts {
+        let count = |kind| self.left.iter().filter(|(_, left)| left.kind == kind).count() as u64;
+        let (unmatched, set_aside) = (count(LeftoverKind::Unmatched), count(LeftoverKind::SetAside));
+        SourceCounts { payloads: self.payloads.len() as u64, events: self.durable, unmatched, set_aside }
+    }
+
+    /// The last few of each kind of what is no event.
+    pub(super) fn leftovers(&self, at: Timestamp, are_records: bool) -> Vec<Leftover> {
+        let mut last = Vec::new();
+        for kind in [LeftoverKind::Unmatched, LeftoverKind::SetAside] {
+            let mut alike: Vec<_> = self.left.iter().filter(|(_, left)| left.kind == kind).collect();
+            alike.sort_by_key(|(payload, _)| *payload);
+            last.extend(alike.split_off(alike.len().saturating_sub(Leftover::KEPT)));
+        }
+        let leftover = |(payload, Left { kind, reason }): &(usize, Left)| {
+            let Payload { offset, body, .. } = &self.payloads[*payload];
+            let mut excerpt = String::from_utf8_lossy(&body[..body.len().min(EXCERPT_BYTES_MAX)]).into_owned();
+            excerpt.extend((body.len() > EXCERPT_BYTES_MAX).then_some('…'));
+            let (offset, reason) = (are_records.then_some(*offset), one_line(reason, REASON_CHARS_MAX));
+            Leftover { kind: *kind, at, offset, reason, excerpt }
+        };
+        last.into_iter().map(leftover).collect()
+    }
+
+    fn set_aside(&mut self, payload: usize, reason: String) {
+        self.left.push((payload, Left { kind: LeftoverKind::SetAside, reason }));
+    }
+
+    /// Tells operators of fields that an event has lost.
+    fn warn(&self, sources: &Sources, addressed: &Addressed) {
+        for Gap { field, reason, .. } in addressed.gaps.iter().filter(|gap| gap.is_unfit) {
+            let message = format!("source `{}` leaves it out: {reason}", self.source);
+            sources.gateway.note_warning(&EventWarning::new("unfit", field, message), Some(&addressed.event.customer));
+        }
+    }
+}
+
+async fn look_up(book: &dyn AddressBook, addresses: Vec<Address>) -> Result<Customers, String> {
+    let began = Instant::now();
+    loop {
+        match book.find(addresses.clone()).await {
+            Ok(holders) => {
+                return Ok(addresses.into_iter().zip(holders.into_iter().map(|holders| holders.0)).collect());
+            }
+            Err(reason) if began.elapsed() >= LOOK_UP_MAX => return Err(format!("nobody can be looked up ({reason})")),
+            Err(_) => sleep(TRY_AGAIN_AFTER).await,
+        }
+    }
+}

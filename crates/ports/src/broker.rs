@@ -1,0 +1,65 @@
+//! Brokers that keep records in order under offsets: Kafka, and NATS `JetStream`, whose stream is a topic of one partition.
+//!
+//! How far a partition is read is for its reader to know. After any error the reader opens it again from there.
+
+use std::ops::Range;
+
+use baton_model::ids::Epoch;
+use baton_model::source::Payload;
+use futures::future::BoxFuture;
+
+/// The most records of one fetch: as many events as one call to a shard takes.
+pub const FETCH_RECORDS_MAX: usize = 1_000;
+
+/// A fetch ends with the record that brings it to so many bytes.
+pub const FETCH_BYTES_MAX: usize = 1 << 20;
+
+/// One configured connection.
+pub trait Broker: Send + Sync {
+    /// How many partitions a topic has.
+    fn partitions(&self, topic: &str) -> BoxFuture<'_, Result<u32, BrokerError>>;
+
+    /// The offsets that a partition has: from its oldest record to the one that comes next.
+    fn extent(&self, topic: &str, partition: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>>;
+
+    /// Begins to read.
+    fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>>;
+}
+
+/// What is to be read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reading {
+    /// Who reads, as the broker's tools show it: letters, digits, `-` and `_`. Of one name there is one reader at a time.
+    pub reader: String,
+    /// No reader of this name had a greater one before.
+    pub epoch: Epoch,
+    /// The topic.
+    pub topic: String,
+    /// Its partition.
+    pub partition: u32,
+    /// The first offset.
+    pub from: u64,
+}
+
+/// A partition that is being read.
+pub trait Partition: Send {
+    /// The next records, in order and without leaving one out; none after a short wait.
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched, BrokerError>>;
+
+    /// The records before that offset are not needed again.
+    fn acknowledge(&mut self, before: u64) -> BoxFuture<'_, Result<(), BrokerError>>;
+}
+
+/// Some records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Fetched {
+    /// In the order of their offsets, which may have gaps.
+    pub records: Vec<Payload>,
+    /// There is no other record before this offset.
+    pub next: u64,
+}
+
+/// What went wrong, for operators. It has no secret and nothing of a record.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct BrokerError(pub String);

@@ -1,0 +1,28 @@
+//! The body of a payload as a value.
+
+use baton_model::value::{Fields, Value};
+
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
+/// What Confluent's serialisers put before JSON: a zero, and the number of its schema.
+const SCHEMA_PREFIX_BYTES: usize = 5;
+
+/// The media type of a `Content-Type`, in lower case.
+pub(crate) fn media_type(content_type: Option<&String>) -> String {
+    content_type.and_then(|text| text.split(';').next()).unwrap_or_default().trim().to_ascii_lowercase()
+}
+
+/// JSON, several values of it as a list, or a form as an object of texts. An empty body, such as a tombstone, is null.
+pub(crate) fn read(body: &[u8], media_type: &str) -> Result<Value, String> {
+    let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
+    let body = if body.first() == Some(&0) { body.get(SCHEMA_PREFIX_BYTES..).unwrap_or(body) } else { body };
+    // curl calls everything a form.
+    let looks_like_json = matches!(body.trim_ascii_start().first(), Some(b'{' | b'['));
+    if media_type == "application/x-www-form-urlencoded" && !looks_like_json {
+        let fields = form_urlencoded::parse(body).map(|(name, value)| (name.into_owned(), Value::from(&*value)));
+        return Ok(Value::Map(fields.collect::<Fields>()));
+    }
+    let values: Result<Vec<Value>, _> = serde_json::Deserializer::from_slice(body).into_iter().collect();
+    let mut values = values.map_err(|error| format!("the body is not JSON in UTF-8: {error}"))?;
+    Ok(if values.len() > 1 { Value::List(values) } else { values.pop().unwrap_or_default() })
+}

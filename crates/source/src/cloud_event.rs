@@ -1,0 +1,113 @@
+//! `CloudEvents` 1.0 in every mode of HTTP, Kafka and NATS, each as its JSON format has it: attributes beside `data`.
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use baton_model::source::Payload;
+use baton_model::value::{Fields, Value};
+
+use crate::body;
+
+const STRUCTURED: &str = "application/cloudevents";
+
+/// What every event has.
+const REQUIRED: [&str; 4] = ["specversion", "id", "source", "type"];
+
+/// The events of a payload.
+pub(crate) enum CloudEvents {
+    One(CloudEvent),
+    /// Each is one, or is not, by itself.
+    Batch(Vec<Result<CloudEvent, String>>),
+}
+
+pub(crate) struct CloudEvent {
+    /// Its `source` and `id`, which no other event has.
+    pub name: String,
+    pub value: Value,
+}
+
+pub(crate) fn read(payload: &Payload) -> Result<CloudEvents, String> {
+    let media_type = body::media_type(payload.headers.get("content-type"));
+    let has_attributes = ["ce-specversion", "ce_specversion"].iter().any(|name| payload.headers.contains_key(*name));
+    if has_attributes && !media_type.starts_with(STRUCTURED) {
+        return checked(binary(payload)?).map(CloudEvents::One);
+    }
+    if media_type.starts_with(STRUCTURED) && media_type.contains('+') && !media_type.ends_with("+json") {
+        return Err(format!("`{media_type}` is not read: send `{STRUCTURED}+json`"));
+    }
+    // NATS says no type.
+    match body::read(&payload.body, "")? {
+        Value::List(events) => Ok(CloudEvents::Batch(events.into_iter().map(structured).collect())),
+        event => structured(event).map(CloudEvents::One),
+    }
+}
+
+fn structured(event: Value) -> Result<CloudEvent, String> {
+    let Value::Map(mut fields) = event else {
+        return Err("this is no CloudEvent: send an object, or the attributes as `ce-` headers".to_owned());
+    };
+    fields.retain(|_, value| *value != Value::Null);
+    let bytes = fields.get("data_base64").and_then(Value::as_str).and_then(|text| BASE64_STANDARD.decode(text).ok());
+    if let Some(bytes) = bytes {
+        fields.remove("data_base64");
+        add_data(&mut fields, &bytes)?;
+    }
+    checked(fields)
+}
+
+fn binary(payload: &Payload) -> Result<Fields, String> {
+    let mut fields = Fields::new();
+    for (name, text) in &payload.headers {
+        let (name, text) = match name.split_at_checked(3) {
+            Some(("ce-", attribute)) => (attribute, unescaped(text).ok_or_else(|| format!("`{name}` is not UTF-8"))?),
+            Some(("ce_", attribute)) => (attribute, text.clone()),
+            _ if name == "content-type" => ("datacontenttype", text.clone()),
+            _ => continue,
+        };
+        fields.insert(name.to_owned(), Value::String(text));
+    }
+    add_data(&mut fields, &payload.body)?;
+    Ok(fields)
+}
+
+/// Adds bytes as what they are: JSON, text, or neither.
+fn add_data(fields: &mut Fields, bytes: &[u8]) -> Result<(), String> {
+    let said = fields.get("datacontenttype").and_then(Value::as_str).map(str::to_owned);
+    let media_type = body::media_type(said.as_ref());
+    let is_json = media_type.ends_with("/json") || media_type.ends_with("+json");
+    let may_be_json = is_json || matches!(media_type.as_str(), "" | "application/x-www-form-urlencoded");
+    let json = may_be_json.then(|| body::read(bytes, &media_type));
+    let (name, value) = match (json, str::from_utf8(bytes)) {
+        _ if bytes.is_empty() => return Ok(()),
+        (Some(Ok(value)), _) => ("data", value),
+        (Some(Err(error)), _) if is_json => return Err(error),
+        (_, Ok(text)) => ("data", Value::from(text)),
+        (_, Err(_)) => ("data_base64", Value::String(BASE64_STANDARD.encode(bytes))),
+    };
+    fields.insert(name.to_owned(), value);
+    Ok(())
+}
+
+/// The value of a header without its quotes, and then without its `%20` (HTTP protocol binding, §3.1.3.2).
+fn unescaped(text: &str) -> Option<String> {
+    let quoted = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
+    let mut unquoted = String::new();
+    let mut chars = quoted.unwrap_or(text).chars();
+    while let Some(c) = chars.next() {
+        unquoted.extend(if c == '\\' && quoted.is_some() { chars.next() } else { Some(c) });
+    }
+    percent_encoding::percent_decode_str(&unquoted).decode_utf8().ok().map(Into::into)
+}
+
+fn checked(fields: Fields) -> Result<CloudEvent, String> {
+    let text = |name| fields.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
+    let [version, id, source, kind] = REQUIRED.map(|name| {
+        text(name).ok_or_else(|| {
+            format!("this is no CloudEvent: `{name}` is missing or no text, in the body and as `ce-{name}`")
+        })
+    });
+    let (version, id, source, _) = (version?, id?, source?, kind?);
+    if version != "1.0" {
+        return Err(format!("`specversion` is `{version}`: send 1.0"));
+    }
+    // A URI has no space.
+    Ok(CloudEvent { name: format!("{source} {id}"), value: Value::Map(fields) })
+}

@@ -1,0 +1,272 @@
+//! From a document to a source: every fault is told, with its place.
+
+use baton_model::text_id::EventName;
+use baton_model::value::{Kind, Value};
+use baton_rules::{Formula, RuleError};
+
+use crate::document::{LineDocument, LookupDocument, NameDocument, SourceDocument, TextOr, WebhookDocument};
+use crate::line::{Line, Name, WayFormula};
+use crate::mapping::{DEPTH_MAX, variables};
+use crate::shape::Shape;
+use crate::signature::Scheme;
+use crate::source::{BodyFormat, BrokerKind, Origin, Signature, Source, Start, Topic};
+
+/// The most lines of one source: each is asked about every item.
+const LINES_MAX: usize = 200;
+
+/// The longest name of a topic in Kafka.
+const NAME_BYTES_MAX: usize = 249;
+
+impl SourceDocument {
+    /// Checks and compiles it. The paths of the faults begin at the document.
+    pub fn compile(&self) -> Result<Source, Vec<RuleError>> {
+        let mut desk = Desk { errors: Vec::new(), depth: 0 };
+        if !self.id.as_str().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
+            desk.fault("id", "stands in a URL and in message ids: write letters, digits, `-` and `_`");
+        }
+        let origin = desk.origin(self);
+        let each = desk.each(&self.each.0);
+        let lines = match (self.events.as_deref(), self.format) {
+            (None, BodyFormat::CloudEvents) => &[LineDocument::default()],
+            (lines, _) => lines.unwrap_or_default(),
+        };
+        if !(1..=LINES_MAX).contains(&lines.len()) {
+            let example = "`- {customer: item.user_id, event: Order Completed}`";
+            desk.fault("events", format!("has {} lines: write 1 to {LINES_MAX}, such as {example}", lines.len()));
+        }
+        let line = |(place, line)| desk.line(&format!("events[{place}]"), line, self.format);
+        let lines = lines.iter().enumerate().map(line).collect();
+        match origin {
+            Some(origin) if desk.errors.is_empty() => {
+                Ok(Source { id: self.id.clone(), origin, is_paused: self.paused, format: self.format, each, lines })
+            }
+            _ => Err(desk.errors),
+        }
+    }
+}
+
+/// The faults so far, and how many lists lie around what is compiled. What has a fault is left out.
+struct Desk {
+    errors: Vec<RuleError>,
+    depth: usize,
+}
+
+impl Desk {
+    fn fault(&mut self, path: &str, message: impl Into<String>) {
+        self.errors.push(RuleError { path: path.to_owned(), message: message.into() });
+    }
+
+    fn origin(&mut self, document: &SourceDocument) -> Option<Origin> {
+        match (&document.webhook, &document.kafka, &document.nats) {
+            (Some(webhook), None, None) => Some(Origin::Webhook(self.signature(webhook))),
+            (None, Some(kafka), None) => {
+                Some(self.topic(BrokerKind::Kafka, &kafka.connection, ("topic", &kafka.topic), kafka.start))
+            }
+            (None, None, Some(nats)) => {
+                Some(self.topic(BrokerKind::Nats, &nats.connection, ("stream", &nats.stream), nats.start))
+            }
+            _ => {
+                let ways =
+                    "`webhook: {}`, `kafka: {connection: .., topic: ..}` and `nats: {connection: .., stream: ..}`";
+                self.fault("", format!("a source has one place that its payloads come from: write one of {ways}"));
+                None
+            }
+        }
+    }
+
+    fn topic(&mut self, kind: BrokerKind, connection: &str, (field, name): (&str, &str), start: Start) -> Origin {
+        self.check_name(&format!("{}.connection", kind.name()), connection, "-_");
+        let signs = if kind == BrokerKind::Kafka { "-_." } else { "-_" };
+        self.check_name(&format!("{}.{field}", kind.name()), name, signs);
+        Origin::Topic(Topic { kind, connection: connection.to_owned(), name: name.to_owned(), start })
+    }
+
+    /// The name is not repeated: it may be a secret in the wrong place.
+    fn check_name(&mut self, path: &str, name: &str, signs: &str) {
+        let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c));
+        if !is_plain || !(1..=NAME_BYTES_MAX).contains(&name.len()) {
+            self.fault(path, format!("is no name: write 1 to {NAME_BYTES_MAX} letters, digits and signs of `{signs}`"));
+        }
+    }
+
+    fn signature(&mut self, webhook: &WebhookDocument) -> Option<Signature> {
+        const NAME_IT: &str = "write the name under which the nodes have it in `sources.secrets`";
+        let (verify, secret) = match (&webhook.verify, &webhook.secret) {
+            (None, None) => return None,
+            (Some(verify), Some(secret)) => (verify, secret),
+            (None, Some(_)) => {
+                self.fault("webhook.verify", "is missing: write how requests are signed, or leave `secret` out");
+                return None;
+            }
+            (Some(_), None) => {
+                self.fault("webhook.secret", format!("is missing: {NAME_IT}"));
+                return None;
+            }
+        };
+        if secret.starts_with("whsec_") {
+            self.fault(
+                "webhook.secret",
+                format!("is the secret itself, and whoever may read sees documents: {NAME_IT}"),
+            );
+        } else {
+            self.check_name("webhook.secret", secret, "-_");
+        }
+        let scheme = match verify {
+            TextOr::Text(name) => Scheme::named(name).map_err(|message| ("", message)),
+            TextOr::Map(document) => Scheme::of(document),
+        };
+        let path = |field: &str| format!("webhook.verify.{field}").trim_end_matches('.').to_owned();
+        let scheme = scheme.map_err(|(field, message)| self.fault(&path(field), message)).ok()?;
+        Some(Signature { scheme, secret: secret.clone() })
+    }
+
+    fn each(&mut self, lists: &[String]) -> Vec<Formula> {
+        if lists.len() > DEPTH_MAX {
+            self.fault("each", format!("has {} lists in each other: write at most {DEPTH_MAX}", lists.len()));
+        }
+        let mut each = Vec::new();
+        for (place, list) in lists.iter().take(DEPTH_MAX).enumerate() {
+            let path = if lists.len() == 1 { "each".to_owned() } else { format!("each[{place}]") };
+            each.extend(self.formula(&path, list, &[Kind::List, Kind::Map]));
+            self.depth += 1;
+        }
+        each
+    }
+
+    fn line(&mut self, path: &str, document: &LineDocument, format: BodyFormat) -> Line {
+        let at = |field: &str| format!("{path}.{field}");
+        let is_cloud = format == BodyFormat::CloudEvents;
+        let says_traits_only = document.traits.is_some() && document.properties.is_none();
+        let name = match &document.event {
+            Some(TextOr::Text(name)) => self.name(&at("event"), name),
+            Some(TextOr::Map(NameDocument { expr })) => {
+                self.formula(&at("event.expr"), expr, &[Kind::Text]).map(Name::Computed)
+            }
+            None if says_traits_only => None,
+            None if is_cloud => self.formula(path, "body.type", &[]).map(Name::Computed),
+            None => {
+                self.fault(
+                    &at("event"),
+                    "is missing: write what happened, such as `Order Completed`, or only `traits`",
+                );
+                None
+            }
+        };
+        let subject = [TextOr::Text("body.subject".to_owned())];
+        let ways = document.customer.as_ref().map_or(if is_cloud { &subject } else { &[][..] }, |ways| &ways.0);
+        if ways.is_empty() {
+            let examples = "`item.user_id` or `{trait: email, is: item.email}`";
+            self.fault(&at("customer"), format!("is missing: write whose event it is, such as {examples}"));
+        }
+        let timestamp = document.timestamp.as_deref().or(is_cloud.then_some("body.time"));
+        let properties = match &document.properties {
+            None if is_cloud && name.is_some() => Some(Shape::CloudData),
+            properties => self.object(&at("properties"), properties.as_ref()),
+        };
+        Line {
+            when: document.when.as_ref().and_then(|when| self.formula(&at("when"), when, &[Kind::Bool])),
+            customer: ways
+                .iter()
+                .enumerate()
+                .filter_map(|(place, way)| self.way(&at("customer"), place, way))
+                .collect(),
+            name,
+            id: document.id.as_ref().and_then(|id| self.formula(&at("id"), id, &[])),
+            timestamp: timestamp
+                .and_then(|time| self.formula(&at("timestamp"), time, &[Kind::Instant, Kind::Text, Kind::Number])),
+            historical: document.historical,
+            traits: self.object(&at("traits"), document.traits.as_ref()),
+            properties,
+            context: self.object(&at("context"), document.context.as_ref()),
+        }
+    }
+
+    fn name(&mut self, path: &str, name: &str) -> Option<Name> {
+        let is_path = |variable: &&str| name.strip_prefix(variable).is_some_and(|rest| rest.starts_with(['.', '[']));
+        if ["body", "item", "headers"].iter().any(is_path) {
+            let (computed, literal) = (Value::from(name), Value::from(format!("'{name}'").as_str()));
+            self.fault(path, format!("is a name, not an expression: write `{{expr: {computed}}}`, or `{{expr: {literal}}}` for that very name"));
+        }
+        EventName::new(name.trim()).map(Name::Fixed).map_err(|error| self.fault(path, error.to_string())).ok()
+    }
+
+    fn way(&mut self, path: &str, place: usize, way: &TextOr<LookupDocument>) -> Option<WayFormula> {
+        let (path, kinds) = (format!("{path}[{place}]"), [Kind::Text, Kind::Number]);
+        match way {
+            TextOr::Text(id) => Some(WayFormula { address: None, value: self.formula(&path, id, &kinds)? }),
+            TextOr::Map(LookupDocument { r#trait, is }) => {
+                Some(WayFormula { address: Some(*r#trait), value: self.formula(&format!("{path}.is"), is, &kinds)? })
+            }
+        }
+    }
+
+    /// `traits`, `properties` or `context`.
+    fn object(&mut self, path: &str, written: Option<&Value>) -> Option<Shape> {
+        match written? {
+            Value::String(source) => self.formula(path, source, &[Kind::Map]).map(Shape::Computed),
+            Value::Map(fields) => {
+                let field = |(name, value): (&String, &Value)| {
+                    Some((name.clone(), self.field(&format!("{path}.{name}"), value)?))
+                };
+                Some(Shape::Object(fields.iter().filter_map(field).collect()))
+            }
+            _ => {
+                self.fault(path, "is no object: write `{total: item.total}`, or an expression that gives one");
+                None
+            }
+        }
+    }
+
+    /// As values are written in journeys: a text is an expression, and `{value: ..}` stands for whatever it holds.
+    fn field(&mut self, path: &str, written: &Value) -> Option<Shape> {
+        let is_digits = |text: &str| text.len() > 1 && text.bytes().skip(1).all(|byte| byte.is_ascii_digit());
+        match written {
+            // A postcode or a phone number: an expression would count with it.
+            Value::String(text) if text.starts_with(['0', '+']) && is_digits(text) => {
+                Some(Shape::Literal(written.clone()))
+            }
+            Value::String(source) => {
+                let known = self.errors.len();
+                let formula = self.formula(path, source, &[]);
+                for error in &mut self.errors[known..] {
+                    error.message = format!("{}; for the text itself write `{{value: {written}}}`", error.message);
+                }
+                formula.map(Shape::Computed)
+            }
+            Value::Map(fields) => match fields.get("value") {
+                Some(value) if fields.len() == 1 => Some(Shape::Literal(value.clone())),
+                _ => self.object(path, Some(written)),
+            },
+            literal => Some(Shape::Literal(literal.clone())),
+        }
+    }
+
+    /// An expression that gives one of those kinds, if any are named.
+    fn formula(&mut self, path: &str, source: &str, kinds: &[Kind]) -> Option<Formula> {
+        let compiled = Formula::compile(source, variables(self.depth));
+        let errors = compiled.as_ref().err().into_iter().flatten();
+        self.errors.extend(errors.map(|error| RuleError { path: path.to_owned(), message: error.message.clone() }));
+        let formula = compiled.ok()?;
+        if let Some((kind, meant)) = formula.kind().filter(|kind| !kinds.contains(kind)).zip(kinds.first()) {
+            self.fault(path, format!("`{source}` is {kind}: write what gives {meant}"));
+        }
+        if let Some(name) = header_with_capitals(source) {
+            self.fault(path, format!("headers have names in lower case: write `{}`", name.to_ascii_lowercase()));
+        }
+        Some(formula)
+    }
+}
+
+/// The name of a header that an expression asks for in vain.
+fn header_with_capitals(source: &str) -> Option<&str> {
+    let is_in_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    source.match_indices("headers").find_map(|(at, word)| {
+        let is_variable = !source[..at].ends_with(|c| is_in_name(c) || c == '.');
+        let rest = &source[at + word.len()..];
+        let name = match rest.strip_prefix(['.']) {
+            Some(field) => field.split(|c| !is_in_name(c)).next(),
+            None => rest.strip_prefix('[')?.strip_prefix(['\'', '"'])?.split(['\'', '"']).next(),
+        };
+        name.filter(|name| is_variable && name.contains(|c: char| c.is_ascii_uppercase()))
+    })
+}

@@ -1,0 +1,32 @@
+//! Sources: how what other systems send becomes events.
+//!
+//! ```text
+//! SourceDocument ──compile──▶ Source
+//!
+//! Payload ──Scheme::verify──▶ ──Source::map──▶ drafts ──Customers::whose──▶ events
+//!                                          └─▶ what is no event, and why
+//! ```
+//!
+//! The same payload under the same source gives the same events, with the same message ids: that is what makes one that comes again a
+//! repeat.
+
+mod body;
+mod cloud_event;
+mod compile;
+mod customers;
+mod document;
+mod line;
+mod mapping;
+mod shape;
+mod signature;
+mod source;
+
+pub use customers::{Customers, Way};
+pub use document::SourceDocument;
+pub use line::{Draft, Gap};
+pub use mapping::{Left, Mapped, Unreadable};
+pub use signature::{Scheme, SignatureError, Signed};
+pub use source::{BrokerKind, Origin, Signature, Source, Start, Topic};
+
+#[cfg(test)]
+mod tests;

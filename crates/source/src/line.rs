@@ -1,0 +1,239 @@
+//! One line of `events`: what it makes of an item that it takes.
+
+use std::borrow::Cow;
+
+use baton_model::address::{Address, AddressKind};
+use baton_model::event::{Event, EventKind};
+use baton_model::text_id::{CustomerId, EventName, MessageId};
+use baton_model::time::to_millis;
+use baton_model::value::{Fields, Value};
+use baton_rules::{Budget, Formula, Moment, NoValue};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use xxhash_rust::xxh3::xxh3_128;
+
+use crate::customers::Way;
+use crate::shape::Shape;
+
+/// A compiled line.
+#[derive(Debug, Clone)]
+pub(crate) struct Line {
+    pub when: Option<Formula>,
+    pub customer: Vec<WayFormula>,
+    /// Without one it is an `identify`.
+    pub name: Option<Name>,
+    pub id: Option<Formula>,
+    pub timestamp: Option<Formula>,
+    pub historical: bool,
+    pub traits: Option<Shape>,
+    pub properties: Option<Shape>,
+    pub context: Option<Shape>,
+}
+
+/// A way to the customer: the id, or an address of that kind.
+#[derive(Debug, Clone)]
+pub(crate) struct WayFormula {
+    pub address: Option<AddressKind>,
+    pub value: Formula,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Name {
+    Fixed(EventName),
+    Computed(Formula),
+}
+
+/// A valid event whose customer may have yet to be looked up.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Draft {
+    /// Its item and its line, as `item 2: events[0]`.
+    pub origin: String,
+    /// In order; at least one, and only the last may be an id.
+    pub ways: Vec<Way>,
+    /// The event.
+    pub event: Event,
+    /// The fields that have no value.
+    pub gaps: Vec<Gap>,
+}
+
+/// A field that is left out.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Gap {
+    /// Such as `properties.total`.
+    pub field: String,
+    /// Why.
+    pub reason: String,
+    /// The payload has something else than the expression takes. Otherwise it has nothing there, which is usual.
+    pub is_unfit: bool,
+}
+
+impl Gap {
+    pub(crate) fn of(field: &str, fault: &NoValue<'_>) -> Self {
+        Self { field: field.to_owned(), reason: fault.to_string(), is_unfit: matches!(fault, NoValue::Unfit(_)) }
+    }
+}
+
+/// An item that a line takes.
+pub(crate) struct Subject<'a> {
+    /// Source, line and place, with which the message id begins.
+    pub id_prefix: String,
+    /// What stands for the `id` where there is none.
+    pub name: &'a str,
+    /// What stands for the `timestamp`.
+    pub at: Option<Timestamp>,
+    pub origin: String,
+    /// Those of the variables.
+    pub values: &'a [&'a Value],
+}
+
+/// The field that keeps an event from being one, and why.
+pub(crate) type Fault = (String, String);
+
+/// Evaluates the expressions of one draft.
+pub(crate) struct Drafting<'a> {
+    pub values: &'a [&'a Value],
+    pub budget: &'a mut Budget,
+    pub gaps: Vec<Gap>,
+}
+
+impl<'a> Drafting<'a> {
+    /// The value of a field that need not have one. Null is none.
+    pub(crate) fn value(&mut self, field: &str, formula: &'a Formula) -> Option<Cow<'a, Value>> {
+        let value = formula.evaluate(self.values, self.budget);
+        let value = value
+            .and_then(|value| if *value == Value::Null { Err(NoValue::Missing(formula.source())) } else { Ok(value) });
+        value.map_err(|fault| self.gaps.push(Gap::of(field, &fault))).ok()
+    }
+
+    /// Why the last fields have no value; they are no gaps then.
+    fn take_reasons(&mut self, since: usize) -> String {
+        self.gaps.drain(since..).map(|gap| gap.reason).collect::<Vec<_>>().join("; ")
+    }
+}
+
+impl Line {
+    /// The event, or why the item is set aside.
+    pub(crate) fn draft(&self, subject: Subject<'_>, budget: &mut Budget) -> Result<Draft, String> {
+        let mut drafting = Drafting { values: subject.values, budget, gaps: Vec::new() };
+        match self.ways(&mut drafting).and_then(|ways| Ok((ways, self.event(&subject, &mut drafting)?))) {
+            Ok((ways, event)) => Ok(Draft { origin: subject.origin, ways, event, gaps: drafting.gaps }),
+            Err((field, reason)) => Err(format!("{}.{field}: {reason}", subject.origin)),
+        }
+    }
+
+    fn ways<'a>(&'a self, drafting: &mut Drafting<'a>) -> Result<Vec<Way>, Fault> {
+        let mut ways = Vec::new();
+        for WayFormula { address, value: formula } in &self.customer {
+            let Some(value) = drafting.value("customer", formula) else { continue };
+            let way = match (address, text(&value)) {
+                (Some(kind), _) => Address::of_value(*kind, &value).map(Way::Address),
+                (None, Some(id)) if !id.is_empty() => {
+                    Some(Way::Id(CustomerId::new(&id).map_err(|error| ("customer".to_owned(), error.to_string()))?))
+                }
+                (None, _) => None,
+            };
+            let Some(way) = way else {
+                let unfit =
+                    format!("{} is {value}, which is no {}", formula.source(), address.map_or("id", AddressKind::name));
+                drafting.gaps.push(Gap::of("customer", &NoValue::Unfit(unfit)));
+                continue;
+            };
+            ways.push(way);
+            if address.is_none() {
+                break;
+            }
+        }
+        let reasons = drafting.take_reasons(0);
+        if ways.is_empty() { Err(("customer".to_owned(), reasons)) } else { Ok(ways) }
+    }
+
+    fn event<'a>(&'a self, subject: &Subject<'_>, drafting: &mut Drafting<'a>) -> Result<Event, Fault> {
+        let (kind, name) = self.name(drafting).map_err(|reason| ("event".to_owned(), reason))?;
+        let id = self.id.as_ref().and_then(|id| drafting.value("id", id));
+        let id = id.map(|id| text(&id).unwrap_or_else(|| id.to_string())).filter(|id| !id.is_empty());
+        let said = self.timestamp.as_ref().and_then(|timestamp| drafting.value("timestamp", timestamp));
+        let said = said.and_then(|said| {
+            let unfit = || {
+                NoValue::Unfit(format!("{said} is no time: RFC 3339 is, and so are seconds or milliseconds since 1970"))
+            };
+            instant(&said).ok_or_else(|| drafting.gaps.push(Gap::of("timestamp", &unfit()))).ok()
+        });
+        let timestamp = said.or(subject.at).map(to_millis);
+        let mut object = |field, shape: &'a Option<Shape>| {
+            shape.as_ref().map_or_else(|| Ok(Fields::new()), |shape| shape.object(field, drafting))
+        };
+        let event = Event {
+            message_id: message_id(&subject.id_prefix, id.as_deref().unwrap_or(subject.name)),
+            former_message_id: None,
+            kind,
+            name,
+            client_timestamp: timestamp.map(|timestamp| timestamp.to_string()),
+            timestamp,
+            sent_at: None,
+            historical: self.historical,
+            properties: object("properties", &self.properties)?.into(),
+            context: object("context", &self.context)?.into(),
+            traits: object("traits", &self.traits)?,
+        };
+        if event.weight() > Event::WEIGHT_MAX {
+            let (bytes, max) = (event.weight(), Event::WEIGHT_MAX);
+            let reason = format!("the event takes {bytes} bytes, and may have {max}: name the fields that rules read");
+            return Err(("properties".to_owned(), reason));
+        }
+        Ok(event)
+    }
+
+    fn name<'a>(&'a self, drafting: &mut Drafting<'a>) -> Result<(EventKind, EventName), String> {
+        let formula = match &self.name {
+            Some(Name::Computed(formula)) => formula,
+            Some(Name::Fixed(name)) => return Ok((EventKind::Track, name.clone())),
+            None => {
+                return Ok((EventKind::Identify, EventName::new(EventKind::Identify.name()).expect("it is a name")));
+            }
+        };
+        let known = drafting.gaps.len();
+        let name = drafting.value("event", formula).ok_or_else(|| drafting.take_reasons(known))?;
+        let name = text(&name).ok_or_else(|| format!("{} is {}, and no text", formula.source(), name.kind()))?;
+        Ok((EventKind::Track, EventName::new(&name).map_err(|error| error.to_string())?))
+    }
+}
+
+/// A text or a whole number as an id or a name: without the spaces around it, also those that have no width.
+fn text(value: &Value) -> Option<String> {
+    let is_space = |c: char| c.is_whitespace() || matches!(c, '\u{200b}' | '\u{2060}' | '\u{feff}');
+    match value {
+        Value::String(text) => Some(text.trim_matches(is_space).to_owned()),
+        Value::Int(number) => Some(number.to_string()),
+        // Some languages have no other way to write one.
+        Value::Double(number) if number.fract() == 0.0 && number.abs() < 1e15 => Some(number.to_string()),
+        _ => None,
+    }
+}
+
+/// An `id` that no message id can hold stands there as its hash.
+fn message_id(prefix: &str, id: &str) -> MessageId {
+    let hashed = || MessageId::new(&format!("{prefix}#{:032x}", xxh3_128(id.as_bytes()))).ok();
+    let is_kept = !id.ends_with(char::is_whitespace);
+    let whole = MessageId::new(&format!("{prefix}{id}")).ok().filter(|_| is_kept);
+    whole.or_else(hashed).expect("source, line, place and a hash are an id")
+}
+
+/// The instant that a value says: a date and time, by default in UTC, or a number since 1970 in the unit in which it lies between 1973 and
+/// 2286.
+pub(crate) fn instant(value: &Value) -> Option<Timestamp> {
+    let number = value.as_number().or_else(|| value.as_str()?.trim().parse().ok());
+    let millis = match number {
+        Some(seconds @ 1e8..1e10) => seconds * 1e3,
+        Some(millis @ 1e11..1e13) => millis,
+        Some(micros @ 1e14..1e16) => micros / 1e3,
+        Some(nanos @ 1e17..1e19) => nanos / 1e6,
+        Some(_) => return None,
+        None => {
+            let instant = value.as_str()?.parse::<Moment>().ok()?.instant(&TimeZone::UTC);
+            // Go and .NET write the year 1 where there is no time.
+            return (instant > Timestamp::UNIX_EPOCH).then_some(instant);
+        }
+    };
+    #[expect(clippy::cast_possible_truncation, reason = "it is below 2^53")]
+    Timestamp::from_millisecond(millis.round() as i64).ok()
+}

@@ -1,0 +1,94 @@
+//! The traits, properties and context of a line: objects whose fields are computed.
+
+use std::borrow::Cow;
+
+use baton_model::event::Event;
+use baton_model::value::{Fields, Value};
+use baton_rules::{Formula, NoValue};
+
+use crate::line::{Drafting, Fault, Gap};
+
+/// 2⁵³: from there on a double may stand for several whole numbers.
+const EXACT_END: f64 = 9_007_199_254_740_992.0;
+
+/// How a value is made.
+#[derive(Debug, Clone)]
+pub(crate) enum Shape {
+    Literal(Value),
+    /// Left out where it has no value, or null: a field that a sender does not know removes no trait.
+    Computed(Formula),
+    /// In the order of the names.
+    Object(Vec<(String, Shape)>),
+    /// The `data` of a `CloudEvent` if that is an object, and else an object with it.
+    CloudData,
+}
+
+impl Shape {
+    /// The fields, as an event has them.
+    pub(crate) fn object<'a>(&'a self, field: &str, drafting: &mut Drafting<'a>) -> Result<Fields, Fault> {
+        match self.value(field, drafting) {
+            Some(Value::Map(mut fields)) => {
+                for (name, value) in fields.iter_mut() {
+                    settle(value, Event::NESTING_MAX).map_err(|reason| (format!("{field}.{name}"), reason))?;
+                }
+                Ok(fields)
+            }
+            Some(other) => {
+                drafting.gaps.push(Gap::of(field, &NoValue::Unfit(format!("is {}, and no object", other.kind()))));
+                Ok(Fields::new())
+            }
+            None => Ok(Fields::new()),
+        }
+    }
+
+    fn value<'a>(&'a self, field: &str, drafting: &mut Drafting<'a>) -> Option<Value> {
+        match self {
+            Self::Literal(value) => Some(value.clone()),
+            Self::Computed(formula) => {
+                let value = drafting.value(field, formula)?;
+                drafting.budget.charge(value.weight() as u64 / 64).then(|| Cow::into_owned(value))
+            }
+            Self::Object(shapes) => {
+                let mut value = |(name, shape): &'a (String, Self)| {
+                    let value = shape.value(&format!("{field}.{name}"), drafting)?;
+                    Some((name.clone(), value))
+                };
+                let fields: Fields = shapes.iter().filter_map(&mut value).collect();
+                (!fields.is_empty() || shapes.is_empty()).then_some(Value::Map(fields))
+            }
+            Self::CloudData => {
+                let (name, data) = ["data", "data_base64"]
+                    .into_iter()
+                    .find_map(|name| Some((name, drafting.values.first()?.at([name])?)))?;
+                let data = drafting.budget.charge(data.weight() as u64 / 64).then(|| data.clone())?;
+                Some(if matches!(data, Value::Map(_)) {
+                    data
+                } else {
+                    Value::Map(Fields::from_iter([(name.to_owned(), data)]))
+                })
+            }
+        }
+    }
+}
+
+/// Makes a value what it would be if it had come over the API, so that it is the same on whichever node its shard is.
+fn settle(value: &mut Value, depth_left: usize) -> Result<(), String> {
+    let deeper = || depth_left.checked_sub(1).ok_or_else(|| format!("is nested deeper than {}", Event::NESTING_MAX));
+    match value {
+        Value::Double(number) if number.is_nan() || number.abs() >= EXACT_END => {
+            return Err("has a number with more digits than are exact: leave the field out".to_owned());
+        }
+        #[expect(clippy::cast_possible_truncation, reason = "it is whole and below 2^53")]
+        Value::Double(number) if number.fract() == 0.0 => *value = Value::Int(*number as i64),
+        Value::List(items) => {
+            let depth_left = deeper()?;
+            items.iter_mut().try_for_each(|item| settle(item, depth_left))?;
+        }
+        Value::Map(fields) => {
+            let depth_left = deeper()?;
+            fields.iter_mut().try_for_each(|(_, field)| settle(field, depth_left))?;
+        }
+        _ => {}
+    }
+    Ok(())
+}

@@ -1,0 +1,47 @@
+//! What is signed, as a text with places for parts of the request: `v0:{timestamp}:{body}`.
+
+/// One part of what is signed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Piece {
+    Text(String),
+    Body,
+    Timestamp,
+    Url,
+    Header(String),
+}
+
+pub(super) fn parse(text: &str) -> Result<Vec<Piece>, String> {
+    const PLACES: &str = "`{body}`, `{timestamp}`, `{url}` or `{headers.NAME}`";
+    if text == "body" {
+        return Ok(vec![Piece::Body]);
+    }
+    let (mut pieces, mut rest) = (Vec::new(), text);
+    while let Some((before, opened)) = rest.split_once('{') {
+        let (place, after) =
+            opened.split_once('}').ok_or_else(|| format!("has a `{{` without a `}}`: write {PLACES}"))?;
+        pieces.push(Piece::Text(before.to_owned()));
+        pieces.push(match (place.trim(), place.trim().strip_prefix("headers.")) {
+            (_, Some(name)) => Piece::Header(header_name(name)?),
+            ("body", _) => Piece::Body,
+            ("timestamp", _) => Piece::Timestamp,
+            ("url", _) => Piece::Url,
+            _ => return Err(format!("`{{{place}}}` is no part of a request: write {PLACES}")),
+        });
+        rest = after;
+    }
+    pieces.push(Piece::Text(rest.to_owned()));
+    if !pieces.contains(&Piece::Body) {
+        return Err("has no `{body}`, so anybody could change that: write such as `'{timestamp}.{body}'`".to_owned());
+    }
+    Ok(pieces)
+}
+
+/// The name of a header as requests have it.
+pub(super) fn header_name(name: &str) -> Result<String, String> {
+    let is_one = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+    if is_one {
+        Ok(name.to_ascii_lowercase())
+    } else {
+        Err(format!("`{name}` is no name of a header: write such as `X-Signature`"))
+    }
+}

@@ -1,0 +1,96 @@
+//! The examples of the specification, and what its bindings say.
+
+use baton_model::source::Payload;
+use serde_json::json;
+
+use super::{compile, message_ids, payload, properties, reasons};
+use crate::{Mapped, Unreadable, Way};
+
+/// A request: the JSON of an event, or headers, an empty line and the data.
+macro_rules! example {
+    ($name:literal) => {
+        request(include_str!(concat!("../../data/cloudevents/", $name)))
+    };
+}
+
+fn request(text: &str) -> Payload {
+    let Some((head, body)) = text.split_once("\n\n") else {
+        return payload(text, &[("content-type", "application/cloudevents+json; charset=utf-8")]);
+    };
+    payload(body.trim_end(), &head.lines().filter_map(|line| line.split_once(": ")).collect::<Vec<_>>())
+}
+
+/// Most examples have no subject.
+fn map(payload: &Payload) -> Result<Mapped, Unreadable> {
+    let lines = json!([{"customer": ["body.subject", "body.source"]}]);
+    compile(json!({"format": "cloudevents", "events": lines})).unwrap().map(payload)
+}
+
+#[test]
+fn without_lines_the_subject_is_the_customer_and_source_and_id_are_the_message_id() {
+    let source = compile(json!({"format": "cloudevents"})).unwrap();
+    let mapped = source.map(&example!("spec-example.json")).unwrap();
+    assert_eq!(message_ids(&mapped), ["shop/0//https://github.com/cloudevents/spec/pull A234-1234-1234"]);
+    let draft = &mapped.drafts[0];
+    assert_eq!(draft.ways, [Way::Id("123".parse().unwrap())]);
+    assert_eq!(draft.event.name.as_str(), "com.github.pull_request.opened");
+    assert_eq!(draft.event.timestamp, "2018-04-05T17:31:00Z".parse().ok());
+    let nobody = source.map(&example!("structured-object.json")).unwrap();
+    assert_eq!(reasons(&nobody), ["events[0].customer: body.subject is missing"]);
+}
+
+#[test]
+fn an_event_is_the_same_in_both_modes() {
+    let object = json!({"appinfoA": "abc", "appinfoB": 123, "appinfoC": true});
+    for (structured, binary, data) in [
+        (example!("structured-object.json"), example!("binary-object.http"), object),
+        (example!("structured-string.json"), example!("binary-string.http"), json!({"data": "I'm just a string"})),
+        (example!("structured-number.json"), example!("binary-number.http"), json!({"data": 1.5})),
+        (example!("structured-xml.json"), example!("binary-xml.http"), json!({"data": "<much wow=\"xml\"/>"})),
+        (
+            example!("structured-base64-no-contenttype.json"),
+            example!("binary-base64-no-contenttype.http"),
+            json!({"xyz": 123}),
+        ),
+    ] {
+        let drafts = map(&structured).unwrap().drafts;
+        assert_eq!(properties(&drafts[0]), data);
+        assert_eq!(drafts, map(&binary).unwrap().drafts);
+    }
+    let thrift = Payload { body: vec![0xff, 0].into(), ..example!("binary-thrift.http") };
+    let (structured, binary) = (map(&example!("structured-base64.json")).unwrap(), map(&thrift).unwrap());
+    assert_eq!(message_ids(&structured), message_ids(&binary));
+    assert_eq!(properties(&binary.drafts[0]), json!({"data_base64": "/wA="}));
+}
+
+#[test]
+fn each_event_of_a_batch_stands_alone() {
+    let ids = ["shop/0///mycontext/4 B234-1234-1234", "shop/0///mycontext/9 C234-1234-1234"];
+    assert_eq!(message_ids(&map(&example!("batch.json")).unwrap()), ids);
+    assert!(map(&example!("batch-empty.json")).is_ok_and(|mapped| mapped.drafts.is_empty() && mapped.left.is_empty()));
+    let event = json!({"specversion": "1.0", "id": "1", "source": "s", "type": "t"});
+    let mapped = map(&request(&json!([{"specversion": "1.0"}, event]).to_string())).unwrap();
+    assert_eq!(message_ids(&mapped), ["shop/0//s 1"]);
+    assert!(reasons(&mapped)[0].starts_with("CloudEvent 0: this is no CloudEvent: `id` is missing"));
+}
+
+#[test]
+fn headers_are_decoded_in_http_and_not_in_kafka() {
+    let subject = |prefix: &str, written: &str| {
+        let head = format!("?specversion: 1.0\n?id: 1\n?source: s\n?type: t\n?subject: {written}\n\n");
+        map(&request(&head.replace('?', prefix))).map(|mut mapped| mapped.drafts.remove(0).ways.remove(0))
+    };
+    let id = |text: &str| Ok(Way::Id(text.parse().unwrap()));
+    assert_eq!(subject("ce-", "Euro%20%E2%82%AC%20%F0%9F%98%80"), id("Euro € 😀"));
+    assert_eq!(subject("ce-", r#""a \"b\"""#), id(r#"a "b""#));
+    assert_eq!(subject("ce_", "100%25"), id("100%25"));
+    assert_eq!(subject("ce-", "%C0%A0"), Err(Unreadable("`ce-subject` is not UTF-8".to_owned())));
+}
+
+#[test]
+fn other_versions_and_formats_say_what_to_send() {
+    let old = json!({"specversion": "0.3", "id": "1", "source": "s", "type": "t"});
+    assert!(map(&request(&old.to_string())).unwrap_err().0.ends_with("send 1.0"));
+    let avro = payload("", &[("content-type", "application/cloudevents+avro")]);
+    assert!(map(&avro).unwrap_err().0.ends_with("send `application/cloudevents+json`"));
+}

@@ -1,0 +1,45 @@
+//! Whose a draft is.
+
+use baton_model::address::{Address, AddressKind};
+use baton_model::text_id::CustomerId;
+use serde_json::{Value, json};
+
+use super::by_line;
+use crate::{Customers, Draft};
+
+fn draft(body: &Value) -> Draft {
+    let ways = json!(["item.user", {"trait": "email", "is": "item.email"}, "item.otherwise"]);
+    by_line(&json!({"customer": ways, "traits": {"email": "item.email"}}), body).drafts.remove(0)
+}
+
+fn index() -> Customers {
+    let holders = |(email, ids): (&str, &[&str])| {
+        (Address::new(AddressKind::Email, email).unwrap(), ids.iter().map(|id| id.parse().unwrap()).collect())
+    };
+    [("ada@example.org", &["ada"][..]), ("home@example.org", &["bo", "cy"]), ("new@example.org", &[])]
+        .into_iter()
+        .map(holders)
+        .collect()
+}
+
+#[test]
+fn the_first_way_that_leads_to_somebody_decides() {
+    let several = "events[0].customer: several customers have the email `home@example.org`, among them `bo`, `cy`";
+    for (body, whose) in [
+        (json!({"user": "u", "email": "ada@example.org"}), Ok("u")),
+        (json!({"user": "", "email": " Ada@Example.org", "otherwise": "o"}), Ok("ada")),
+        (json!({"user": null, "email": "new@example.org", "otherwise": "o"}), Ok("o")),
+        (json!({"email": "new@example.org"}), Err("events[0].customer: nobody has the email `new@example.org`")),
+        (json!({"email": "home@example.org", "otherwise": "o"}), Err(several)),
+    ] {
+        let found = index().whose(&draft(&body));
+        assert_eq!(found.as_ref().map(CustomerId::as_str).map_err(String::as_str), whose, "{body}");
+    }
+}
+
+#[test]
+fn an_address_that_an_earlier_draft_states_is_found() {
+    let (mut customers, id) = (index(), "dee".parse().unwrap());
+    customers.note(&id, &draft(&json!({"user": "dee", "email": "new@example.org"})));
+    assert_eq!(customers.whose(&draft(&json!({"email": "NEW@example.org"}))), Ok(id));
+}

@@ -1,0 +1,107 @@
+//! Which customers of a shard have an address.
+//!
+//! Keys: kind 0x34, a byte for the trait, the address, 0x00 and the customer; values say nothing. Kind 0x3a alone; value, layout version 1:
+//! how far those are indexed who were there before the index.
+//!
+//! Whoever has an address has its row, once the index is complete. The reverse need not hold: a customer may have changed it while being
+//! indexed. So a row counts only if the profile agrees.
+
+use baton_customer::AddressChange;
+use baton_model::address::{Address, AddressKind};
+use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
+use baton_ports::record_store::{KeyRange, Records};
+use baton_shard::entry::RowWrite;
+use bytes::Bytes;
+
+use super::cluster::{one, write};
+use super::key::{self, Kind};
+use super::layout::layout_enum;
+use super::{ReadError, profile};
+
+/// How far the customers of a shard are in its index. From when there is such a row, every decision keeps the index.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Indexed {
+    /// Those up to this one.
+    UpTo(Option<CustomerId>),
+    /// All.
+    Everybody,
+}
+
+layout_enum!(Indexed { 1 => UpTo(last), 2 => Everybody });
+
+/// How far they are; `None` if the shard has no index.
+pub fn indexed(records: &dyn Records) -> Result<Option<Indexed>, ReadError> {
+    one(records, Kind::Indexed, "index")
+}
+
+/// Notes how far they are; with `None`, that the index is to be made anew.
+pub fn indexed_write(indexed: Option<&Indexed>) -> RowWrite {
+    let key: Bytes = key::prefix(Kind::Indexed).into();
+    indexed.map_or_else(|| RowWrite { key: key.clone(), value: None }, |indexed| write(key.clone(), indexed))
+}
+
+/// The rows of what a decision changed.
+pub fn address_writes(customer: &CustomerId, changes: &[AddressChange]) -> impl Iterator<Item = RowWrite> {
+    changes.iter().map(|change| row(&change.address, customer, change.has))
+}
+
+/// The rows of at most `max` customers behind `after`, and how far the index is with them.
+pub fn index_some(
+    records: &dyn Records,
+    mut after: Option<CustomerId>,
+    max: usize,
+) -> Result<(Vec<RowWrite>, Indexed), ReadError> {
+    let (all, mut rows) = (KeyRange::prefix(key::prefix(Kind::Customer)), Vec::new());
+    for _ in 0..max {
+        let range = after.as_ref().map_or_else(|| all.clone(), |last| all.clone().after(key::end_of_customer(last)));
+        let Some(first) = records.range(range).next().transpose()? else { return Ok((rows, Indexed::Everybody)) };
+        let (customer, _) = key::customer_of(&first.key)?;
+        match traits(records, &customer) {
+            Ok(traits) => rows.extend(Address::all_in(&traits).map(|address| row(&address, &customer, true))),
+            // One who cannot be read keeps nobody else from being found.
+            Err(ReadError::Row { .. }) => {}
+            Err(error) => return Err(error),
+        }
+        after = Some(customer);
+    }
+    Ok((rows, Indexed::UpTo(after)))
+}
+
+/// At most `max` of the customers who have an address, in the order of their ids.
+pub fn customers_with(records: &dyn Records, address: &Address, max: usize) -> Result<Vec<CustomerId>, ReadError> {
+    let prefix = holders_of(address);
+    let (prefix_len, mut found) = (prefix.len(), Vec::new());
+    let mut rows = records.range(KeyRange::prefix(prefix));
+    while found.len() < max
+        && let Some(row) = rows.next().transpose()?
+    {
+        let customer = key::read_member(&row.key, prefix_len)?;
+        if Address::in_traits(address.kind(), &traits(records, &customer)?).as_ref() == Some(address) {
+            found.push(customer);
+        }
+    }
+    Ok(found)
+}
+
+fn traits(records: &dyn Records, customer: &CustomerId) -> Result<Fields, ReadError> {
+    let key = key::section(customer, profile::SECTION);
+    let Some(value) = records.get(&key)? else { return Ok(Fields::new()) };
+    Ok(profile::read(&value).map_err(|cause| ReadError::row("customer", &key, cause))?.traits)
+}
+
+fn holders_of(address: &Address) -> Vec<u8> {
+    let mut key = key::prefix(Kind::Address);
+    key.push(match address.kind() {
+        AddressKind::Email => 1,
+        AddressKind::Phone => 2,
+    });
+    key::put_text(&mut key, address.as_str());
+    key
+}
+
+fn row(address: &Address, customer: &CustomerId, has: bool) -> RowWrite {
+    let mut key = holders_of(address);
+    key.extend_from_slice(customer.as_str().as_bytes());
+    RowWrite { key: key.into(), value: has.then_some(Bytes::from_static(&[1])) }
+}

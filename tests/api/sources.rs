@@ -1,0 +1,193 @@
+//! Sources that are webhooks. Kafka and NATS are in `tests/external/brokers.rs`.
+
+mod examples;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use jiff::Timestamp;
+use ring::hmac;
+use serde_json::{Value, json};
+use tests::curl::Reply;
+use tests::page;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::harness::{Shop, eventually, gzip};
+
+const SECRETS: &str = "sources.secrets.helpdesk = {secret = 'new', previous = 'old'}";
+
+/// The headers of a request that a sender signs at that time, as its documentation says.
+fn signature(sender: &str, secret: &str, body: &[u8], at: Timestamp) -> Vec<String> {
+    let sign = |algorithm, before: &str| {
+        hmac::sign(&hmac::Key::new(algorithm, secret.as_bytes()), &[before.as_bytes(), body].concat())
+    };
+    let hex = |tag: hmac::Tag| format!("{:x}", bytes::Bytes::copy_from_slice(tag.as_ref()));
+    let (seconds, time) = (at.as_second(), format!("{at:.0}"));
+    match sender {
+        "stripe" => {
+            vec![format!("Stripe-Signature: t={seconds},v1={}", hex(sign(hmac::HMAC_SHA256, &format!("{seconds}."))))]
+        }
+        "shopify" => vec![format!("X-Shopify-Hmac-Sha256: {}", BASE64_STANDARD.encode(sign(hmac::HMAC_SHA256, "")))],
+        "zendesk" => vec![
+            format!("X-Zendesk-Webhook-Signature: {}", BASE64_STANDARD.encode(sign(hmac::HMAC_SHA256, &time))),
+            format!("X-Zendesk-Webhook-Signature-Timestamp: {time}"),
+        ],
+        "intercom" => vec![format!("X-Hub-Signature: sha1={}", hex(sign(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, "")))],
+        _ => panic!("{sender} does not sign"),
+    }
+}
+
+#[expect(clippy::disallowed_methods, reason = "the node has the clock of this machine")]
+fn now() -> Timestamp {
+    Timestamp::now()
+}
+
+fn by_helpdesk(body: &[u8]) -> Vec<String> {
+    signature("zendesk", "new", body, now())
+}
+
+impl Shop {
+    /// With the source that the manual begins with.
+    async fn with_helpdesk(nodes: usize, settings: &str) -> Self {
+        let shop = Self::start(nodes, &format!("{SECRETS}\n{settings}")).await;
+        let manual = page::read("docs/sources.md");
+        shop.operator.applies(page::blocks(page::beginning(&manual))[0].1).await;
+        shop
+    }
+
+    /// Posts as senders do: again while the node says so, which it does on a busy machine.
+    async fn deliver(&self, source: &str, headers: &[String], body: &[u8]) -> Reply {
+        let words: Vec<&str> = headers.iter().flat_map(|header| ["-H", header]).collect();
+        let path = format!("/in/{source}");
+        eventually("it is answered", async || Some(self.ask(&path, &words, body).await).filter(|it| it.status != 503))
+            .await
+    }
+
+    /// One field of each event of a customer.
+    async fn each(&self, customer: &str, field: &str) -> Value {
+        self.events(customer).await.iter().map(|event| event[field].clone()).collect()
+    }
+}
+
+fn tickets(whose: &[Value]) -> Vec<u8> {
+    let ticket = |(number, whose): (usize, &Value)| {
+        let mut item = json!({"type": "ticket.created", "id": number, "ticket": {"id": number, "priority": "high"}});
+        item.as_object_mut().unwrap().extend(whose.as_object().unwrap().clone());
+        item
+    };
+    json!({"events": whose.iter().enumerate().map(ticket).collect::<Vec<_>>()}).to_string().into_bytes()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_becomes_its_events_once_and_what_is_left_is_shown() {
+    let shop = Shop::with_helpdesk(2, "").await;
+    for (customer, email) in [("bo", "Bo@example.org"), ("cy", "home@example.org"), ("dee", "home@example.org")] {
+        shop.operator.does(&format!("event send {customer} --trait email={email}")).await;
+    }
+    let found = shop.operator.does("customer find HOME@example.org").await;
+    assert!(found.contains("cy") && found.contains("dee") && !found.contains("bo"), "{found}");
+    let body = tickets(&[
+        json!({"user_id": "ada"}),
+        json!({"email": "bo@example.org"}),
+        json!({"email": "home@example.org"}),
+        json!({"type": "ticket.tagged"}),
+    ]);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, &body).unwrap();
+    let tried = shop.operator.tries(&format!("source try {}", file.path().display())).await.unwrap_err();
+    assert!(tried.contains("Ticket Opened, for customer bo") && tried.contains("among them `cy`, `dee`"), "{tried}");
+    assert_eq!(shop.events("ada").await.len(), 0, "a trial takes nothing");
+
+    let packed = [by_helpdesk(&body), vec!["content-encoding: gzip".to_owned()]].concat();
+    for (headers, body) in [(signature("zendesk", "old", &body, now()), &body), (packed, &gzip(&body))] {
+        let receipt = shop.deliver("helpdesk", &headers, body).await.json();
+        assert_eq!(
+            json!([receipt["events"], receipt["unmatched"], receipt["set_aside"]]),
+            json!([2, 1, 1]),
+            "{receipt}"
+        );
+    }
+    assert_eq!(shop.each("ada", "properties").await, json!([{"ticket_id": 0, "severity": "high"}]));
+    assert_eq!(shop.each("bo", "name").await, json!([null, "Ticket Opened"]));
+    let shown = tests::caller::Caller::to(shop.cluster.node(2).endpoint()).does("source show helpdesk").await;
+    for words in ["2 payloads: 4 events", "item 2: events[0].customer: several", "item 3: no line", "ticket.tagged"] {
+        assert!(shown.contains(words), "{words}: {shown}");
+    }
+    assert!(shop.metrics().await.contains(r#"baton_source_items_total{source="helpdesk",result="unmatched"} 2"#));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_wrong_with_a_request_is_said_and_others_are_served_meanwhile() {
+    let shop = Shop::with_helpdesk(1, "limits.request_seconds = 2").await;
+    let mut slow = TcpStream::connect(shop.address).await.unwrap();
+    slow.write_all(b"POST /in/helpdesk HTTP/1.1\r\nHost: shop\r\nContent-Length: 100\r\n\r\n{").await.unwrap();
+    let (body, long_ago) = (tickets(&[json!({"user_id": "ada"})]), now() - jiff::Span::new().minutes(6));
+    let one = |header: &str| vec![header.to_owned()];
+    for (source, headers, body, status, words) in [
+        ("nobody", by_helpdesk(&body), body.clone(), 404, "baton source list"),
+        ("helpdesk", one(&format!("authorization: Bearer {}", shop.key)), body.clone(), 401, "takes signed requests"),
+        ("helpdesk", signature("zendesk", "other", &body, now()), body.clone(), 401, "has no signature"),
+        ("helpdesk", signature("zendesk", "new", &body, long_ago), body.clone(), 401, "replay"),
+        ("helpdesk", by_helpdesk(b"{\"events\""), b"{\"events\"".to_vec(), 400, "not JSON"),
+        ("helpdesk", one("transfer-encoding: chunked"), vec![b' '; 1_050_000], 400, "too_large"),
+        ("helpdesk", one("content-encoding: gzip"), gzip(&vec![b' '; 20_000_000]), 400, "too_large"),
+        ("helpdesk", one("content-encoding: br"), body.clone(), 415, "gzip"),
+    ] {
+        let reply = shop.deliver(source, &headers, &body).await;
+        assert!(reply.status == status && reply.body.contains(words), "{words}: {reply:?}");
+    }
+    assert_eq!(shop.events("ada").await.len(), 0);
+    assert_eq!(shop.deliver("helpdesk", &by_helpdesk(&body), &body).await.status, 200);
+    let mut status = [0; 12];
+    slow.read_exact(&mut status).await.unwrap();
+    assert_eq!(&status, b"HTTP/1.1 408");
+    assert!(shop.operator.does("source show helpdesk").await.contains("3 requests refused"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cloud_events_come_in_every_mode_with_a_key() {
+    let shop = Shop::start(1, "").await;
+    shop.operator.applies("{kind: Source, id: bus, webhook: {}, format: cloudevents}").await;
+    let handshake = shop.ask("/in/bus", &["-X", "OPTIONS", "-H", "webhook-request-origin: bus.example"], b"").await;
+    assert_eq!(handshake.header("webhook-allowed-origin"), Some("*"));
+    let event =
+        |id| json!({"specversion": "1.0", "type": "t", "source": "/s", "subject": "ada", "id": id, "data": {"id": id}});
+    let headers = |lines: &str| {
+        lines.lines().map(str::to_owned).chain([format!("authorization: Bearer {}", shop.key)]).collect::<Vec<_>>()
+    };
+    let binary =
+        "ce-specversion: 1.0\nce-type: t\nce-source: /s\nce-subject: ada\nce-id: a\ncontent-type: application/json";
+    for (lines, body) in [
+        (binary, json!({"id": "a"})),
+        ("content-type: application/cloudevents+json", event("b")),
+        ("content-type: application/cloudevents-batch+json", json!([event("a"), event("b"), event("c")])),
+    ] {
+        assert_eq!(shop.deliver("bus", &headers(lines), body.to_string().as_bytes()).await.status, 200);
+    }
+    let last = event("d").to_string().into_bytes();
+    assert_eq!(shop.deliver("bus", &[], &last).await.status, 401, "also in an open cluster");
+    assert_eq!(shop.deliver(&format!("bus?access_token={}", shop.key), &[], &last).await.status, 200);
+    assert_eq!(shop.each("ada", "properties").await, json!([{"id": "a"}, {"id": "b"}, {"id": "c"}, {"id": "d"}]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_source_that_cannot_take_a_request_has_it_sent_again() {
+    let shop = Shop::start(1, "").await;
+    let documents = "{kind: Source, id: resting, webhook: {}, paused: true, format: cloudevents}\n---
+{kind: Source, id: lacking, webhook: {verify: shopify, secret: absent}, format: cloudevents}";
+    shop.operator.applies(documents).await;
+    for (source, words) in [("resting", "paused"), ("lacking", "sources.secrets.absent")] {
+        let reply = shop.post(&format!("/in/{source}"), &json!([])).await;
+        assert!(
+            reply.status == 503 && reply.header("retry-after").is_some() && reply.body.contains(words),
+            "{reply:?}"
+        );
+    }
+    assert!(shop.operator.tries("cluster health").await.unwrap_err().contains("source lacking: "));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_source_is_published_while_a_node_cannot_read_it() {
+    let shop = Shop::start(1, "cluster.format_max = 5").await;
+    let refused = shop.operator.tries(&format!("apply -f {}/stripe.yaml", examples::FOLDER)).await.unwrap_err();
+    assert!(refused.contains("not known to nodes of an earlier release"), "{refused}");
+}

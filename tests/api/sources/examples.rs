@@ -1,0 +1,71 @@
+//! The sources of `sources/`, each with the payloads of its sender.
+
+use serde_json::{Value, json};
+
+use super::{now, signature};
+use crate::harness::Shop;
+
+pub(super) const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../sources");
+
+/// The day of the oldest payload, which today would be too old.
+const OLDEST: &str = "2009-02-14T00:00:00Z";
+
+/// Each payload, in the order in which they are posted, with the customer, the name and the properties of its event. An identify has no name.
+fn payloads() -> Value {
+    let ticket = json!({"ticket_id": "5158"});
+    json!([
+        ["shopify/customers-create", "shopify-706405506930370084", null, null],
+        ["shopify/checkouts-create", "shopify-603851970716743426", "Checkout Started",
+            {"checkout_id": "123123123", "total": 421.88, "currency": "USD",
+             "url": "https://checkout.local/548380009/checkouts/123123123/recover?key=example-secret-token"}],
+        ["shopify/orders-fulfilled", "shopify-115310627314723954", "Order Shipped",
+            {"order_id": "820982911946154508", "total": 404.95, "currency": "USD", "skus": ["SKU2006-001"]}],
+        ["stripe/plan-created"],
+        ["stripe/checkout-session-completed", "70", "Checkout Completed",
+            {"checkout_id": "cs_test_a1YS1URlnyQCN5fUUduORoQ7Pw41PJqDWkIVQCpJPqkfIhd6tVY8XB1OLY", "payment_status": "unpaid"}],
+        ["stripe/invoice-payment-failed", "70", "Payment Failed",
+            {"invoice_id": "in_1Pgc6tB7WZ01zgkWu9fdqL6I", "amount": 1000, "currency": "usd", "attempts": 0}],
+        ["stripe/customer-subscription-deleted", "70", "Subscription Ended",
+            {"subscription_id": "sub_1Pgc6rB7WZ01zgkWNy0Cn5nw"}],
+        ["zendesk/ticket-created", "zendesk-8447388090494", "Ticket Opened", {"ticket_id": "5158", "severity": "LOW"}],
+        ["zendesk/ticket-status-changed", "zendesk-8447388090494", "Ticket Resolved", ticket],
+        ["zendesk/trigger", "70", "Ticket Resolved", ticket],
+        ["intercom/ping"],
+        ["intercom/conversation-user-created", "bill", "Ticket Opened", {"ticket_id": "123456789"}],
+        ["intercom/conversation-admin-closed", "70", "Ticket Resolved", {"ticket_id": "531"}],
+        ["pipedrive/change-person", "pipedrive-8", null, null],
+        ["pipedrive/change-deal", "pipedrive-8", "Deal Changed",
+            {"deal_id": 8, "status": "open", "stage_id": 2, "amount": 100, "currency": "EUR"}],
+    ])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_payload_becomes_its_event() {
+    let secrets =
+        ["shopify", "stripe", "zendesk", "intercom"].map(|name| format!("sources.secrets.{name}.secret = 's'"));
+    let shop = Shop::start(1, &format!("{}\nclock.test_start = '{OLDEST}'", secrets.join("\n"))).await;
+    for file in ["shopify", "stripe", "zendesk", "intercom", "pipedrive"] {
+        shop.operator.does(&format!("apply -f {FOLDER}/{file}.yaml")).await;
+    }
+    shop.operator.does("event send 70 --trait email=example@example.com").await;
+    shop.operator.does("event send bill --trait email=bill@bill.bill").await;
+    for expected in payloads().as_array().unwrap() {
+        let name = expected[0].as_str().unwrap();
+        let (sender, topic) = name.split_once('/').unwrap();
+        let body = std::fs::read(format!("{FOLDER}/payloads/{name}.json")).unwrap();
+        let mut headers = match sender {
+            "pipedrive" => vec![format!("authorization: Bearer {}", shop.key)],
+            _ => signature(sender, "s", &body, now()),
+        };
+        headers.extend((sender == "shopify").then(|| format!("X-Shopify-Topic: {}", topic.replace('-', "/"))));
+        let receipt = shop.deliver(sender, &headers, &body).await.json();
+        let Some(customer) = expected[1].as_str() else {
+            assert_eq!(receipt["unmatched"], 1, "{name}: {receipt}");
+            continue;
+        };
+        assert_eq!(receipt["events"], 1, "{name}: {receipt}");
+        let event = shop.events(customer).await.pop().unwrap_or_default();
+        assert_eq!(json!([name, customer, event["name"], event["properties"]]), *expected);
+    }
+    assert!(shop.operator.does("customer find bob@biller.com").await.contains("shopify-706405506930370084"));
+}

@@ -1,0 +1,77 @@
+//! The rows of format 6: offsets, leftovers, the index of addresses, and the events of parked customers.
+
+use baton_customer::AddressChange;
+use baton_model::address::{Address, AddressKind};
+use baton_model::event::{Event, EventKind};
+use baton_model::ids::DefinitionsVersion;
+use baton_model::source::{Leftover, LeftoverKind, Loss, PartitionId, Pin, Progress, SourceCounts};
+use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
+use baton_storage::records::{self, Deferred, Indexed};
+use jiff::Timestamp;
+
+use crate::golden::golden;
+use crate::{stored, text};
+
+fn at(second: i64) -> Timestamp {
+    Timestamp::from_second(second).unwrap()
+}
+
+#[test]
+fn how_far_a_partition_is_read_is_written_and_read_as_ever() {
+    let partition = PartitionId { source: "orders".parse().unwrap(), topic: "shop/orders".to_owned(), number: 300 };
+    let found = [((400, 0), Some("ana".parse().unwrap())), ((401, 2), None)].into();
+    let progress = Progress {
+        partition: partition.clone(),
+        next: 400,
+        pin: Some(Pin { until: 500, version: DefinitionsVersion(2), found }),
+        counts: SourceCounts { payloads: 1, events: 2, unmatched: 3, set_aside: 4 },
+        loss: Some(Loss { at: at(10), records: 5 }),
+    };
+    let leftover = |kind| Leftover { kind, at: at(20), offset: Some(7), reason: "why".into(), excerpt: "{}".into() };
+    let leftovers = [LeftoverKind::Unmatched, LeftoverKind::SetAside].map(leftover);
+    let written = [text(&records::progress_write(&progress)), text(&records::leftovers_write(&partition, &leftovers))];
+    assert_eq!(written.as_slice(), golden("offsets-1.txt", &written));
+    let folder = tempfile::tempdir().unwrap();
+    let keyspace = stored(&folder, "offsets-1.txt");
+    assert_eq!(records::all_progress(keyspace.as_ref()).unwrap(), [progress]);
+    assert_eq!(records::leftovers(keyspace.as_ref(), &partition).unwrap(), leftovers);
+}
+
+#[test]
+fn the_index_of_addresses_is_written_and_read_as_ever() {
+    let ana: CustomerId = "ana".parse().unwrap();
+    let changes = [(AddressKind::Email, "Ana@example.org"), (AddressKind::Phone, "+49 30 1")];
+    let changes = changes.map(|(kind, text)| AddressChange { address: Address::new(kind, text).unwrap(), has: true });
+    let indexed = Indexed::UpTo(Some(ana.clone()));
+    let rows = records::address_writes(&ana, &changes).chain([records::indexed_write(Some(&indexed))]);
+    let written: Vec<String> = rows.map(|row| text(&row)).collect();
+    assert_eq!(written, golden("addresses-1.txt", &written));
+    let folder = tempfile::tempdir().unwrap();
+    assert_eq!(records::indexed(stored(&folder, "addresses-1.txt").as_ref()).unwrap(), Some(indexed));
+}
+
+#[test]
+fn an_event_that_waits_is_written_and_read_as_ever() {
+    let fields = |name: &str| Fields::from_iter([(name.to_owned(), "x".into())]);
+    let event = Event {
+        message_id: "m-1".parse().unwrap(),
+        former_message_id: Some("m-0".parse().unwrap()),
+        kind: EventKind::Track,
+        name: "Seen".parse().unwrap(),
+        client_timestamp: Some("1970-01-01T00:00:10Z".to_owned()),
+        timestamp: Some(at(10)),
+        sent_at: Some(at(20)),
+        historical: true,
+        properties: fields("p").into(),
+        context: fields("c").into(),
+        traits: fields("t"),
+    };
+    let (ana, deferred) = ("ana".parse().unwrap(), Deferred { received_at: at(30), event });
+    let written = [text(&records::deferred_write(&ana, 300, Some(&deferred)))];
+    assert_eq!(written.as_slice(), golden("backlog-1.txt", &written));
+    let folder = tempfile::tempdir().unwrap();
+    let keyspace = stored(&folder, "backlog-1.txt");
+    assert_eq!(records::deferred(keyspace.as_ref(), &ana, 0..u64::MAX).unwrap(), [deferred]);
+    assert_eq!(records::backlogs(keyspace.as_ref()).unwrap(), [(ana, 300..301)].into());
+}

@@ -1,0 +1,60 @@
+//! Where reading begins: behind what the broker has lost, and behind what a backup has.
+
+use async_nats::jetstream::stream;
+use baton_local_cluster::get;
+use ring::rand::{SecureRandom, SystemRandom};
+use tests::waiting::eventually;
+
+use super::{Kind, LINE, Shop, of_ada, start_broker};
+use crate::Skipped;
+
+pub(crate) async fn lost_records_are_told(kind: Kind) -> Result<String, Skipped> {
+    let server = start_broker(kind, stream::Config { max_bytes: 5 << 20, ..stream::Config::default() }).await?;
+    let shop = Shop::start(1, &server.connection()).await;
+    server.produce(of_ada(0..3)).await;
+    shop.reads(&server, "").await;
+    shop.until("all is read", |status| status.events == 3).await;
+    shop.reads(&server, "paused: true").await;
+    shop.until("it rests", |status| status.paused && status.partitions.iter().all(|it| it.end_offset.is_none())).await;
+    let mut noise = vec![0; 100_000];
+    let large = |_| {
+        SystemRandom::new().fill(&mut noise).unwrap();
+        ("ada".to_owned(), format!("{:x}", bytes::Bytes::copy_from_slice(&noise)))
+    };
+    server.produce([of_ada(3..5), (0..80).map(large).collect(), of_ada(5..7)].concat()).await;
+    shop.reads(&server, "").await;
+    let status = shop.until("the rest is read", |status| status.events == 5).await;
+    assert_eq!(shop.orders("ada").await, [0, 1, 2, 5, 6]);
+    let lost: u64 = status.partitions.iter().map(|partition| partition.lost_records).sum();
+    assert_eq!(lost + status.payloads, 87);
+    let health = shop.operator.tries("cluster health").await.unwrap_err();
+    assert!(health.contains(&format!("{lost} records were gone before they were read")), "{health}");
+    let metric = format!("baton_source_lost_records{{source=\"orders\"}} {lost}");
+    let metrics = async || get(shop.cluster.node(1).http(), "/metrics").await.unwrap().body;
+    eventually("it is measured", async || metrics().await.contains(&metric).then_some(())).await;
+    Ok(format!("{lost} records"))
+}
+
+pub(crate) async fn a_restore_reads_on() -> Result<String, Skipped> {
+    let server = start_broker(Kind::Kafka, stream::Config::default()).await?;
+    let (shop, folder) = (Shop::start(1, &server.connection()).await, tempfile::tempdir().unwrap());
+    server.produce(of_ada(0..3)).await;
+    let source = format!("{{kind: Source, id: orders, {}, events: [{LINE}]}}", server.origin("start: latest"));
+    shop.operator.applies(&source).await;
+    shop.until("it has begun", |status| status.partitions.iter().any(|partition| partition.next_offset == 3)).await;
+    server.produce(of_ada(3..6)).await;
+    shop.until("all is read", |status| status.events == 3).await;
+    let backup = folder.path().join("backup");
+    shop.operator.does(&format!("backup {}", backup.display())).await;
+    server.produce(of_ada(6..9)).await;
+    shop.until("all is read", |status| status.events == 6).await;
+    let cluster_id = shop.cluster.cluster_id().map(str::to_owned);
+    drop(shop);
+
+    server.produce(of_ada(9..12)).await;
+    let restored = Shop::start_as(cluster_id, 1, &server.connection()).await;
+    restored.operator.does(&format!("restore --by tests {}", backup.display())).await;
+    restored.until("the rest is read", |status| status.events == 9).await;
+    assert!(restored.orders("ada").await.into_iter().eq(3..12));
+    Ok("what came after the backup is there again, and nothing from before the source".to_owned())
+}

@@ -1,0 +1,123 @@
+//! A broker on this machine with one topic or stream, `orders`.
+
+use std::process::Stdio;
+
+use async_nats::jetstream::{self, stream};
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::process::{Child, Command};
+
+/// With which NATS lets Baton in.
+pub const PASSWORD: &str = "s3cret";
+
+/// Which broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// The one that librdkafka has for tests, run by kcat.
+    Kafka,
+    /// `nats-server`.
+    Nats,
+}
+
+/// It ends when it is dropped.
+pub struct Server {
+    kind: Kind,
+    process: Child,
+    address: String,
+    _folder: TempDir,
+}
+
+impl Server {
+    /// One whose topic keeps some megabytes of each partition, or whose stream is so. The error says which program is missing.
+    pub async fn start(kind: Kind, stream: stream::Config) -> Result<Self, String> {
+        let folder = tempfile::tempdir().unwrap();
+        let (line, before_address) = match kind {
+            Kind::Kafka => {
+                ("kcat -X test.mock.num.brokers=1 -d mock -P -t any -b x:1".to_owned(), "bootstrap.servers=")
+            }
+            Kind::Nats => {
+                (format!("nats-server -js -sd . -a 127.0.0.1 -p -1 --user baton --pass {PASSWORD}"), "connections on ")
+            }
+        };
+        let (program, words) = line.split_once(' ').unwrap();
+        let mut command = Command::new(program);
+        command.args(words.split(' ')).current_dir(&folder).stdin(Stdio::piped()).stderr(Stdio::piped());
+        let started = command.kill_on_drop(true).spawn();
+        let mut process = started.map_err(|error| format!("{program} does not run: {error}"))?;
+        let mut log = BufReader::new(process.stderr.take().unwrap()).lines();
+        let address = loop {
+            if let Some((_, address)) = log.next_line().await.unwrap().unwrap().split_once(before_address) {
+                break address.trim().to_owned();
+            }
+        };
+        tokio::spawn(async move { while let Ok(Some(_)) = log.next_line().await {} });
+        let server = Self { kind, process, address, _folder: folder };
+        if kind == Kind::Nats {
+            let config = stream::Config { name: "orders".to_owned(), subjects: vec!["orders.*".to_owned()], ..stream };
+            server.jetstream().await.create_stream(config).await.unwrap();
+        }
+        Ok(server)
+    }
+
+    /// The keys of its connection.
+    pub fn connection(&self) -> String {
+        let more = match self.kind {
+            Kind::Kafka => "type = 'kafka'".to_owned(),
+            Kind::Nats => format!("type = 'nats', user = 'baton', password = '{PASSWORD}'"),
+        };
+        format!("servers = ['{}'], security = 'plaintext', {more}", self.address)
+    }
+
+    /// What a source says to read from it, and `more` fields of that.
+    pub fn origin(&self, more: &str) -> String {
+        match self.kind {
+            Kind::Kafka => format!("kafka: {{connection: shop, topic: orders, {more}}}"),
+            Kind::Nats => format!("nats: {{connection: shop, stream: orders, {more}}}"),
+        }
+    }
+
+    /// Appends records, each a key and a value of one line.
+    pub async fn produce(&self, records: Vec<(String, String)>) {
+        if self.kind == Kind::Nats {
+            let context = self.jetstream().await;
+            for some in records.chunks(1_000) {
+                let mut acknowledged = Vec::new();
+                for (key, value) in some {
+                    acknowledged.push(context.publish(format!("orders.{key}"), value.clone().into()).await.unwrap());
+                }
+                futures::future::try_join_all(acknowledged.into_iter().map(IntoFuture::into_future)).await.unwrap();
+            }
+            return;
+        }
+        let mut kcat = Command::new("kcat");
+        kcat.args([
+            "-P",
+            "-b",
+            &self.address,
+            "-t",
+            "orders",
+            "-K",
+            "|",
+            "-z",
+            "zstd",
+            "-X",
+            "enable.idempotence=true",
+        ]);
+        let mut kcat = kcat.stdin(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        let lines: Vec<String> = records.iter().map(|(key, value)| format!("{key}|{value}\n")).collect();
+        kcat.stdin.take().unwrap().write_all(lines.concat().as_bytes()).await.unwrap();
+        assert!(kcat.wait().await.unwrap().success());
+    }
+
+    /// `STOP` or `CONT`.
+    pub async fn signal(&self, name: &str) {
+        let command = format!("kill -{name} {}", self.process.id().unwrap());
+        assert!(Command::new("sh").args(["-c", &command]).status().await.unwrap().success());
+    }
+
+    /// A client of NATS.
+    pub async fn jetstream(&self) -> jetstream::Context {
+        let options = async_nats::ConnectOptions::with_user_and_password("baton".to_owned(), PASSWORD.to_owned());
+        jetstream::new(options.connect(&self.address).await.unwrap())
+    }
+}
