@@ -22,11 +22,12 @@ use crate::Skipped;
 const STILL_MAX: Duration = Duration::from_mins(1);
 
 /// The line of the source `orders`.
-const LINE: &str = "{customer: [item.user, {trait: email, is: item.email}], event: Ordered, properties: {n: item.n}}";
+const LINE: &str =
+    "{customer: [item.user, {trait: email, is: item.email}, item.otherwise], event: Ordered, properties: {n: item.n}}";
 
 async fn start_broker(kind: Kind, stream: stream::Config) -> Result<Server, Skipped> {
     if kind == Kind::Kafka && !cfg!(feature = "kafka") {
-        return Err(Skipped("it needs `--all-features`, and a `baton` with them".to_owned()));
+        return Err(Skipped("it needs `--features kafka`".to_owned()));
     }
     Server::start(kind, stream).await.map_err(Skipped)
 }

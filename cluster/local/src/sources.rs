@@ -64,6 +64,7 @@ fn build(cargo: &OsStr, profile_folder: &Path) -> Result<(), NoBinary> {
     };
     let mut command = Command::new(cargo);
     command.args(["build", "--quiet", "--locked", "--package", "baton", "--profile", profile]);
+    command.args(cfg!(feature = "kafka").then_some("--features=kafka"));
     command.arg("--target-dir").arg(profile_folder.parent().unwrap_or(Path::new(".")));
     for name in ABOUT_THE_TEST {
         command.env_remove(name);

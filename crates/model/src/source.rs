@@ -54,7 +54,7 @@ pub struct Leftover {
     pub offset: Option<u64>,
     /// Why.
     pub reason: String,
-    /// How its payload begins.
+    /// How its payload begins, or its item if others stand before that.
     pub excerpt: String,
 }
 

@@ -7,6 +7,13 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 /// What Confluent's serialisers put before JSON: a zero, and the number of its schema.
 const SCHEMA_PREFIX_BYTES: usize = 5;
 
+/// What expressions see as `body`.
+pub(crate) struct Body {
+    /// What tells it from every other one: the name of its payload, or the `source` and `id` of a `CloudEvent`.
+    pub name: String,
+    pub value: Value,
+}
+
 /// The media type of a `Content-Type`, in lower case.
 pub(crate) fn media_type(content_type: Option<&String>) -> String {
     content_type.and_then(|text| text.split(';').next()).unwrap_or_default().trim().to_ascii_lowercase()

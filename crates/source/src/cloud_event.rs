@@ -4,7 +4,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::source::Payload;
 use baton_model::value::{Fields, Value};
 
-use crate::body;
+use crate::body::{self, Body};
 
 const STRUCTURED: &str = "application/cloudevents";
 
@@ -13,15 +13,9 @@ const REQUIRED: [&str; 4] = ["specversion", "id", "source", "type"];
 
 /// The events of a payload.
 pub(crate) enum CloudEvents {
-    One(CloudEvent),
+    One(Body),
     /// Each is one, or is not, by itself.
-    Batch(Vec<Result<CloudEvent, String>>),
-}
-
-pub(crate) struct CloudEvent {
-    /// Its `source` and `id`, which no other event has.
-    pub name: String,
-    pub value: Value,
+    Batch(Vec<Result<Body, String>>),
 }
 
 pub(crate) fn read(payload: &Payload) -> Result<CloudEvents, String> {
@@ -40,7 +34,7 @@ pub(crate) fn read(payload: &Payload) -> Result<CloudEvents, String> {
     }
 }
 
-fn structured(event: Value) -> Result<CloudEvent, String> {
+fn structured(event: Value) -> Result<Body, String> {
     let Value::Map(mut fields) = event else {
         return Err("this is no CloudEvent: send an object, or the attributes as `ce-` headers".to_owned());
     };
@@ -97,7 +91,7 @@ fn unescaped(text: &str) -> Option<String> {
     percent_encoding::percent_decode_str(&unquoted).decode_utf8().ok().map(Into::into)
 }
 
-fn checked(fields: Fields) -> Result<CloudEvent, String> {
+fn checked(fields: Fields) -> Result<Body, String> {
     let text = |name| fields.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
     let [version, id, source, kind] = REQUIRED.map(|name| {
         text(name).ok_or_else(|| {
@@ -109,5 +103,5 @@ fn checked(fields: Fields) -> Result<CloudEvent, String> {
         return Err(format!("`specversion` is `{version}`: send 1.0"));
     }
     // A URI has no space.
-    Ok(CloudEvent { name: format!("{source} {id}"), value: Value::Map(fields) })
+    Ok(Body { name: format!("{source} {id}"), value: Value::Map(fields) })
 }

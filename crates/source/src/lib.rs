@@ -24,7 +24,7 @@ mod source;
 pub use customers::{Customers, Way};
 pub use document::SourceDocument;
 pub use line::{Draft, Gap};
-pub use mapping::{Left, Mapped, Unreadable};
+pub use mapping::{ItemPlace, Left, Mapped, Unreadable};
 pub use signature::{Scheme, SignatureError, Signed};
 pub use source::{BrokerKind, Origin, Signature, Source, Start, Topic};
 

@@ -13,6 +13,7 @@ use jiff::tz::TimeZone;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::customers::Way;
+use crate::mapping::ItemPlace;
 use crate::shape::Shape;
 
 /// A compiled line.
@@ -48,6 +49,8 @@ pub(crate) enum Name {
 pub struct Draft {
     /// Its item and its line, as `item 2: events[0]`.
     pub origin: String,
+    /// Its item.
+    pub place: ItemPlace,
     /// In order; at least one, and only the last may be an id.
     pub ways: Vec<Way>,
     /// The event.
@@ -82,6 +85,7 @@ pub(crate) struct Subject<'a> {
     /// What stands for the `timestamp`.
     pub at: Option<Timestamp>,
     pub origin: String,
+    pub place: ItemPlace,
     /// Those of the variables.
     pub values: &'a [&'a Value],
 }
@@ -116,7 +120,9 @@ impl Line {
     pub(crate) fn draft(&self, subject: Subject<'_>, budget: &mut Budget) -> Result<Draft, String> {
         let mut drafting = Drafting { values: subject.values, budget, gaps: Vec::new() };
         match self.ways(&mut drafting).and_then(|ways| Ok((ways, self.event(&subject, &mut drafting)?))) {
-            Ok((ways, event)) => Ok(Draft { origin: subject.origin, ways, event, gaps: drafting.gaps }),
+            Ok((ways, event)) => {
+                Ok(Draft { origin: subject.origin, place: subject.place, ways, event, gaps: drafting.gaps })
+            }
             Err((field, reason)) => Err(format!("{}.{field}: {reason}", subject.origin)),
         }
     }

@@ -6,7 +6,7 @@ use baton_model::source::{LeftoverKind, Payload};
 use baton_model::value::Value;
 use baton_rules::{Budget, Formula, NoValue};
 
-use crate::body;
+use crate::body::{self, Body};
 use crate::cloud_event::{self, CloudEvents};
 use crate::line::{Draft, Subject};
 use crate::source::{BodyFormat, Source};
@@ -25,6 +25,9 @@ const ITEMS_MAX: usize = 10_000;
 
 /// The most bytes of the events of one payload: each item may bring a copy of the body.
 const WEIGHT_MAX: usize = 8 << 20;
+
+/// A body with its place in a batch, or why what stands there is none.
+type Placed = (Option<usize>, Result<Body, String>);
 
 /// The variables within so many lists.
 pub(crate) fn variables(depth: usize) -> &'static [&'static str] {
@@ -47,6 +50,8 @@ pub struct Mapped {
 pub struct Left {
     /// Which of the two.
     pub kind: LeftoverKind,
+    /// Its item.
+    pub place: ItemPlace,
     /// Where in the payload and in the source, and why.
     pub reason: String,
 }
@@ -59,46 +64,70 @@ pub struct Unreadable(pub String);
 impl Source {
     /// What a payload becomes.
     pub fn map(&self, payload: &Payload) -> Result<Mapped, Unreadable> {
-        let headers = payload.headers.iter().map(|(name, text)| (name.clone(), Value::from(text.as_str())));
-        let (headers, key) = (Value::Map(headers.collect()), payload.key.as_deref().map_or(Value::Null, Value::from));
+        let (headers, key) = headers_and_key(payload);
         let mut walk =
             Walk { source: self, payload, budget: Budget::new(STEPS_MAX), items: 0, mapped: Mapped::default() };
-        let mut go = |body: Result<(&Value, Option<&str>), &String>, in_batch| match body {
-            Ok((body, name)) => {
-                walk.through(&mut Place { name, in_batch, items: Vec::new() }, &[body, &headers, &key, body])
+        for (in_batch, body) in self.bodies(payload).map_err(Unreadable)? {
+            let mut place = ItemPlace { in_batch, items: Vec::new() };
+            match body {
+                Ok(Body { name, value }) => walk.through(&name, &mut place, &[&value, &headers, &key, &value])?,
+                Err(reason) => walk.leave(LeftoverKind::SetAside, &place, &reason)?,
             }
-            Err(reason) => {
-                walk.leave(LeftoverKind::SetAside, &Place { name: None, in_batch, items: Vec::new() }, reason)
-            }
-        };
-        match self.format {
-            BodyFormat::Json => {
-                let media_type = body::media_type(payload.headers.get("content-type"));
-                go(Ok((&body::read(&payload.body, &media_type).map_err(Unreadable)?, None)), None)?;
-            }
-            BodyFormat::CloudEvents => match cloud_event::read(payload).map_err(Unreadable)? {
-                CloudEvents::One(event) => go(Ok((&event.value, Some(&event.name))), None)?,
-                CloudEvents::Batch(events) => {
-                    for (place, event) in events.iter().enumerate() {
-                        go(event.as_ref().map(|event| (&event.value, Some(event.name.as_str()))), Some(place))?;
-                    }
-                }
-            },
         }
         Ok(walk.mapped)
+    }
+
+    /// An item that stands behind others, and so not where its payload begins, as JSON.
+    pub fn later_item(&self, payload: &Payload, place: &ItemPlace) -> Option<String> {
+        place.in_batch.iter().chain(&place.items).find(|number| **number > 0)?;
+        let body = self.bodies(payload).ok()?.into_iter().nth(place.in_batch.unwrap_or(0))?.1.ok()?.value;
+        let ((headers, key), mut around) = (headers_and_key(payload), vec![body.clone()]);
+        for (each, number) in self.each.iter().zip(&place.items) {
+            let values: Vec<&Value> = [&body, &headers, &key].into_iter().chain(&around).collect();
+            let list = each.evaluate(&values, &mut Budget::new(STEPS_MAX)).ok()?;
+            let item = items(&list)?.get(*number)?.clone();
+            around.insert(0, item);
+        }
+        around.first().map(ToString::to_string)
+    }
+
+    /// The body, or those of a batch with their places.
+    fn bodies(&self, payload: &Payload) -> Result<Vec<Placed>, String> {
+        if self.format == BodyFormat::Json {
+            let value = body::read(&payload.body, &body::media_type(payload.headers.get("content-type")))?;
+            return Ok(vec![(None, Ok(Body { name: payload.name.clone(), value }))]);
+        }
+        Ok(match cloud_event::read(payload)? {
+            CloudEvents::One(event) => vec![(None, Ok(event))],
+            CloudEvents::Batch(events) => (0..).map(Some).zip(events).collect(),
+        })
+    }
+}
+
+fn headers_and_key(payload: &Payload) -> (Value, Value) {
+    let headers = payload.headers.iter().map(|(name, text)| (name.clone(), Value::from(text.as_str())));
+    (Value::Map(headers.collect()), payload.key.as_deref().map_or(Value::Null, Value::from))
+}
+
+fn items(list: &Value) -> Option<&[Value]> {
+    match list {
+        Value::List(items) => Some(items),
+        // Some senders leave the list out around a single item.
+        Value::Map(_) => Some(std::slice::from_ref(list)),
+        _ => None,
     }
 }
 
 /// Where in a payload an item stands.
-struct Place<'a> {
-    /// Of its `CloudEvent`.
-    name: Option<&'a str>,
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ItemPlace {
+    /// Among `CloudEvents`.
     in_batch: Option<usize>,
     /// In each list, outermost first.
     items: Vec<usize>,
 }
 
-impl Place<'_> {
+impl ItemPlace {
     /// `0.2`
     fn path(&self) -> String {
         self.items.iter().map(usize::to_string).collect::<Vec<_>>().join(".")
@@ -123,34 +152,29 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     /// Goes through the lists below a place. `values` are those of the variables there.
-    fn through(&mut self, place: &mut Place<'_>, values: &[&Value]) -> Result<(), Unreadable> {
+    fn through(&mut self, name: &str, place: &mut ItemPlace, values: &[&Value]) -> Result<(), Unreadable> {
         let (source, depth) = (self.source, place.items.len());
-        let Some(each) = source.each.get(depth) else { return self.ask_lines(place, values) };
+        let Some(each) = source.each.get(depth) else { return self.ask_lines(name, place, values) };
         let list = match each.evaluate(values, &mut self.budget) {
             Ok(list) => list,
             Err(fault) => return self.leave(LeftoverKind::Unmatched, place, &format!("each: {fault}")),
         };
-        let items = match &*list {
-            Value::List(items) => items.as_slice(),
-            // Some senders leave the list out around a single item.
-            Value::Map(_) => std::slice::from_ref(&*list),
-            other => {
-                let reason = format!("each: {} is {}, and no list", each.source(), other.kind());
-                return self.leave(LeftoverKind::Unmatched, place, &reason);
-            }
+        let Some(items) = items(&list) else {
+            let reason = format!("each: {} is {}, and no list", each.source(), list.kind());
+            return self.leave(LeftoverKind::Unmatched, place, &reason);
         };
         for (number, item) in items.iter().enumerate() {
             let (given, outer) = values.split_at(3);
             let inner: Vec<&Value> =
                 given.iter().copied().chain([item]).chain(outer.iter().copied().take(depth)).collect();
             place.items.push(number);
-            self.through(place, &inner)?;
+            self.through(name, place, &inner)?;
             place.items.pop();
         }
         Ok(())
     }
 
-    fn ask_lines(&mut self, place: &Place<'_>, values: &[&Value]) -> Result<(), Unreadable> {
+    fn ask_lines(&mut self, name: &str, place: &ItemPlace, values: &[&Value]) -> Result<(), Unreadable> {
         let (source, payload) = (self.source, self.payload);
         let (mut is_taken, mut doubt) = (false, None);
         for (number, line) in source.lines.iter().enumerate() {
@@ -164,7 +188,8 @@ impl Walk<'_> {
             }
             let subject = Subject {
                 id_prefix: format!("{}/{number}/{}/", source.id, place.path()),
-                name: place.name.unwrap_or(&payload.name),
+                name,
+                place: place.clone(),
                 at: payload.at,
                 origin: format!("{}events[{number}]", place.prefix()),
                 values,
@@ -174,7 +199,9 @@ impl Walk<'_> {
                     self.mapped.weight += draft.event.weight();
                     self.mapped.drafts.push(draft);
                 }
-                Err(reason) => self.mapped.left.push(Left { kind: LeftoverKind::SetAside, reason }),
+                Err(reason) => {
+                    self.mapped.left.push(Left { kind: LeftoverKind::SetAside, place: place.clone(), reason });
+                }
             }
             self.check_bounds()?;
         }
@@ -186,9 +213,9 @@ impl Walk<'_> {
         self.leave(LeftoverKind::Unmatched, place, &format!("no line takes it{doubt}"))
     }
 
-    fn leave(&mut self, kind: LeftoverKind, place: &Place<'_>, reason: &str) -> Result<(), Unreadable> {
+    fn leave(&mut self, kind: LeftoverKind, place: &ItemPlace, reason: &str) -> Result<(), Unreadable> {
         self.items += 1;
-        self.mapped.left.push(Left { kind, reason: format!("{}{reason}", place.prefix()) });
+        self.mapped.left.push(Left { kind, place: place.clone(), reason: format!("{}{reason}", place.prefix()) });
         self.check_bounds()
     }
 

@@ -44,15 +44,13 @@ async fn each_payload_becomes_its_event() {
     let secrets =
         ["shopify", "stripe", "zendesk", "intercom"].map(|name| format!("sources.secrets.{name}.secret = 's'"));
     let shop = Shop::start(1, &format!("{}\nclock.test_start = '{OLDEST}'", secrets.join("\n"))).await;
-    for file in ["shopify", "stripe", "zendesk", "intercom", "pipedrive"] {
-        shop.operator.does(&format!("apply -f {FOLDER}/{file}.yaml")).await;
-    }
+    shop.operator.does(&format!("apply -f {FOLDER}")).await;
     shop.operator.does("event send 70 --trait email=example@example.com").await;
     shop.operator.does("event send bill --trait email=bill@bill.bill").await;
     for expected in payloads().as_array().unwrap() {
         let name = expected[0].as_str().unwrap();
         let (sender, topic) = name.split_once('/').unwrap();
-        let body = std::fs::read(format!("{FOLDER}/payloads/{name}.json")).unwrap();
+        let body = std::fs::read(format!("{}/api/sources/payloads/{name}.json", env!("CARGO_MANIFEST_DIR"))).unwrap();
         let mut headers = match sender {
             "pipedrive" => vec![format!("authorization: Bearer {}", shop.key)],
             _ => signature(sender, "s", &body, now()),

@@ -1,11 +1,11 @@
 //! The node that reads is killed twice. Before its successor gets a record, the source has changed so that its events have other message
-//! ids, and the second time addresses have gone to other customers. Still each record is one event, in the order of its customer.
+//! ids, and the second time addresses lead to other customers. Still each record is one event, in the order of its customer.
 //!
 //! `BATON_RECORDS=1000000` sets the size of the topic.
 
 use async_nats::jetstream::stream;
-use baton_wire::pb::v1 as pb;
-use serde_json::{Value, json};
+use baton_client::Answer;
+use serde_json::json;
 use tests::events::identify;
 use tests::waiting::eventually;
 
@@ -17,16 +17,16 @@ const RECORDS_OF_A_CUSTOMER: usize = 250;
 
 pub(crate) async fn each_record_counts_once(kind: Kind) -> Result<String, Skipped> {
     let records = std::env::var("BATON_RECORDS").map_or(RECORDS, |records| records.parse().unwrap());
-    let customers = records / RECORDS_OF_A_CUSTOMER;
+    let customers = (records / RECORDS_OF_A_CUSTOMER).next_multiple_of(2);
     let server = start_broker(kind, stream::Config::default()).await?;
     let mut shop = Shop::start(3, &server.connection()).await;
-    give_addresses(&shop, customers, None, "c").await;
+    state_addresses(&shop, customers, true).await;
     server.produce(vec![("c0".to_owned(), "no JSON".to_owned())]).await;
     shop.reads(&server, "").await;
     let record = |n: usize| {
-        let customer = n % customers;
-        let by = if customer.is_multiple_of(2) { r#""user":"c"# } else { r#""email":"c"# };
-        (format!("c{customer}"), format!(r#"{{{by}{customer}","n":{n}}}"#))
+        let (id, heir) = (format!("c{}", n % customers), format!("heir{}", n % customers));
+        let by = if n.is_multiple_of(2) { "user" } else { "email" };
+        (id.clone(), json!({by: id, "otherwise": heir, "n": n}).to_string())
     };
     for kills in 1..=2 {
         let before = shop.until("all is read", |status| status.payloads > ((kills - 1) * records / 3) as u64).await;
@@ -40,7 +40,7 @@ pub(crate) async fn each_record_counts_once(kind: Kind) -> Result<String, Skippe
         let lines = format!("{}{LINE}", "{when: 'false', customer: item.user, event: Never}, ".repeat(kills));
         shop.operator.applies(&format!("{{kind: Source, id: orders, {}, events: [{lines}]}}", server.origin(""))).await;
         if kills == 2 {
-            give_addresses(&shop, customers, Some("c"), "heir").await;
+            state_addresses(&shop, customers, false).await;
         }
         server.signal("CONT").await;
     }
@@ -58,19 +58,12 @@ pub(crate) async fn each_record_counts_once(kind: Kind) -> Result<String, Skippe
     Ok(format!("{records} records are one event each, in order"))
 }
 
-/// The address `c7` goes to the customer whose id is `to` and 7.
-async fn give_addresses(shop: &Shop, customers: usize, from: Option<&str>, to: &str) {
-    let state = |prefix: &str, n: usize, email: Value| identify(&format!("{prefix}{n}"), to, &json!({"email": email}));
-    let given = (0..customers).map(|n| state(to, n, format!("c{n}").into()));
-    let taken = from.into_iter().flat_map(|from| (0..customers).map(move |n| state(from, n, Value::Null)));
-    let events: Vec<pb::Event> = given.chain(taken).collect();
-    for some in events.chunks(500) {
-        assert!(
-            shop.client
-                .ingest(some.to_vec())
-                .await
-                .iter()
-                .all(|answer| matches!(answer, baton_client::Answer::Accepted(_) | baton_client::Answer::Duplicate))
-        );
-    }
+/// Each customer has their id as their address, or none any more.
+async fn state_addresses(shop: &Shop, customers: usize, have: bool) {
+    let state = |n| {
+        let id = format!("c{n}");
+        identify(&id, &have.to_string(), &json!({"email": have.then_some(&id)}))
+    };
+    let answers = shop.client.ingest((0..customers).map(state).collect()).await;
+    assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_) | Answer::Duplicate)));
 }

@@ -8,6 +8,8 @@ use tests::waiting::eventually;
 use super::{Kind, LINE, Shop, of_ada, start_broker};
 use crate::Skipped;
 
+const BUSY_RECORDS: usize = 12_000;
+
 pub(crate) async fn lost_records_are_told(kind: Kind) -> Result<String, Skipped> {
     let server = start_broker(kind, stream::Config { max_bytes: 5 << 20, ..stream::Config::default() }).await?;
     let shop = Shop::start(1, &server.connection()).await;
@@ -45,16 +47,21 @@ pub(crate) async fn a_restore_reads_on() -> Result<String, Skipped> {
     server.produce(of_ada(3..6)).await;
     shop.until("all is read", |status| status.events == 3).await;
     let backup = folder.path().join("backup");
+    // While records are taken, its shards are read at different instants.
+    let record = |n: usize| (format!("c{}", n % 20), format!(r#"{{"user":"c{}","n":{n}}}"#, n % 20));
+    server.produce((0..BUSY_RECORDS).map(record).collect()).await;
+    shop.until("some are taken", |status| status.events > 3).await;
     shop.operator.does(&format!("backup {}", backup.display())).await;
-    server.produce(of_ada(6..9)).await;
-    shop.until("all is read", |status| status.events == 6).await;
     let cluster_id = shop.cluster.cluster_id().map(str::to_owned);
     drop(shop);
 
-    server.produce(of_ada(9..12)).await;
+    server.produce(of_ada(6..9)).await;
     let restored = Shop::start_as(cluster_id, 1, &server.connection()).await;
     restored.operator.does(&format!("restore --by tests {}", backup.display())).await;
-    restored.until("the rest is read", |status| status.events == 9).await;
-    assert!(restored.orders("ada").await.into_iter().eq(3..12));
+    restored.until("the rest is read", |status| status.events == 6 + BUSY_RECORDS as u64).await;
+    assert!(restored.orders("ada").await.into_iter().eq(3..9));
+    for customer in 0..20 {
+        assert!(restored.orders(&format!("c{customer}")).await.into_iter().eq((customer..BUSY_RECORDS).step_by(20)));
+    }
     Ok("what came after the backup is there again, and nothing from before the source".to_owned())
 }

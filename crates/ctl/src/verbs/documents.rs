@@ -80,6 +80,8 @@ fn read_file(path: &Path) -> Result<pb::DocumentFile, Failure> {
         let message = format!("{} is neither UTF-8 nor UTF-16", path.display());
         Failure::new(Exit::Refused, message, "save it as UTF-8, or name another file")
     })?;
+    // Where lines end in a carriage return alone, the first comment would have no end.
+    let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
     Ok(pb::DocumentFile { name: path.display().to_string(), text })
 }
 
@@ -103,6 +105,13 @@ mod tests {
     fn names(paths: &[&Path]) -> Result<Vec<String>, Failure> {
         let sources = Sources { files: paths.iter().map(|path| path.to_path_buf()).collect() };
         Ok(sources.read()?.into_iter().map(|file| file.name.rsplit('/').next().unwrap().to_owned()).collect())
+    }
+
+    #[test]
+    fn lines_may_end_in_a_carriage_return() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "# Offers\rkind: Topic\r").unwrap();
+        assert_eq!(read_file(file.path()).unwrap().text, "# Offers\nkind: Topic\n");
     }
 
     #[test]

@@ -1,15 +1,15 @@
 //! Some payloads of one source on their way: mapped, given their customers, and sent.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::address::Address;
 use baton_model::event::EventWarning;
 use baton_model::printable::one_line;
 use baton_model::source::{Found, Leftover, LeftoverKind, Payload, SourceCounts};
-use baton_model::text_id::SourceId;
 use baton_ports::gateway::{AddressBook, EventAnswer, IngestEvent};
-use baton_source::{Customers, Draft, Gap, Left, Source, Unreadable};
+use baton_source::{Customers, Draft, Gap, ItemPlace, Left, Source, Unreadable};
 use jiff::Timestamp;
 use tokio::time::{Instant, sleep};
 
@@ -23,13 +23,13 @@ const WEIGHT_MAX: usize = 4 << 20;
 /// For how long customers are looked up again: it outlives an election.
 const LOOK_UP_MAX: Duration = Duration::from_secs(3);
 
-/// So much of a payload is kept with a leftover, and so much of the reason.
+/// So much of a payload or an item is kept with a leftover, and so much of the reason.
 const EXCERPT_BYTES_MAX: usize = 2_000;
 const REASON_CHARS_MAX: usize = 400;
 
 /// Payloads, and what has become of them so far. Everything else knows its payload by its place.
 pub(crate) struct Batch {
-    source: SourceId,
+    source: Arc<Source>,
     payloads: Vec<Payload>,
     /// Each with its place among those of its payload.
     drafts: Vec<(usize, u32, Draft)>,
@@ -47,15 +47,16 @@ pub(crate) struct Batch {
 pub(crate) struct Addressed {
     payload: usize,
     origin: String,
+    place: ItemPlace,
     pub(crate) gaps: Vec<Gap>,
     pub(crate) event: IngestEvent,
 }
 
 impl Batch {
     /// Maps as many of the first payloads as make a batch, and none from the offset `until` on.
-    pub(crate) fn map(source: &Source, waiting: &mut VecDeque<Payload>, until: u64) -> Self {
+    pub(crate) fn map(source: &Arc<Source>, waiting: &mut VecDeque<Payload>, until: u64) -> Self {
         let mut batch = Self {
-            source: source.id.clone(),
+            source: Arc::clone(source),
             payloads: Vec::new(),
             drafts: Vec::new(),
             events: Vec::new(),
@@ -77,7 +78,7 @@ impl Batch {
                 }
                 Err(Unreadable(reason)) => {
                     batch.unreadable = Some(reason.clone());
-                    batch.set_aside(place, reason);
+                    batch.set_aside(place, ItemPlace::default(), reason);
                 }
             }
             batch.payloads.push(payload);
@@ -113,10 +114,16 @@ impl Batch {
             match whose {
                 Ok(customer) => {
                     customers.note(&customer, &draft);
-                    let Draft { origin, event, gaps, .. } = draft;
-                    self.events.push(Addressed { payload, origin, gaps, event: IngestEvent { customer, event } });
+                    let Draft { origin, place, event, gaps, .. } = draft;
+                    self.events.push(Addressed {
+                        payload,
+                        origin,
+                        place,
+                        gaps,
+                        event: IngestEvent { customer, event },
+                    });
                 }
-                Err(reason) => self.set_aside(payload, reason),
+                Err(reason) => self.set_aside(payload, draft.place, reason),
             }
         }
         Ok(())
@@ -135,7 +142,8 @@ impl Batch {
                 }
                 EventAnswer::Rejected { reason, field } => {
                     let field = field.map(|field| format!(".{field}")).unwrap_or_default();
-                    self.set_aside(addressed.payload, format!("{}{field}: {}", addressed.origin, reason.detail));
+                    let reason = format!("{}{field}: {}", addressed.origin, reason.detail);
+                    self.set_aside(addressed.payload, addressed.place, reason);
                 }
                 EventAnswer::Retry { reason, .. } => {
                     waits_for.get_or_insert(reason.as_str());
@@ -165,24 +173,26 @@ impl Batch {
             alike.sort_by_key(|(payload, _)| *payload);
             last.extend(alike.split_off(alike.len().saturating_sub(Leftover::KEPT)));
         }
-        let leftover = |(payload, Left { kind, reason }): &(usize, Left)| {
-            let Payload { offset, body, .. } = &self.payloads[*payload];
+        let leftover = |(payload, Left { kind, place, reason }): &(usize, Left)| {
+            let payload = &self.payloads[*payload];
+            let item = self.source.later_item(payload, place);
+            let body = item.as_ref().map_or(&payload.body[..], String::as_bytes);
             let mut excerpt = String::from_utf8_lossy(&body[..body.len().min(EXCERPT_BYTES_MAX)]).into_owned();
             excerpt.extend((body.len() > EXCERPT_BYTES_MAX).then_some('…'));
-            let (offset, reason) = (are_records.then_some(*offset), one_line(reason, REASON_CHARS_MAX));
+            let (offset, reason) = (are_records.then_some(payload.offset), one_line(reason, REASON_CHARS_MAX));
             Leftover { kind: *kind, at, offset, reason, excerpt }
         };
         last.into_iter().map(leftover).collect()
     }
 
-    fn set_aside(&mut self, payload: usize, reason: String) {
-        self.left.push((payload, Left { kind: LeftoverKind::SetAside, reason }));
+    fn set_aside(&mut self, payload: usize, place: ItemPlace, reason: String) {
+        self.left.push((payload, Left { kind: LeftoverKind::SetAside, place, reason }));
     }
 
     /// Tells operators of fields that an event has lost.
     fn warn(&self, sources: &Sources, addressed: &Addressed) {
         for Gap { field, reason, .. } in addressed.gaps.iter().filter(|gap| gap.is_unfit) {
-            let message = format!("source `{}` leaves it out: {reason}", self.source);
+            let message = format!("source `{}` leaves it out: {reason}", self.source.id);
             sources.gateway.note_warning(&EventWarning::new("unfit", field, message), Some(&addressed.event.customer));
         }
     }

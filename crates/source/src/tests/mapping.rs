@@ -39,7 +39,9 @@ fn items_of_nested_lists_see_those_around_them_and_the_record() {
     let source = compile(json!({"each": each, "events": [line(&json!({"properties": seen}))]})).unwrap();
     let changes = json!([{"id": "c0", "messages": []}, {"id": "c1", "messages": {"user": "a", "n": 7}}]);
     let body = json!({"entries": [{"id": "e0", "changes": changes}]}).to_string();
-    let mapped = source.map(&Payload { key: Some("k".to_owned()), ..payload(body, &[("h", "x")]) }).unwrap();
+    let record = Payload { key: Some("k".to_owned()), ..payload(body, &[("h", "x")]) };
+    let mapped = source.map(&record).unwrap();
+    assert_eq!(source.later_item(&record, &mapped.drafts[0].place).unwrap(), r#"{"n":7,"user":"a"}"#);
     assert_eq!(message_ids(&mapped), ["shop/0/0.1.0/p"]);
     assert_eq!(properties(&mapped.drafts[0]), json!({"n": 7, "change": "c1", "entry": "e0", "key": "k", "h": "x"}));
 }

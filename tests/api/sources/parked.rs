@@ -1,0 +1,49 @@
+//! A parked customer holds up neither a source nor the batch of a library, at whichever node they arrive.
+
+use baton_client::Answer;
+use serde_json::{Value, json};
+use tests::caller::Caller;
+use tests::curl::public_address;
+
+use crate::harness::{Shop, eventually, track};
+
+/// Journeys that each look through the whole history when that event comes.
+fn journeys(event: &str) -> String {
+    let rule = "{aggregate: {event: Visited, property: total, fn: sum, is: {gt: 1}}}";
+    let rest =
+        format!("category: transactional, entry: {{event: {event}, where: {rule}}}, steps: [{{id: a, exit: a}}]");
+    (0..200).map(|number| format!("{{kind: Journey, id: heavy-{number}, {rest}}}\n")).collect::<Vec<_>>().join("---\n")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn their_events_are_taken_and_decided_in_order_after_the_mend() {
+    let mut shop = Shop::start(2, "").await;
+    let client = Caller::to(shop.cluster.node(1).endpoint()).client();
+    let events =
+        |name: &str, count| (0..count).map(|n| track("ada", &format!("{name}{n}"), name, &json!({}))).collect();
+    client.ingest(events("Visited", 1_100)).await;
+    let source =
+        "{kind: Source, id: shop, webhook: {}, events: [{customer: item.user, event: Seen, properties: item}]}";
+    shop.operator.applies(&format!("{}---\n{source}", journeys("Asked"))).await;
+    assert!(client.ingest(events("Asked", 3)).await.iter().all(|answer| matches!(answer, Answer::Rejected(_))));
+
+    let key = [format!("authorization: Bearer {}", shop.key)];
+    for node in 1..=2 {
+        shop.address = public_address(shop.cluster.node(node).log());
+        let body = json!({"user": "ada", "n": 2 * node}).to_string();
+        assert_eq!(shop.deliver("shop", &key, body.as_bytes()).await.json()["events"], 1);
+        let n = 2 * node + 1;
+        let call = json!({"userId": "ada", "event": "Seen", "messageId": n.to_string(), "properties": {"n": n}});
+        eventually("it is taken", async || (shop.post("/v1/track", &call).await.status == 200).then_some(())).await;
+    }
+    let parking = shop.operator.does("customer get ada -o json").await.parse::<Value>().unwrap();
+    assert!(parking["parking"]["stored_events"].as_u64() >= Some(4), "{parking}");
+
+    shop.operator.applies(&journeys("Never")).await;
+    let seen = async || {
+        let seen: Vec<_> =
+            shop.events("ada").await.iter().filter_map(|event| event["properties"]["n"].as_u64()).collect();
+        (seen.len() >= 4).then_some(seen)
+    };
+    assert_eq!(eventually("they are decided", seen).await, [2, 3, 4, 5]);
+}
