@@ -13,7 +13,7 @@ pub struct Source {
     pub id: SourceId,
     /// Where.
     pub origin: Origin,
-    /// It takes nothing for now.
+    /// It takes nothing.
     pub is_paused: bool,
     pub(crate) format: BodyFormat,
     /// The lists to go through, outermost first.

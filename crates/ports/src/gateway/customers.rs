@@ -74,7 +74,7 @@ pub struct Searched {
 pub struct Holders(pub Vec<CustomerId>);
 
 impl Holders {
-    /// More than a household has. An address that more share is a placeholder.
+    /// More than a household has. An address that more share, such as `none@example.org`, is nobody's.
     pub const MAX: usize = 20;
 
     /// Adds those of other shards.
