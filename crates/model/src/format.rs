@@ -15,6 +15,8 @@ use std::fmt;
 /// 7. Messages may be undelivered, or unsubscribed from. Rows of the outbox name their queue. Templates may be MJML, or held by a provider.
 ///    Channels may be chats or inboxes. The cluster knows the numbers that said stop and the items of catalogs, and shards the ids that
 ///    providers gave. Shards keep figures, and customers their places in experiments.
+/// 8. The cluster has a suppression list. Statistics count unknown outcomes separately. Failed messages can be retried. Inbox keys name
+///    the API key that issued them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Format(pub u32);
 
@@ -22,7 +24,7 @@ impl Format {
     /// The oldest that this release still writes.
     pub const OLDEST: Self = Self(1);
     /// The newest that this release reads.
-    pub const NEWEST: Self = Self(7);
+    pub const NEWEST: Self = Self(8);
     /// From here on the rows of snapshots travel compressed.
     pub const COMPRESSED_SNAPSHOTS: Self = Self(2);
     /// From here on sends that are over are [packed](crate::sends::EndedSends) in the rows of customers.
@@ -75,6 +77,14 @@ impl Format {
     pub const PROVIDER_TEMPLATES: Self = Self(7);
     /// From here on shards keep figures, and customers their places in experiments.
     pub const FIGURES: Self = Self(7);
+    /// From here on the cluster has a suppression list, in a Raft group of its own.
+    pub const SUPPRESSION_LIST: Self = Self(8);
+    /// From here on statistics count messages with an unknown outcome separately from sent ones.
+    pub const UNKNOWN_COUNTED: Self = Self(8);
+    /// From here on a failed message can be retried.
+    pub const FAILED_RETRIES: Self = Self(8);
+    /// From here on inbox keys name the API key that issued them.
+    pub const ISSUED_INBOX_KEYS: Self = Self(8);
 }
 
 impl fmt::Display for Format {
