@@ -113,6 +113,28 @@ fn a_message_id_that_outlives_its_event_is_written_as_ever() {
 }
 
 #[test]
+fn unsigned_values_are_written_and_read_as_ever() {
+    use baton_model::profile::{Profile, Unsigned};
+    let (known, mut decision) = everything(Format::NEWEST);
+    let unsigned = Unsigned { traits: ["plan".to_owned()].into(), locale: true };
+    let profile = Profile { unsigned, ..known.sections().profile.clone() };
+    let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
+    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let known_rows = rows(Format::NEWEST);
+    (decision.sections, decision.history) = (SectionSet::PROFILE, Vec::new());
+    let written = |format| -> Vec<String> {
+        let rows = records::decision_writes(&customer, &decision, format);
+        rows.iter().filter(|row| !known_rows.contains(row)).map(text).collect()
+    };
+    assert_eq!(written(Format::FIGURES), [""; 0], "nodes of format 7 get the layout that they read");
+    let written = written(Unsigned::FORMAT);
+    assert_eq!(written, golden("profile-3.txt", &written));
+    let folder = tempfile::tempdir().unwrap();
+    let loaded = records::load_customer(stored(&folder, "profile-3.txt").as_ref(), known.id()).unwrap().unwrap();
+    assert_eq!(*loaded.sections().profile, profile);
+}
+
+#[test]
 fn where_schedules_and_rules_stand_is_written_and_read_as_ever() {
     let (known, mut decision) = everything(Format::NEWEST);
     let served = [("cart".parse().unwrap(), jiff::civil::date(2024, 1, 8).at(9, 0, 0, 123_000_000))];

@@ -7,6 +7,7 @@
 //! comes later fills what is unknown and replaces nothing.
 
 mod times;
+mod unsigned;
 
 use std::fmt;
 
@@ -19,6 +20,7 @@ use crate::text_id::{ChannelId, Owner, PurposeId, TicketId, TopicId};
 use crate::value::{Fields, Value, weight};
 
 pub use times::{Times, TraitTimes};
+pub use unsigned::Unsigned;
 
 /// The profile section of a customer.
 #[derive(Clone, PartialEq, Default)]
@@ -27,6 +29,8 @@ pub struct Profile {
     pub traits: Fields,
     /// When each was stated.
     pub trait_times: TraitTimes,
+    /// Which values come from unsigned browser events.
+    pub unsigned: Unsigned,
     /// Push devices by token.
     pub devices: SmallMap<String, Device>,
     /// `context.timezone`, `context.locale` of the last event that had them.
@@ -55,6 +59,7 @@ impl fmt::Debug for Profile {
         f.debug_struct("Profile")
             .field("traits", &self.traits)
             .field("trait_times", &self.trait_times)
+            .field("unsigned", &self.unsigned)
             .field("devices", &devices)
             .field("last_seen", &self.last_seen)
             .field("consents", &self.consents)

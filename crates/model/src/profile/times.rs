@@ -135,6 +135,7 @@ impl Profile {
                 value => self.traits.insert(name.clone(), value.clone()),
             };
             others.insert(name.clone(), at);
+            self.unsigned.traits.remove(name);
         }
         self.trait_times = TraitTimes::of(most, others, &self.traits, at);
     }
@@ -145,6 +146,7 @@ impl Profile {
         for name in names {
             let stated = others.entry(name.clone()).or_insert(at);
             *stated = at.max(*stated);
+            self.unsigned.traits.remove(name);
         }
         self.trait_times = TraitTimes::of(self.trait_times.most, others, &self.traits, at);
     }

@@ -1,24 +1,34 @@
 //! The profile section.
 //!
 //! Key: customer rows, section 2. One per customer that has one. Layout version 2, which is version 1 and behind it when each thing was
-//! stated, and which addresses are barred. Version 1 is read, and written for nodes that read no other.
+//! stated, and which addresses are barred. Version 1 is read, and written for nodes that read no other. Version 3 is
+//! version 2 followed by the marks of unsigned values, and is written only for a profile that has some.
 
 use baton_model::format::Format;
 use baton_model::profile::{
-    Barred, Consent, Device, LastSeen, Profile, Stated, Subscription, Ticket, Times, TraitTimes,
+    Barred, Consent, Device, LastSeen, Profile, Stated, Subscription, Ticket, Times, TraitTimes, Unsigned,
 };
 use baton_model::value::Packed;
 use bytes::Bytes;
 
-use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row, read_row_by, row};
+use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row, read_row_by, row, row_by};
 
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 2;
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 2;
+/// The layout of a profile with unsigned values.
+const VERSION_UNSIGNED: u8 = 3;
 
 /// The section for nodes that read that format.
 pub(crate) fn write(profile: &Profile, format: Format) -> Bytes {
+    if format >= Unsigned::FORMAT && !profile.unsigned.is_empty() {
+        return row_by(VERSION_UNSIGNED, |out| {
+            profile.put(out);
+            profile.unsigned.traits.iter().cloned().collect::<Vec<_>>().put(out);
+            profile.unsigned.locale.put(out);
+        });
+    }
     if format >= Format::STATED_TIMES {
         return row(VERSION, profile);
     }
@@ -29,7 +39,14 @@ pub(crate) fn write(profile: &Profile, format: Format) -> Bytes {
 
 /// Reads the section.
 pub(crate) fn read(row: &[u8]) -> Result<Profile, Malformed> {
-    if row.first() == Some(&1) { read_row_by(1, row, take_version_1) } else { read_row(VERSION, row) }
+    match row.first() {
+        Some(1) => read_row_by(1, row, take_version_1),
+        Some(&VERSION) => read_row(VERSION, row),
+        _ => read_row_by(VERSION_UNSIGNED, row, |input| {
+            let (profile, traits, locale) = (Profile::take(input)?, Vec::take(input)?, bool::take(input)?);
+            Ok(Profile { unsigned: Unsigned { traits: traits.into_iter().collect(), locale }, ..profile })
+        }),
+    }
 }
 
 impl Layout for Profile {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use baton_governance::{Cooldown, Ledger};
 use baton_model::explain::{Explain, Misfit, Operand};
-use baton_model::profile::{Profile, Stated, Times};
+use baton_model::profile::{Profile, Stated, Times, Unsigned};
 use baton_model::reason::ReasonCode;
 use baton_model::send::Send;
 use baton_model::small_map::SmallMap;
@@ -240,6 +240,7 @@ impl MadeUp for Profile {
         Self {
             traits: MadeUp::make_up(choices),
             trait_times: MadeUp::make_up(choices),
+            unsigned: Unsigned::default(),
             devices: MadeUp::make_up(choices),
             last_seen: MadeUp::make_up(choices),
             consents: MadeUp::make_up(choices),
