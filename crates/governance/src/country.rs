@@ -26,7 +26,11 @@ pub(crate) fn is_known(country: &str) -> bool {
 
 /// The customer's country: the trait `address.country`, else the region of the stated locale, else of the last seen one.
 /// Upper case; `None` if none of them names a country that there is.
-pub(crate) fn of(profile: &Profile) -> Option<String> {
+///
+/// The country is part of a national phone number, so values from unsigned events do not count for a customer who has one.
+pub fn of(profile: &Profile) -> Option<String> {
+    let trusted = (!profile.unsigned.is_empty() && profile.has_national_phone()).then(|| profile.trusted());
+    let profile = trusted.as_ref().unwrap_or(profile);
     let address = profile.traits.get("address").and_then(|address| address.at(["country"])).and_then(Value::as_str);
     let stated = profile.text_trait("locale").and_then(region);
     let seen = profile.last_seen.locale.as_deref().and_then(region);

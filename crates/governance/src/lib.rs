@@ -29,6 +29,7 @@ mod visit;
 mod world;
 
 pub use carried::Carried;
+pub use country::of as country_of;
 pub use decided::{Decided, OutboxChange};
 pub use intent::Intent;
 pub use ledger::{Contents, Cooldown, Ledger, Resend};

@@ -67,7 +67,7 @@ pub enum ChannelKind {
     Whatsapp,
     /// The token of the device that was seen last.
     Push,
-    /// A trait that the channel names.
+    /// A trait that the channel names, unless an unsigned event set it.
     Chat,
     /// None: the customer keeps the message, for an app to show.
     Inbox,
@@ -102,7 +102,7 @@ impl Channel {
             ChannelKind::Email => profile.text_trait("email")?,
             ChannelKind::Sms | ChannelKind::Whatsapp => profile.text_trait("phone")?,
             ChannelKind::Push => profile.newest_device()?.0,
-            ChannelKind::Chat => match profile.traits.get(self.chat_trait.as_deref()?)? {
+            ChannelKind::Chat => match profile.trusted_trait(self.chat_trait.as_deref()?)? {
                 Value::Int(number) => return Some(number.to_string().into()),
                 other => other.as_str()?,
             },
