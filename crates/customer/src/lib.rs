@@ -47,6 +47,7 @@ pub use event_log::on_disk::EventsOnDisk;
 pub use event_log::seen::Seen;
 pub use failures::{Failure, Failures, Parked};
 pub use history_row::{HistoryRow, Input};
+pub use profile::device::registered_device;
 pub use state::enrolment::{Departure, Enrolment, Position};
 pub use state::enrolments::{Enrolments, Exposure, OpenGoal, RunKey, Runs};
 pub use state::experiments::{Assignment, Experiments, Trial, TrialGoal};

@@ -23,6 +23,7 @@ use crate::Rejection;
 use crate::event_log::EventLog;
 use crate::state::own_zone::OwnZone;
 use crate::turn::Turn;
+use crate::unsigned::is_unsigned;
 
 /// The place of an event in time.
 #[derive(Debug, Clone, Copy)]
@@ -40,10 +41,13 @@ pub(crate) fn after(
     moment: Moment,
     log: &EventLog,
 ) -> Result<Option<Profile>, Rejection> {
-    let statement = reserved(event);
+    let statement = reserved(event).filter(|_| !is_unsigned(event));
     let (joins, stated_at) = (event.kind == EventKind::Group, moment.occurred_at);
+    let trusted_locale =
+        (profile.unsigned.locale && !is_unsigned(event)).then(|| event.context.text("locale")).flatten();
     let context = event.context.contains(device::FIELD) || last_seen::is_news(profile, &event.context);
-    if statement.is_none() && event.traits.is_empty() && !context && !joins {
+    let states = statement.is_some() || device::is_removal(event) || trusted_locale.is_some();
+    if !states && event.traits.is_empty() && !context && !joins {
         return Ok(None);
     }
     let mut next = profile.clone();
@@ -55,8 +59,11 @@ pub(crate) fn after(
     if let Some(state) = statement {
         state(&mut next, &event.properties, stated_at)?;
     }
-    device::see(&mut next, &event.context, stated_at);
+    device::apply(&mut next, event, stated_at);
     last_seen::see(&mut next, &event.context, stated_at, log);
+    if trusted_locale == next.last_seen.locale.as_deref() {
+        next.unsigned.locale = false;
+    }
     note_zone_change(profile, &mut next, moment.at);
     Ok((next != *profile).then_some(next))
 }
@@ -73,7 +80,7 @@ pub(crate) fn take(turn: &mut Turn<'_>, mut profile: Profile) {
 type Statement = fn(&mut Profile, &Packed, Timestamp) -> Result<(), Rejection>;
 
 /// What an event with a reserved name states; `None` for any other.
-fn reserved(event: &Event) -> Option<Statement> {
+pub(crate) fn reserved(event: &Event) -> Option<Statement> {
     let statement: Statement = match event.name.as_str() {
         consent::CHANGED => consent::change,
         subscription::CHANGED => subscription::change,

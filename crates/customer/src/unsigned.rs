@@ -1,70 +1,153 @@
-//! What is left of an event that anybody may have sent: one with a browser key, and without the site's signature.
+//! Unsigned events: those with a browser key and without the site's signature, which anyone may have sent.
 //!
-//! It is history. Rules see it, and it triggers nothing, states nothing that Baton acts on, and says nowhere that messages should go.
+//! Such an event is history. Rules see it, but it triggers nothing and never changes an address. The node that receives it marks it and
+//! removes what it can already tell is an address, so that it can warn the site. The customer's decision enforces the rule, by comparing
+//! the addresses before and after the event.
 
+use std::sync::LazyLock;
+
+use baton_governance::country_of;
 use baton_journey::journey::JOURNEY_STARTED;
 use baton_journey::step::statement::LISTS;
-use baton_model::event::{Event, EventKind};
+use baton_model::catalogue::{Catalogue, Channel, ChannelKind};
+use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
+use baton_model::inbox;
+use baton_model::profile::{Profile, Unsigned};
 use baton_model::reason::ReasonCode;
-use baton_model::text_id::MessageId;
-use baton_model::value::Value;
+use baton_model::text_id::{ChannelId, MessageId};
+use baton_model::value::{Fields, Value};
 
 use crate::Rejection;
-use crate::profile::{consent, device, subscription, ticket};
+use crate::profile::{self, Moment, consent, device, subscription, ticket};
 use crate::steps::emit::{JOURNEY_SCHEDULED, SEGMENT_ENTERED, SEGMENT_LEFT};
+use crate::turn::Turn;
 
 /// The events that Baton understands, and those that it adds itself.
-const RESERVED: [&str; 9] = [
+const RESERVED: [&str; 13] = [
     consent::CHANGED,
     subscription::CHANGED,
     ticket::OPENED,
     ticket::REOPENED,
     ticket::RESOLVED,
+    device::REMOVED,
+    device::DELETED,
+    inbox::DISMISSED,
+    MESSAGE_RECEIVED,
     JOURNEY_STARTED,
     JOURNEY_SCHEDULED,
     SEGMENT_ENTERED,
     SEGMENT_LEFT,
 ];
 
-/// The traits that say where messages go, and who gets them.
-const GUARDED_TRAITS: [&str; 4] = ["email", "phone", "preferred_channel", LISTS];
+/// Traits that are not addresses, but decide which channel is used and who gets a message.
+const GUARDED_TRAITS: [&str; 2] = ["preferred_channel", LISTS];
 
-/// Stands before the message id, so that nobody makes a service's event a duplicate by using its id first.
+/// The traits that can complete a national phone number, each with the path to the country within it.
+const COUNTRY_TRAITS: [(&str, &[&str]); 3] = [("address", &["country"]), ("country", &[]), ("locale", &[])];
+
+/// The prefix of the message id. It keeps a stranger from making a service's event a duplicate by using its id first. It also marks the
+/// event wherever it goes: to another node, into the backlog of a parked customer, and into the history that is replayed.
 const ID_PREFIX: &str = "unsigned:";
 
-/// Takes from the event what strangers may not say. Returns the fields that were left out.
-pub fn restrict_unsigned(event: &mut Event) -> Result<Vec<String>, Rejection> {
+/// One channel of each type whose address is known without a document. These addresses are protected before a channel is published.
+static BUILT_IN: LazyLock<[Channel; 3]> = LazyLock::new(|| {
+    [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Push]
+        .map(|kind| Channel::new(ChannelId::new(kind.name()).expect("the name of a type is a valid id"), kind))
+});
+
+/// Marks the event as unsigned and removes what a stranger may not set. Returns the removed fields.
+pub fn restrict_unsigned(event: &mut Event, catalogue: &Catalogue) -> Result<Vec<String>, Rejection> {
     let refuse = |field: &str, detail| Rejection { reason: ReasonCode::InvalidEvent, field: field.to_owned(), detail };
-    if event.kind == EventKind::Alias || RESERVED.contains(&event.name.as_str()) {
+    if event.kind == EventKind::Alias || RESERVED.contains(&event.name.as_str()) || profile::reserved(event).is_some() {
         let advice = "write the signature of the user id as `context.userHash`, or send it from a server";
         return Err(refuse("name", format!("`{}` is not taken with a browser key alone: {advice}", event.name)));
     }
     event.message_id = MessageId::new(&format!("{ID_PREFIX}{}", event.message_id.as_str()))
         .map_err(|error| refuse("message_id", error.to_string()))?;
     event.historical = true;
-    let mut left_out = Vec::new();
-    // Those of a group are about the group.
-    if event.kind != EventKind::Group {
-        let stated = GUARDED_TRAITS.into_iter().filter(|name| event.traits.remove(*name).is_some());
-        left_out.extend(stated.map(|name| format!("traits.{name}")));
-    }
-    if let Some(Value::Map(mut seen)) = event.context.get(device::FIELD)
-        && seen.remove("token").is_some()
-    {
-        let mut context = event.context.to_fields();
-        context.insert(device::FIELD.to_owned(), Value::Map(seen));
-        event.context = context.into();
-        left_out.push("context.device.token".to_owned());
-    }
+    let mut left_out = remove_guarded_traits(event, catalogue);
+    left_out.extend(device::remove_token(&mut event.context));
     Ok(left_out)
+}
+
+/// Whether [`restrict_unsigned`] has marked the event.
+pub(crate) fn is_unsigned(event: &Event) -> bool {
+    event.historical && event.message_id.as_str().starts_with(ID_PREFIX)
+}
+
+/// The profile after an unsigned event; `None` if it stays the same. Whatever would change an address is removed from the event, so that
+/// the history records only what was applied.
+pub(crate) fn profile_after(turn: &Turn<'_>, event: &mut Event, moment: Moment) -> Result<Option<Profile>, Rejection> {
+    let before = &*turn.state.profile;
+    let removals: [fn(&mut Event, &Catalogue); 3] = [
+        |event, catalogue| drop(remove_guarded_traits(event, catalogue)),
+        |event, _| remove_country(event),
+        |event, _| event.traits.clear(),
+    ];
+    for remove in removals {
+        remove(event, &turn.current.catalogue);
+        let Some(mut after) = profile::after(before, event, moment, turn.log)? else { break };
+        if mark_and_compare(turn, before, &mut after) {
+            return Ok((after != *before).then_some(after));
+        }
+    }
+    Ok(None)
+}
+
+/// Marks the values that differ from `before` as unsigned. Returns whether every address is still the same.
+pub(crate) fn mark_and_compare(turn: &Turn<'_>, before: &Profile, after: &mut Profile) -> bool {
+    if turn.environment.settings.format >= Unsigned::FORMAT {
+        after.mark_unsigned_since(before);
+    }
+    same_addresses(before, after, &turn.current.catalogue)
+}
+
+fn same_addresses(before: &Profile, after: &Profile, catalogue: &Catalogue) -> bool {
+    let mut channels = catalogue.channels.values().chain(&*BUILT_IN);
+    channels.all(|channel| channel.address(before) == channel.address(after))
+        && (!after.has_national_phone() || same_country(before, after))
+}
+
+fn same_country(before: &Profile, after: &Profile) -> bool {
+    let is_same = |(name, path): &(&str, &[&str])| {
+        let [old, new] = [before, after].map(|profile| profile.traits.get(*name)?.at(path.iter().copied()));
+        old == new
+    };
+    COUNTRY_TRAITS.iter().all(is_same) && country_of(before) == country_of(after)
+}
+
+/// Removes the traits from which a channel reads its address, whatever their values are: even repeating the current address would make
+/// it the newest statement, and a trusted change that arrives late would be ignored.
+fn remove_guarded_traits(event: &mut Event, catalogue: &Catalogue) -> Vec<String> {
+    // The traits of a group call describe the group.
+    if event.kind == EventKind::Group {
+        return Vec::new();
+    }
+    let empty = Profile::default();
+    let is_guarded = |name: &&String| {
+        let probe = Profile { traits: Fields::from_iter([((*name).clone(), Value::from("probe"))]), ..empty.clone() };
+        GUARDED_TRAITS.contains(&name.as_str()) || !same_addresses(&empty, &probe, catalogue)
+    };
+    let guarded: Vec<String> = event.traits.keys().filter(is_guarded).cloned().collect();
+    event.traits.retain(|name, _| !guarded.contains(name));
+    guarded.iter().map(|name| format!("traits.{name}")).collect()
+}
+
+/// Removes the fields that a country is read from, so that the event's other traits can still be applied.
+fn remove_country(event: &mut Event) {
+    if event.kind != EventKind::Group {
+        event.traits.retain(|name, _| COUNTRY_TRAITS.iter().all(|(known, _)| known != name));
+    }
+    event.context = event.context.to_fields().into_iter().filter(|(name, _)| name != "locale").collect();
 }
 
 #[cfg(test)]
 mod tests {
     use baton_model::text_id::EventName;
-    use baton_model::value::Fields;
 
     use super::*;
+
+    const DEVICE: [&str; 2] = ["context.device.token", "context.device.endpoint"];
 
     fn fields(json: &str) -> Fields {
         serde_json::from_str(json).unwrap()
@@ -81,7 +164,7 @@ mod tests {
             sent_at: None,
             historical: false,
             properties: fields("{}").into(),
-            context: fields(r#"{"locale": "de", "device": {"token": "t", "type": "ios"}}"#).into(),
+            context: fields(r#"{"locale": "de", "device": {"token": "t", "endpoint": "e", "type": "ios"}}"#).into(),
             traits: fields(r#"{"plan": "pro", "email": "x@example.org", "phone": null, "lists": ["vip"]}"#),
         }
     }
@@ -90,13 +173,14 @@ mod tests {
     fn no_kind_of_call_says_where_messages_go() {
         for kind in [EventKind::Identify, EventKind::Track, EventKind::Page, EventKind::Screen] {
             let mut event = event(kind, "Seen");
-            let left_out = restrict_unsigned(&mut event).unwrap();
-            assert_eq!(left_out, ["traits.email", "traits.phone", "traits.lists", "context.device.token"]);
+            let left_out = restrict_unsigned(&mut event, &Catalogue::default()).unwrap();
+            assert_eq!(left_out[..3], ["traits.email", "traits.lists", "traits.phone"]);
+            assert_eq!(left_out[3..], DEVICE);
             assert_eq!(event.traits, fields(r#"{"plan": "pro"}"#));
             assert_eq!(event.context.to_fields(), fields(r#"{"locale": "de", "device": {"type": "ios"}}"#));
             assert_eq!((event.historical, event.message_id.as_str()), (true, "unsigned:order-1"));
         }
-        assert_eq!(restrict_unsigned(&mut event(EventKind::Group, "group")).unwrap(), ["context.device.token"]);
+        assert_eq!(restrict_unsigned(&mut event(EventKind::Group, "group"), &Catalogue::default()).unwrap(), DEVICE);
     }
 
     #[test]
@@ -107,9 +191,14 @@ mod tests {
             (EventKind::Track, "Subscription Changed"),
             (EventKind::Track, "Ticket Resolved"),
             (EventKind::Track, "Segment Entered"),
+            (EventKind::Track, "Device Removed"),
+            (EventKind::Track, "Device Deleted"),
+            (EventKind::Track, "Message Dismissed"),
+            (EventKind::Track, "Message Received"),
             (EventKind::Page, "Journey Started"),
         ] {
-            assert!(restrict_unsigned(&mut event(kind, name)).unwrap_err().detail.contains(name), "{name}");
+            let rejection = restrict_unsigned(&mut event(kind, name), &Catalogue::default()).unwrap_err();
+            assert!(rejection.detail.contains(name), "{name}");
         }
     }
 }

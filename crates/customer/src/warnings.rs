@@ -10,15 +10,17 @@ use baton_model::catalogue::Catalogue;
 use baton_model::event::{Event, EventKind, EventWarning};
 use baton_model::value::{Packed, Value};
 
-use crate::profile::{consent, subscription, ticket};
+use crate::profile::{consent, device, subscription, ticket};
 
 /// The names that Baton understands, in small letters without spaces.
-const SPECIAL: [(&str, &str); 6] = [
+const SPECIAL: [(&str, &str); 8] = [
     ("consentchanged", consent::CHANGED),
     ("subscriptionchanged", subscription::CHANGED),
     ("ticketopened", ticket::OPENED),
     ("ticketreopened", ticket::REOPENED),
     ("ticketresolved", ticket::RESOLVED),
+    ("deviceremoved", device::REMOVED),
+    ("devicedeleted", device::DELETED),
     ("journeystarted", JOURNEY_STARTED),
 ];
 
@@ -33,12 +35,21 @@ pub fn warnings(event: &Event, catalogue: &Catalogue) -> Vec<EventWarning> {
         match event.name.as_str() {
             consent::CHANGED => warnings.extend(unpublished(&event.properties, "purpose", catalogue.purposes.keys())),
             subscription::CHANGED => warnings.extend(unpublished(&event.properties, "topic", catalogue.topics.keys())),
+            device::REMOVED | device::DELETED => warnings.extend(no_token(event)),
             _ => {}
         }
     }
     let zones = [("traits", event.traits.get("timezone").cloned()), ("context", event.context.get("timezone"))];
     warnings.extend(zones.into_iter().filter_map(|(object, zone)| unknown_zone(object, &zone?)));
     warnings
+}
+
+/// A removal that names no token. It is accepted, because a sender may use the name for devices of another kind.
+fn no_token(event: &Event) -> Option<EventWarning> {
+    device::removed_token(event).is_none().then(|| {
+        let message = format!("`{}` removes no device: set `properties.token` or `context.device.token`", event.name);
+        EventWarning::new("near_special_event", "properties.token", message)
+    })
 }
 
 /// A name that is almost one that Baton understands.

@@ -8,6 +8,9 @@ use crate::text_id::{EventName, MessageId};
 use crate::time::saturating_add;
 use crate::value::{Fields, Packed, weight};
 
+/// The event that Baton adds when a provider reports a customer's reply.
+pub const MESSAGE_RECEIVED: &str = "Message Received";
+
 /// What kind of call an event came by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum EventKind {

@@ -59,7 +59,8 @@ impl LibraryIntake {
         if key.browser.is_none() {
             return Ok(posted.event);
         }
-        let (event, warning) = browser::as_trusted(key, posted, self.gateway.clock.wall_now())?;
+        let (library, now) = (self.gateway.definitions.newest(), self.gateway.clock.wall_now());
+        let (event, warning) = browser::as_trusted(key, posted, &library.current().catalogue, now)?;
         if let Some(warning) = warning {
             self.gateway.note_warning(&warning, Some(&event.customer));
         }

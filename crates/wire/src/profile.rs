@@ -21,6 +21,7 @@ pub fn to_pb(profile: &Profile) -> pb::Customer {
         subscriptions: statements(&profile.subscriptions, |stated| subscription_word(*stated).to_owned()),
         suppressed: statements(&profile.suppressed, String::clone),
         tickets: profile.tickets.iter().map(|(id, ticket)| ticket_to_pb(id, ticket)).collect(),
+        devices: devices(profile),
         pause: profile.pause.as_ref().map(pause_to_pb),
         time_zones: stated_zones(profile),
         ..pb::Customer::default()
@@ -54,6 +55,18 @@ fn stated_zones(profile: &Profile) -> Vec<pb::StatedZone> {
     zones.truncate(known.map_or(zones.len(), |known| known + 1));
     zones.retain(|stated| known != Some(0) || stated.text != stated.zone);
     zones
+}
+
+/// In the order that [`Profile::newest_device`] prefers.
+fn devices(profile: &Profile) -> Vec<pb::Device> {
+    let mut devices: Vec<_> = profile.devices.iter().collect();
+    devices.sort_by_key(|(_, device)| device.seen_at);
+    let newest_first = devices.into_iter().rev().map(|(token, device)| pb::Device {
+        token: token.clone(),
+        r#type: device.kind.clone(),
+        seen_time: Some(instant::to_pb(device.seen_at)),
+    });
+    newest_first.collect()
 }
 
 fn statements<Id: Display, T>(stated: &SmallMap<Id, Stated<T>>, word: impl Fn(&T) -> String) -> Vec<pb::Statement> {

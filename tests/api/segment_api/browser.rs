@@ -10,6 +10,8 @@ use super::Shop;
 const PAGE: &str = "origin: https://www.shop.example";
 
 const DOCUMENTS: &str = "
+{kind: Channel, id: telegram, type: chat, trait: telegram_id}
+---
 kind: Journey
 id: cart
 category: transactional
@@ -41,10 +43,11 @@ impl Site {
 
     /// Says all there is to say about `user`; gives the places of the calls that were rejected.
     async fn speaks_for(&self, shop: &Shop, user: &str, signature: &str) -> Vec<Value> {
-        let traits = json!({"email": "new@shop.example", "plan": "pro"});
+        let traits = json!({"email": "new@shop.example", "plan": "pro", "telegram_id": "new-chat"});
+        let device = json!({"endpoint": "https://push.example/new", "keys": {"auth": "a", "p256dh": "b"}});
         let consent = json!({"purpose": "ads", "status": "granted"});
         let batch = json!([
-            {"type": "identify", "userId": user, "traits": traits},
+            {"type": "identify", "userId": user, "traits": traits, "context": {"device": device}},
             {"type": "track", "userId": user, "event": "Cart Filled"},
             {"type": "track", "userId": user, "event": " Consent Changed ", "properties": consent},
             {"type": "alias", "userId": user, "previousId": "bo"},
@@ -74,14 +77,17 @@ async fn only_what_the_site_has_signed_acts() {
         let rejected = site.speaks_for(&shop, user, &signature).await;
         assert_eq!(rejected, if is_signed { vec![] } else { vec![2, 3] }, "{user}");
         let known = shop.operator.does(&format!("customer get {user}")).await;
-        let acted = ["new@shop.example", "granted", "cart"].map(|word| known.contains(word));
-        assert!(acted == [is_signed; 3] && known.contains("\"pro\""), "{known}");
+        let acted =
+            ["new@shop.example", "new-chat", "push.example/new", "granted", "cart"].map(|word| known.contains(word));
+        assert!(acted == [is_signed; 5] && known.contains("\"pro\""), "{known}");
         let events = json!(shop.events(user).await).to_string();
         assert!(events.contains("Cart Filled") && !events.contains("userHash"), "{events}");
     }
     let health = shop.operator.does("cluster health").await;
-    let warned =
-        ["is missing: an event with the key `site` triggers nothing, and loses traits.email", "is not the HMAC"];
+    let warned = [
+        "is missing: an event with the key `site` triggers nothing, and loses traits.email, traits.telegram_id, context.device.endpoint",
+        "is not the HMAC",
+    ];
     assert!(warned.iter().all(|warning| health.contains(warning)), "{health}");
     let told = [shop.operator.does("key list -o json").await, shop.operator.does("cluster audit").await].concat();
     assert!(told.contains("[browser, https://*.shop.example]") && !told.contains(&site.secret), "{told}");

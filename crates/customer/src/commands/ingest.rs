@@ -18,19 +18,20 @@ use crate::phases::{entries, fire, pass};
 use crate::profile::{self, Moment};
 use crate::stimulus::Stimulus;
 use crate::turn::{GivenUp, Turn};
+use crate::unsigned::{self, is_unsigned};
 use crate::{Answer, IngestAnswer, Input, Rejection};
 pub(crate) use placing::Placed;
 use placing::place;
 
 /// Takes an event.
-pub(super) fn run(turn: &mut Turn<'_>, event: Event) -> Result<Answer, GivenUp> {
+pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, GivenUp> {
     if is_repeat(turn, &event) {
         return Err(GivenUp::Repeat);
     }
     let placed = place(&event, turn.at, turn.environment.settings).map_err(GivenUp::Rejected)?;
     check_started(turn, &event)?;
     fire::due(turn);
-    learn(turn, &event, placed)?;
+    learn(turn, &mut event, placed)?;
     let stored = store(turn, event, placed);
     turn.touched.events.push(stored.name.clone());
     if placed.historical {
@@ -44,7 +45,7 @@ pub(super) fn run(turn: &mut Turn<'_>, event: Event) -> Result<Answer, GivenUp> 
 /// Takes an event that a step had happen: an input of its own, which happens when the step was due.
 pub(crate) fn emitted(turn: &mut Turn<'_>, mut event: Event) -> Arc<StoredEvent> {
     let placed = Placed { occurred_at: turn.due, from_the_future: false, historical: false };
-    if let Err(GivenUp::Rejected(rejection)) = learn(turn, &event, placed) {
+    if let Err(GivenUp::Rejected(rejection)) = learn(turn, &mut event, placed) {
         // Checked by its step; what came in between has filled the profile.
         turn.record_bound(Reason::new(rejection.reason, rejection.detail));
     }
@@ -90,10 +91,15 @@ fn dismiss(turn: &mut Turn<'_>, event: &Event) {
 }
 
 /// Takes over what the event says of the customer.
-fn learn(turn: &mut Turn<'_>, event: &Event, placed: Placed) -> Result<(), GivenUp> {
-    dismiss(turn, event);
+fn learn(turn: &mut Turn<'_>, event: &mut Event, placed: Placed) -> Result<(), GivenUp> {
     let moment = Moment { at: turn.at, occurred_at: placed.occurred_at };
-    let Some(profile) = profile::after(&turn.state.profile, event, moment, turn.log).map_err(GivenUp::Rejected)? else {
+    let after = if is_unsigned(event) {
+        unsigned::profile_after(turn, event, moment)
+    } else {
+        dismiss(turn, event);
+        profile::after(&turn.state.profile, event, moment, turn.log)
+    };
+    let Some(profile) = after.map_err(GivenUp::Rejected)? else {
         return Ok(());
     };
     if profile.weight() > Profile::WEIGHT_MAX {

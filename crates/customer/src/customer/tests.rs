@@ -6,6 +6,7 @@ mod order;
 mod sampled;
 mod statements;
 mod support;
+mod unsigned;
 
 use std::sync::Arc;
 

@@ -56,7 +56,7 @@ fn outcome(turn: &mut Turn<'_>, journey: &JourneyId, trial: &Trial, event: &Stor
         return Some(TrialGoal::Missed);
     }
     let journey = turn.environment.library.version(trial.version)?.journeys.get(journey)?;
-    let view = View { journey: Some(journey), enrolment: None, event: Some(event), context: context.as_ref() };
+    let view = View { journey: Some(journey), event: Some(event), context: context.as_ref(), ..View::default() };
     patterns::matches_in(turn, &journey.goal.as_ref()?.pattern, journey, view, key.as_ref(), event)
         .then_some(TrialGoal::Reached)
 }

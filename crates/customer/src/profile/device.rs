@@ -1,13 +1,24 @@
 //! `context.device {token, type}`: a device that push messages reach. The token of a browser is its subscription as JSON, with its keys.
+//!
+//! Any trusted event with a token registers the device. `Device Removed` removes it.
 
 use std::borrow::Cow;
 
 use baton_model::address::AddressHash;
-use baton_model::profile::{Barred, Device, Profile};
+use baton_model::event::{Event, EventKind};
+use baton_model::profile::{Barred, Device, Profile, Stated};
+use baton_model::text_id::ChannelId;
 use baton_model::value::{Fields, Packed, Value};
 use jiff::Timestamp;
 
-use super::addresses::UNREGISTERED;
+use super::addresses::{UNREGISTERED, bar};
+use crate::unsigned::is_unsigned;
+
+/// The event that removes a device.
+pub(crate) const REMOVED: &str = "Device Removed";
+
+/// The same event under the name that Customer.io gives it.
+pub(crate) const DELETED: &str = "Device Deleted";
 
 /// The field of an event's context.
 pub(crate) const FIELD: &str = "device";
@@ -16,19 +27,73 @@ pub(crate) const FIELD: &str = "device";
 /// The one that was not seen for longest leaves.
 const DEVICES_MAX: usize = 20;
 
-/// Takes over the device that `context` names.
-pub(super) fn see(profile: &mut Profile, context: &Packed, seen_at: Timestamp) {
-    let Some(device) = context.get(FIELD) else {
+/// The push token that an event registers for its customer. `None` for an event that removes a device, and for an unsigned event.
+pub fn registered_device(event: &Event) -> Option<String> {
+    registration(event).map(|(token, _)| token)
+}
+
+/// Whether the event is one that removes a device.
+pub(crate) fn is_removal(event: &Event) -> bool {
+    event.kind == EventKind::Track && [REMOVED, DELETED].contains(&event.name.as_str())
+}
+
+/// The token that a removal names. Properties come first, because a library adds the sending device to the context of every call.
+pub(crate) fn removed_token(event: &Event) -> Option<String> {
+    let properties = Value::Map(event.properties.to_fields());
+    let places = [event.properties.get(FIELD), Some(properties), event.context.get(FIELD)];
+    places.iter().flatten().find_map(|device| Some(token(device)?.0.into_owned()))
+}
+
+/// Removes the token or subscription from a context, and keeps the description of the device. Returns the removed fields.
+pub(crate) fn remove_token(context: &mut Packed) -> Vec<String> {
+    let Some(Value::Map(mut device)) = context.get(FIELD) else { return Vec::new() };
+    let removed = ["token", "endpoint", "keys"].into_iter().filter(|name| device.remove(*name).is_some());
+    let removed: Vec<String> = removed.map(|name| format!("context.{FIELD}.{name}")).collect();
+    if !removed.is_empty() {
+        let mut fields = context.to_fields();
+        fields.insert(FIELD.to_owned(), Value::Map(device));
+        *context = fields.into();
+    }
+    removed
+}
+
+/// Registers or removes the device that an event names.
+pub(super) fn apply(profile: &mut Profile, event: &Event, at: Timestamp) {
+    if let Some((token, kind)) = registration(event) {
+        register(profile, &token, kind, at);
+    } else if is_removal(event)
+        && !is_unsigned(event)
+        && let Some(token) = removed_token(event)
+    {
+        remove(profile, &token, at);
+    }
+}
+
+/// The token and the type of the device that an event registers.
+fn registration(event: &Event) -> Option<(String, String)> {
+    let device = event.context.get(FIELD).filter(|_| !is_removal(event) && !is_unsigned(event))?;
+    let (token, platform) = token(&device)?;
+    Some((token.into_owned(), device.at(["type"]).and_then(Value::as_str).unwrap_or(platform).to_owned()))
+}
+
+/// Removes a device, unless it was registered later. The token is barred, so that an older registration cannot bring it back.
+fn remove(profile: &mut Profile, token: &str, at: Timestamp) {
+    if profile.devices.get(token).is_some_and(|device| device.seen_at > at) {
         return;
-    };
-    let Some((token, platform)) = token(&device) else {
-        return;
-    };
-    let token = &*token;
-    let kind = device.at(["type"]).and_then(Value::as_str).unwrap_or(platform).to_owned();
+    }
+    profile.devices.remove(token);
+    // No channel is concerned more than another, and registrations look for the token under any channel id.
+    let channel = ChannelId::new(FIELD).expect("it is a valid id");
+    let stated = Stated { value: UNREGISTERED.to_owned(), at, source: REMOVED.to_owned() };
+    bar(profile, Barred { channel, address: AddressHash::of(token), stated });
+}
+
+fn register(profile: &mut Profile, token: &str, kind: String, seen_at: Timestamp) {
     let hash = AddressHash::of(token);
     let gone = |barred: &Barred| barred.address == hash && barred.stated.value == UNREGISTERED;
-    if profile.barred.iter().any(|barred| gone(barred) && seen_at <= barred.stated.at) {
+    // Events of one instant, such as a logout and a login in one batch, count in the order in which they arrive.
+    let is_newer = |ended: &Stated<String>| seen_at < ended.at || (seen_at == ended.at && ended.source != REMOVED);
+    if profile.barred.iter().any(|barred| gone(barred) && is_newer(&barred.stated)) {
         return;
     }
     // An app that states it later was given it anew.

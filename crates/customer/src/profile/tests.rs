@@ -148,3 +148,31 @@ fn devices_are_kept_by_token_and_bounded() {
     assert_eq!(profile.devices.len(), 20);
     assert!(profile.devices.contains_key("t29") && !profile.devices.contains_key("t9"));
 }
+
+#[test]
+fn a_removed_device_stays_removed_until_it_is_registered_again() {
+    const PHONE: &str = r#"{"device": {"token": "phone"}}"#;
+    const BROWSER: &str = r#"{"device": {"endpoint": "https://push.example/1", "keys": {"auth": "a", "p256dh": "b"}}}"#;
+    let mut profile = Profile::default();
+    for (second, name, properties, context, devices) in [
+        (10, "Seen", "{}", PHONE, 1),
+        (9, "Device Removed", "{}", PHONE, 1),
+        (20, "Device Removed", "{}", PHONE, 0),
+        (15, "Device Removed", "{}", PHONE, 0),
+        (19, "Seen", "{}", PHONE, 0),
+        (20, "Seen", "{}", PHONE, 1),
+        (30, "Device Deleted", r#"{"token": "tablet"}"#, PHONE, 1),
+        (29, "Seen", "{}", r#"{"device": {"token": "tablet"}}"#, 1),
+        (31, "Device Deleted", r#"{"token": "phone"}"#, BROWSER, 0),
+        (40, "Seen", "{}", BROWSER, 1),
+        (41, "Device Removed", "{}", "{}", 1),
+        (42, "Device Deleted", BROWSER, "{}", 0),
+    ] {
+        let at = moment().at + jiff::SignedDuration::from_secs(second);
+        let event = event(EventKind::Track, name, properties, context, "{}");
+        let changed = after(&profile, &event, Moment { at, occurred_at: at }, &EventLog::default()).unwrap();
+        profile = changed.unwrap_or(profile);
+        assert_eq!(profile.devices.len(), devices, "{name} at second {second}");
+        assert_eq!(crate::registered_device(&event).is_some(), name == "Seen");
+    }
+}

@@ -1,4 +1,8 @@
 //! A profile step: traits change in the decision; every rule after it sees them.
+//!
+//! A trait that is computed from an unsigned one is unsigned too, and the step fails if that would change an address.
+
+use std::sync::Arc;
 
 use baton_journey::binding::Binding;
 use baton_journey::step::update_profile::UpdateProfile;
@@ -10,6 +14,7 @@ use crate::phases::depart::Way;
 use crate::profile::{self, note_zone_change};
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
+use crate::unsigned;
 
 /// The most items of a list that `append` grows; the oldest leave first.
 const LIST_ITEMS_MAX: usize = 1_000;
@@ -63,7 +68,32 @@ fn change(
     }
     let changed = [&update.set, &update.increment, &update.append].into_iter().flatten().map(|(name, _)| name);
     profile.note_stated(update.unset.iter().chain(changed), turn.due);
-    Ok(())
+    if turn.state.profile.unsigned.is_empty() { Ok(()) } else { check_unsigned(turn, visiting, update, profile) }
+}
+
+/// Marks the changed traits that depend on unsigned values: those that would be different without them.
+fn check_unsigned(
+    turn: &mut Turn<'_>,
+    visiting: Visiting<'_>,
+    update: &UpdateProfile,
+    profile: &mut Profile,
+) -> Result<(), String> {
+    let (before, view) = (Arc::clone(&turn.state.profile), View::of(visiting.journey, visiting.id));
+    let (trusted, mut without, mut names) = (before.trusted(), profile.clone(), Vec::new());
+    for (name, binding) in [&update.set, &update.increment, &update.append].into_iter().flatten() {
+        let was_unsigned = before.unsigned.traits.contains(name);
+        if (was_unsigned && !update.set.contains_key(name))
+            || turn.bound_value(binding, view) != turn.bound_value(binding, View { profile: Some(&trusted), ..view })
+        {
+            without.traits.remove(name);
+            without.traits.extend(before.trusted_trait(name).map(|value| (name.clone(), value.clone())));
+            names.push(format!("`{name}`"));
+        }
+    }
+    if unsigned::mark_and_compare(turn, &without, profile) {
+        return Ok(());
+    }
+    Err(format!("an address cannot change by a value from an unsigned browser event: {}", names.join(", ")))
 }
 
 fn value(turn: &mut Turn<'_>, visiting: Visiting<'_>, name: &str, binding: &Binding) -> Result<Value, String> {

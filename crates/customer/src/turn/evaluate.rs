@@ -6,6 +6,7 @@ use baton_model::decision::Check;
 use baton_model::explain::Explain;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
+use baton_model::profile::Profile;
 use baton_model::value::{Packed, Value};
 use baton_rules::{Expression, Facts, Outcome, Rule, Scope};
 use jiff::Timestamp;
@@ -26,6 +27,8 @@ pub(crate) struct View<'v> {
     pub event: Option<&'v StoredEvent>,
     /// The context where there is no enrolment yet.
     pub context: Option<&'v Packed>,
+    /// The profile that expressions read in place of the customer's.
+    pub profile: Option<&'v Profile>,
 }
 
 impl<'v> View<'v> {
@@ -72,7 +75,7 @@ impl Turn<'_> {
     /// The value of an expression.
     pub fn value(&mut self, expression: &Expression, view: View<'_>) -> Option<Value> {
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
-        let facts = self.facts(zone);
+        let facts = Facts { profile: view.profile.unwrap_or(&self.state.profile), ..self.facts(zone) };
         let scope = self.scope(view, self.at);
         let mut budget = self.budget.clone();
         let value = expression.evaluate(&facts, &scope, &mut budget);

@@ -96,3 +96,15 @@ fn what_is_not_published_and_zones_that_nobody_knows_are_told() {
         ],
     );
 }
+
+#[test]
+fn a_device_removal_without_a_token_is_reported() {
+    for (name, properties, fields) in [
+        ("Device Removed", r#"{"token": "t"}"#, &[][..]),
+        ("Device Deleted", r#"{"serial": 7}"#, &["properties.token"]),
+        ("device_removed", r#"{"token": "t"}"#, &["name"]),
+    ] {
+        let warnings = warnings(&event(name, properties, "{}"), &catalogue());
+        assert_eq!(warnings.iter().map(|warning| &warning.field).collect::<Vec<_>>(), fields, "{name}");
+    }
+}

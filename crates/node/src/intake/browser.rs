@@ -2,6 +2,7 @@
 
 use baton_customer::restrict_unsigned;
 use baton_model::access::{Key, SigningSecret};
+use baton_model::catalogue::Catalogue;
 use baton_model::event::EventWarning;
 use baton_model::text_id::CustomerId;
 use baton_ports::gateway::IngestEvent;
@@ -13,6 +14,7 @@ use ring::hmac;
 pub(super) fn as_trusted(
     key: &Key,
     Posted { mut event, identity }: Posted,
+    catalogue: &Catalogue,
     now: Timestamp,
 ) -> Result<(IngestEvent, Option<EventWarning>), Unreadable> {
     if let Identity::Signed(signature) = &identity
@@ -20,7 +22,7 @@ pub(super) fn as_trusted(
     {
         return Ok((event, None));
     }
-    let left_out = restrict_unsigned(&mut event.event)
+    let left_out = restrict_unsigned(&mut event.event, catalogue)
         .map_err(|rejection| Unreadable { field: Some(rejection.field), message: rejection.detail })?;
     let fault = match identity {
         Identity::Anonymous if left_out.is_empty() => return Ok((event, None)),

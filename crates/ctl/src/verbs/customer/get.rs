@@ -60,6 +60,9 @@ fn text(customer: &pb::Customer, traits: &Value, pseudonym: Pseudonym) -> String
         facts.push(["trait".to_owned(), name.clone(), value.to_string()]);
     }
     facts.extend(time_zones(customer));
+    for pb::Device { token, r#type, seen_time } in &customer.devices {
+        facts.push(["device".to_owned(), r#type.clone(), format!("{token} last seen {}", when(*seen_time))]);
+    }
     let statements =
         [("consent", &customer.consents), ("topic", &customer.subscriptions), ("suppressed", &customer.suppressed)];
     for (kind, statements) in statements {

@@ -36,7 +36,7 @@ pub(super) fn admit(
     if !journey.valid.contains(turn.at, &turn.zone_for(journey)) {
         return Err(Reason::new(ReasonCode::NotValid, ""));
     }
-    let view = View { journey: Some(journey), enrolment: None, event: Some(event), context: Some(&event.properties) };
+    let view = View { journey: Some(journey), event: Some(event), context: Some(&event.properties), ..View::default() };
     let rules = [("entry.where", &journey.entry.filter), ("audience", &journey.audience)];
     for (name, rule) in rules {
         let Some(rule) = rule else {

@@ -133,6 +133,7 @@ impl Touched {
         self.consents |= before.consents != after.consents;
         self.subscriptions |= before.subscriptions != after.subscriptions;
         self.addresses |= traits || before.devices != after.devices || before.suppressed != after.suppressed;
+        self.addresses |= before.unsigned != after.unsigned;
         self.tickets |= before.tickets != after.tickets;
         self.zone |= zone_differs(before, after);
     }
