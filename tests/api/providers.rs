@@ -7,6 +7,7 @@ mod inbox;
 mod limits;
 mod own_recipe;
 mod push;
+mod quoted_links;
 mod replies;
 mod stage;
 mod suite;

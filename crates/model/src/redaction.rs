@@ -2,11 +2,13 @@
 
 mod masked;
 mod pseudonym;
+mod signed_links;
 
 use std::fmt::Write;
 
 pub use masked::Masked;
 pub use pseudonym::Pseudonym;
+pub use signed_links::SignedLinks;
 
 /// What stands in the place of something that nobody may read.
 pub const HIDDEN: &str = "(hidden)";

@@ -10,9 +10,10 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use baton_http::HttpEntrance;
-use baton_model::access::{Attempt, KEY_PREFIX, KeyHash, Principal, Refusal, SigningSecret};
+use baton_http::{HttpEntrance, LINKS, TRACK};
+use baton_model::access::{Attempt, KEY_PREFIX, KeyHash, Need, Principal, Refusal, SigningSecret, Transport};
 use baton_model::ids::NodeId;
+use baton_model::redaction::SignedLinks;
 use baton_net::{Certificates, PeerTls};
 use baton_ports::clock::Clock;
 use baton_ports::gatekeeper::{Gatekeeper, Listed, Visit};
@@ -85,6 +86,7 @@ impl Guard {
             connections_max: config.limits.connections_max,
             streams_max: config.limits.streams_max,
             request_max: Duration::from_secs(config.limits.request_seconds),
+            links: signed_links(config),
         }
     }
 
@@ -103,6 +105,22 @@ impl Guard {
         self.usage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Checks the secret that issued an inbox key, as if its holder called now.
+    pub(crate) fn admit_issuer(&self, secret: KeyHash) -> Result<Principal, Refusal> {
+        self.topology().keyring.admit(&self.attempt(Need::AnyKey, Transport::Tls, Some(secret)))
+    }
+
+    fn attempt(&self, need: Need, transport: Transport, key: Option<KeyHash>) -> Attempt {
+        Attempt {
+            need,
+            transport,
+            key,
+            now: self.clock.wall_now(),
+            is_closed: self.is_closed.load(Ordering::Relaxed),
+            keyring_age: self.fresh_as_of.borrow().map_or(Duration::MAX, |as_of| as_of.elapsed()),
+        }
+    }
+
     fn topology(&self) -> Arc<Topology> {
         self.topology.get().map(|topology| Arc::clone(&topology.borrow())).unwrap_or_default()
     }
@@ -110,14 +128,7 @@ impl Guard {
 
 impl Gatekeeper for Guard {
     fn admit(&self, visit: &Visit) -> Result<Principal, Refusal> {
-        let attempt = Attempt {
-            need: visit.method.need,
-            transport: visit.transport,
-            key: visit.key.as_deref().map(hash),
-            now: self.clock.wall_now(),
-            is_closed: self.is_closed.load(Ordering::Relaxed),
-            keyring_age: self.fresh_as_of.borrow().map_or(Duration::MAX, |as_of| as_of.elapsed()),
-        };
+        let attempt = self.attempt(visit.method.need, visit.transport, visit.key.as_deref().map(hash));
         let admitted = self.topology().keyring.admit(&attempt);
         match (&admitted, visit.from) {
             (Ok(principal), _) => self.usage().served(visit, principal, attempt.now),
@@ -165,6 +176,11 @@ impl Gatekeeper for Guard {
     }
 }
 
+/// The links whose holder can act as a customer: unsubscribe, or count as an open or a click.
+pub(crate) fn signed_links(config: &Config) -> SignedLinks {
+    config.public.url.as_ref().map(|url| SignedLinks::new(url, &[LINKS, TRACK])).unwrap_or_default()
+}
+
 /// A new secret, and what is kept of it.
 pub(crate) fn draw_secret() -> (String, KeyHash) {
     let secret = draw(KEY_PREFIX);
@@ -183,6 +199,7 @@ fn draw(prefix: &str) -> String {
     format!("{prefix}{}", BASE64_URL_SAFE_NO_PAD.encode(bits))
 }
 
-fn hash(secret: &str) -> KeyHash {
+/// What is kept of a secret.
+pub(crate) fn hash(secret: &str) -> KeyHash {
     KeyHash(Sha256::digest(secret).to_vec())
 }

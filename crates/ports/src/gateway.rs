@@ -42,7 +42,7 @@ pub use definitions::{
 };
 pub use events::{Acceptance, EventAnswer, Events, IngestEvent, Position, RetryReason, WhenParked};
 pub use figures::{AudiencePage, AudienceRequest, ExperimentView, FiguresView, Prospects};
-pub use inboxes::{InboxAct, InboxKeyError, Inboxes};
+pub use inboxes::{InboxAct, InboxHolder, InboxKeyError, Inboxes};
 pub use incarnation::{Incarnation, RecallRequest, Recalled};
 pub use journeys::{
     JourneyEnd, JourneyPreview, JourneyStats, Journeys, Preview, SimulateError, Simulated, SimulatedDocuments,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use baton_model::ids::SendId;
 use baton_model::inbox::InboxMessage;
 use baton_model::send::{MessageStatus, Send};
-use baton_ports::gateway::{InboxAct, Inboxes};
+use baton_ports::gateway::{InboxAct, InboxHolder, Inboxes};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
 use baton_wire::{fields, instant};
@@ -15,6 +15,7 @@ use tonic::{Request, Response, Status};
 use crate::deadline::Deadline;
 use crate::forward::{Way, method};
 use crate::request::{RequestError, check_workspace, customer, wrong};
+use crate::server::pass::Pass;
 use crate::status::{Failure, answer};
 
 /// The most bytes of a request, which anybody may send: each message of an inbox, named three times.
@@ -34,13 +35,15 @@ pub(crate) struct InboxService {
 impl pb::inbox_service_server::InboxService for InboxService {
     async fn create_key(&self, request: Request<pb::CreateInboxKeyRequest>) -> Result<Response<pb::InboxKey>, Status> {
         answer(async {
+            let pass = request.extensions().get::<Arc<Pass>>().cloned();
             let pb::CreateInboxKeyRequest { workspace, customer_id, lifetime_seconds } = request.into_inner();
             check_workspace(workspace)?;
             let lifetime = if lifetime_seconds == 0 { LIFETIME } else { Duration::from_secs(lifetime_seconds.into()) };
             if lifetime > LIFETIME_MAX {
                 return Err(wrong("lifetime_seconds", format!("write at most {}", LIFETIME_MAX.as_secs())).into());
             }
-            let (inbox_key, end) = self.inboxes.key(&customer(&customer_id)?, lifetime)?;
+            let issuer = pass.as_deref().and_then(Pass::secret);
+            let (inbox_key, end) = self.inboxes.key(&customer(&customer_id)?, lifetime, issuer)?;
             Ok(pb::InboxKey { inbox_key, expire_time: Some(instant::to_pb(end)) })
         })
         .await
@@ -52,13 +55,15 @@ impl pb::inbox_service_server::InboxService for InboxService {
     }
 
     async fn update(&self, request: Request<pb::UpdateInboxRequest>) -> Result<Response<pb::Inbox>, Status> {
-        let holder = self.inboxes.holder(&request.get_ref().inbox_key).map_err(Failure::InboxKey)?;
+        let InboxHolder { customer, has_links } =
+            self.inboxes.holder(&request.get_ref().inbox_key).map_err(Failure::InboxKey)?;
         let here = |request, customer, deadline: Deadline| async move {
-            let inbox = deadline.bound(self.inboxes.inbox(customer, acts(&request)?)).await??;
+            let inbox =
+                deadline.bound(self.inboxes.inbox(InboxHolder { customer, has_links }, acts(&request)?)).await??;
             let messages: Vec<pb::InboxMessage> = inbox.into_iter().map(to_pb).collect();
             Ok(pb::Inbox { unseen_count: messages.iter().map(|message| u32::from(!message.seen)).sum(), messages })
         };
-        self.way.ask_leader_of(holder, request, here, method!(InboxServiceClient::update)).await
+        self.way.ask_leader_of(customer, request, here, method!(InboxServiceClient::update)).await
     }
 }
 

@@ -116,6 +116,8 @@ fn row(failure: &Failure) -> (Code, &'static str, Detail) {
         Failure::Access(refusal) => access_row(refusal),
         Failure::InboxKey(InboxKeyError::Unknown) => (Code::Unauthenticated, "INBOX_KEY_UNKNOWN", Detail::None),
         Failure::InboxKey(InboxKeyError::Expired) => (Code::Unauthenticated, "INBOX_KEY_EXPIRED", Detail::None),
+        Failure::InboxKey(InboxKeyError::Revoked) => (Code::Unauthenticated, "INBOX_KEY_REVOKED", Detail::None),
+        Failure::InboxKey(InboxKeyError::OutOfTouch) => access_row(&Refusal::OutOfTouch),
         Failure::Peer(error) => peer_row(error),
     }
 }

@@ -11,6 +11,7 @@ pub mod event;
 pub mod explain;
 pub mod fields;
 pub mod health;
+mod hidden_links;
 pub mod instant;
 pub mod json;
 pub mod limits;

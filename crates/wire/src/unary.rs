@@ -6,6 +6,7 @@
 
 use std::future::{Future, ready};
 
+use baton_model::redaction::SignedLinks;
 use bytes::{Buf, BufMut, Bytes};
 use prost::{DecodeError, Message, Name};
 use tonic::body::Body;
@@ -18,6 +19,7 @@ use tonic::{Request, Response, Status};
 use tonic_prost::ProstCodec;
 
 use crate::credential::Credential;
+use crate::hidden_links::hide_links;
 
 /// Makes a call of a generated client. The codec only names the messages.
 pub(crate) async fn call<T, Q, A>(
@@ -47,7 +49,7 @@ type Answer = BoxFuture<Response<Bytes>, Status>;
 impl Method {
     pub(crate) fn new<S, Q>(mut service: S) -> Self
     where
-        S: UnaryService<Q, Response: Message, Future: Future + Send + 'static> + Send + 'static,
+        S: UnaryService<Q, Response: Message + Name, Future: Future + Send + 'static> + Send + 'static,
         Q: Message + Name + Default,
     {
         Self(Box::new(move |request| {
@@ -60,8 +62,15 @@ impl Method {
                 Ok(message) => message,
                 Err(error) => return Box::pin(ready(Err(undecodable(&error)))),
             };
+            let links = extensions.get::<SignedLinks>().cloned();
             let answer = service.call(Request::from_parts(metadata, extensions, message));
-            Box::pin(async move { Ok(answer.await?.map(|message| encoded(&message))) })
+            Box::pin(async move {
+                let mut answer = answer.await?.map(|message| encoded(&message));
+                if let Some(links) = links {
+                    *answer.get_mut() = hide_links(&links, &S::Response::full_name(), answer.get_ref().clone())?;
+                }
+                Ok(answer)
+            })
         }))
     }
 }

@@ -19,8 +19,22 @@ entry: {event: News, key: event.properties.number}
 steps: [{id: tell, message: {channel: bell, template: news, vars: {number: context.number}}}]
 "#;
 
+/// The node's socket, which may manage keys.
+fn admin(stage: &Stage) -> Caller {
+    Caller::to(stage.cluster.node(1).socket())
+}
+
+/// A caller with the API key that `baton key WORDS` prints.
+pub(super) async fn admin_issues(stage: &Stage, words: &str) -> Caller {
+    Caller { key: admin(stage).with_key(words).await.key, ..stage.operator.clone() }
+}
+
 async fn key(stage: &Stage, request: Value) -> String {
-    let reply = stage.operator.post("/baton.v1.InboxService/CreateKey", &request.to_string()).await;
+    key_by(&stage.operator, request).await
+}
+
+pub(super) async fn key_by(issuer: &Caller, request: Value) -> String {
+    let reply = issuer.post("/baton.v1.InboxService/CreateKey", &request.to_string()).await;
     reply.json()["inbox_key"].as_str().unwrap_or_else(|| panic!("{reply:?}")).to_owned()
 }
 
@@ -97,4 +111,34 @@ async fn an_inbox_is_bounded_outlives_a_crash_and_opens_to_nothing_but_its_key()
     let has_expired =
         async || stage.visit(1, "/inbox", &["--oauth2-bearer", &short]).await.body.contains("has expired");
     eventually("the key ends", async || has_expired().await.then_some(())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_inbox_key_ends_with_the_secret_that_issued_it() {
+    let stage = Stage::start(1, &[], "").await;
+    let admin = admin(&stage);
+    let issue = async |words: &str| key_by(&admin_issues(&stage, words).await, json!({"customer_id": "ada"})).await;
+    let status = async |key: &str| stage.visit(1, "/inbox", &["--oauth2-bearer", key]).await.status;
+    let (first, other) = (issue("create app --role read").await, issue("create other --role read").await);
+    let second = issue("rotate app --overlap 1h").await;
+    assert_eq!([status(&first).await, status(&second).await], [200, 200]);
+    admin.does("key revoke app").await;
+    let third = issue("create app --role read").await;
+    assert_eq!([status(&first).await, status(&second).await], [401, 401]);
+    assert_eq!([status(&third).await, status(&other).await], [200, 200]);
+    let request = json!({"inbox_key": first}).to_string();
+    assert!(stage.operator.post("/baton.v1.InboxService/List", &request).await.body.contains("INBOX_KEY_REVOKED"));
+
+    admin.does("key rotate app --overlap 0s").await;
+    assert_eq!(status(&third).await, 401);
+    let expiring = issue("create brief --role read --for 5s").await;
+    eventually("the issuer expires", async || (status(&expiring).await == 401).then_some(())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_inbox_key_of_format_7_names_no_issuer() {
+    let stage = Stage::start(1, &[], "[cluster]\nformat_max = 7").await;
+    let key = key_by(&admin_issues(&stage, "create app --role read").await, json!({"customer_id": "ada"})).await;
+    admin(&stage).does("key revoke app").await;
+    assert_eq!(stage.visit(1, "/inbox", &["--oauth2-bearer", &key]).await.status, 200);
 }

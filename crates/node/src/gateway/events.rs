@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use baton_model::event::EventWarning;
+use baton_model::event::{Event, EventWarning, MESSAGE_RECEIVED};
 use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
+use baton_model::value::Value;
 use baton_ports::gateway::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_telemetry::Bound;
@@ -13,6 +14,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 
 use super::Gateway;
+use crate::access::signed_links;
 
 /// When a client may try again after the disk was almost full: by then another node may lead.
 const DISK_FULL_AFTER: Duration = Duration::from_millis(500);
@@ -40,7 +42,10 @@ impl Events for Gateway {
             return futures::future::ready(vec![refused; count]).boxed();
         }
         let mut parts: BTreeMap<ShardId, Part> = BTreeMap::new();
-        for (place, event) in events.into_iter().enumerate() {
+        for (place, mut event) in events.into_iter().enumerate() {
+            if event.event.name.as_str() == MESSAGE_RECEIVED {
+                self.hide_links(&mut event.event);
+            }
             let part = parts.entry(self.shard_of(&event.customer)).or_default();
             part.places.push(place);
             part.events.push(event);
@@ -75,6 +80,18 @@ impl Gateway {
             }
         }
         places.into_iter().zip(answers).collect()
+    }
+
+    /// Disables the links that a reply quotes, before it is stored. Hiding them in responses is not enough, because a reader can preview a
+    /// draft template that prints the reply in another encoding.
+    fn hide_links(&self, reply: &mut Event) {
+        let (links, mut properties) = (signed_links(&self.config), reply.properties.to_fields());
+        for (_, value) in &mut properties {
+            if let Value::String(text) = value {
+                links.hide(text);
+            }
+        }
+        reply.properties = properties.into();
     }
 
     /// The events that their senders should look at.

@@ -10,7 +10,6 @@ use baton_model::text_id::CustomerId;
 use baton_ports::channel::{RenderRequest, Rendered, Renderer, Request};
 use baton_ports::gateway::{AskError, MessageContent};
 use baton_ports::items::Items;
-use baton_ports::preferences::UnsubscribeLinks;
 use jiff::Timestamp;
 
 use super::Gateway;
@@ -90,7 +89,8 @@ impl Gateway {
         let message = if let Some(HttpCall { method, url, headers, body }) = permitted.call {
             Rendered::Request(Request { method, url, headers, body })
         } else {
-            let unsubscribe = permitted.topic.as_ref().and_then(|topic| self.links.link(customer, topic));
+            // The real link would let a reader change the customer's subscriptions.
+            let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.of_a_test());
             let request = RenderRequest { unsubscribe, ..rendering(customer, documents, permitted) };
             let rendered = self.definitions.templates().render(&request);
             rendered.map_err(|error| AskError::Invalid { field: FIELD, message: error.to_string() })?

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::redaction::SignedLinks;
 use baton_net::{Certificates, Incoming, Listening, Protocol, listen_on_socket};
 use baton_ports::gatekeeper::Gatekeeper;
 use futures::StreamExt;
@@ -29,6 +30,8 @@ pub struct Entrance {
     pub streams_max: usize,
     /// How long a handshake may take, and the request of a unary call to arrive.
     pub request_max: Duration,
+    /// The links that are disabled in responses.
+    pub links: SignedLinks,
 }
 
 impl Entrance {

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use baton_model::access::{Method, Need, Principal, Refusal, Transport};
+use baton_model::access::{Method, Need, Principal, Refusal, Role, Transport};
 use baton_net::{Incoming, Origin};
 use baton_ports::gatekeeper::{FAILURE_DELAY, Visit};
 use baton_wire::credential::Credential;
@@ -73,7 +73,7 @@ impl Service<Request<Body>> for Guarded {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let origin: &Arc<Origin> = request.extensions().get().expect("each connection has an origin");
         let (entrance, streams) = match &*self.guard {
             Guard::Peers(admission) => {
@@ -88,7 +88,11 @@ impl Service<Request<Body>> for Guarded {
             Ok(asked) => asked,
             Err(error) => return Box::pin(ready(Ok(json::refused(error)))),
         };
-        match (admit(entrance, streams, origin, &request).map(Arc::new), asked) {
+        let admitted = admit(entrance, streams, origin, &request).map(Arc::new);
+        if admitted.as_ref().is_ok_and(|pass| hides_links(pass.visit.method.need)) {
+            request.extensions_mut().insert(entrance.links.clone());
+        }
+        match (admitted, asked) {
             (Ok(pass), None) => {
                 let request = request.map(|body| pass.watch_request(body));
                 Box::pin(call(&mut self.routes, request, pass).map(Ok))
@@ -106,6 +110,11 @@ impl Service<Request<Body>> for Guarded {
             }
         }
     }
+}
+
+/// Whether signed links are disabled in the response. Responses to senders contain nothing about customers, and an inbox decides by its key.
+fn hides_links(need: Need) -> bool {
+    need != Need::Nothing && !need.roles().contains(&Role::Ingest)
 }
 
 fn admit(

@@ -32,6 +32,11 @@ pub(crate) struct Pass {
 }
 
 impl Pass {
+    /// The secret of the API key by which the call was admitted.
+    pub(crate) fn secret(&self) -> Option<&str> {
+        self.visit.key.as_deref().filter(|_| matches!(self.principal, Principal::Key(_)))
+    }
+
     /// Waits until the caller's rate has room for one more message of a stream.
     pub(crate) async fn paced(&self) {
         while let Err(refusal @ Refusal::Rate { after, .. }) = self.gatekeeper.pace(&self.principal) {

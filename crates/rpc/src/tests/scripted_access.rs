@@ -17,7 +17,15 @@ pub(super) struct Open;
 
 pub(super) fn entrance() -> Entrance {
     let (gatekeeper, request_max) = (Arc::new(Open), Duration::from_mins(1));
-    Entrance { gatekeeper, certificates: None, socket: None, connections_max: 100, streams_max: 100, request_max }
+    Entrance {
+        gatekeeper,
+        links: baton_model::redaction::SignedLinks::default(),
+        certificates: None,
+        socket: None,
+        connections_max: 100,
+        streams_max: 100,
+        request_max,
+    }
 }
 
 impl Gatekeeper for Open {

@@ -7,7 +7,7 @@ use baton_model::inbox::InboxMessage;
 use baton_model::send::Send;
 use baton_model::text_id::{CatalogId, CustomerId, ItemId};
 use baton_ports::gateway::{
-    AskError, Catalogs, ClusterError, InboxAct, InboxKeyError, Inboxes, ItemChange, ItemPage, Uploaded,
+    AskError, Catalogs, ClusterError, InboxAct, InboxHolder, InboxKeyError, Inboxes, ItemChange, ItemPage, Uploaded,
 };
 use futures::future::BoxFuture;
 use jiff::Timestamp;
@@ -15,17 +15,17 @@ use jiff::Timestamp;
 use super::scripted::Scripted;
 
 impl Inboxes for Scripted {
-    fn key(&self, _: &CustomerId, _: Duration) -> Result<(String, Timestamp), AskError> {
+    fn key(&self, _: &CustomerId, _: Duration, _: Option<&str>) -> Result<(String, Timestamp), AskError> {
         Err(AskError::Unknown)
     }
 
-    fn holder(&self, _: &str) -> Result<CustomerId, InboxKeyError> {
+    fn holder(&self, _: &str) -> Result<InboxHolder, InboxKeyError> {
         Err(InboxKeyError::Unknown)
     }
 
     fn inbox(
         &self,
-        _: CustomerId,
+        _: InboxHolder,
         _: Vec<(SendId, InboxAct)>,
     ) -> BoxFuture<'_, Result<Vec<(Send, InboxMessage)>, AskError>> {
         unreachable!("nobody has a key")

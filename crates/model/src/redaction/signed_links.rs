@@ -1,0 +1,80 @@
+//! The cluster's signed links, where other people's text quotes them: in a reply, a provider's response or a report.
+//!
+//! Such a link lets its holder act as the customer. Links are recognised by their URL and not by their signature, so that one is also found
+//! when the quote is cut short or wrapped.
+
+use std::sync::Arc;
+
+/// Replaces the token of a link.
+const HIDDEN_TOKEN: &str = "hidden";
+
+/// The length of the shortest signature, 16 bytes, in base64url. Anything shorter is not a working link.
+const TOKEN_CHARS_MIN: usize = 22;
+
+/// How a slash and a colon are written in plain text, in JSON, in HTML, and in the query of another URL.
+const ESCAPES: [(&str, &str); 5] = [("/", ":"), ("\\/", ":"), ("&#x2F;", ":"), ("%2F", "%3A"), ("%2f", "%3a")];
+
+/// Finds and disables signed links. The default finds none.
+#[derive(Debug, Clone, Default)]
+pub struct SignedLinks {
+    /// The host name, which is the same in every spelling.
+    host: Arc<str>,
+    /// What precedes a token, in each spelling.
+    prefixes: Arc<[String]>,
+}
+
+impl SignedLinks {
+    /// The links that consist of `url`, one of `routes` and a token.
+    pub fn new(url: &str, routes: &[&str]) -> Self {
+        let base = url.split_once("://").map_or(url, |(_, rest)| rest);
+        let spellings = |route| {
+            let prefix = format!("{base}{route}");
+            ESCAPES.map(|(slash, colon)| prefix.replace(':', colon).replace('/', slash))
+        };
+        let host = base.split([':', '/']).next().unwrap_or_default();
+        Self { host: host.into(), prefixes: routes.iter().flat_map(spellings).collect() }
+    }
+
+    /// Whether these bytes can contain a link. It is much cheaper than decoding them.
+    pub fn may_be_in(&self, bytes: &[u8]) -> bool {
+        !self.host.is_empty() && bytes.windows(self.host.len()).any(|window| window == self.host.as_bytes())
+    }
+
+    /// Replaces the token of each link in `text`.
+    pub fn hide(&self, text: &mut String) {
+        for prefix in &*self.prefixes {
+            let mut start = 0;
+            while let Some(found) = text[start..].find(prefix) {
+                start += found + prefix.len();
+                let is_token = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
+                let length = text[start..].bytes().take_while(is_token).count();
+                if length >= TOKEN_CHARS_MIN {
+                    text.replace_range(start..start + length, HIDDEN_TOKEN);
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_tokens_of_own_links_are_hidden() {
+        let links = SignedLinks::new("https://shop.example:8443/m", &["/unsubscribe/", "/track/"]);
+        for (text, is_hidden) in [
+            ("> é <https://shop.example:8443/m/unsubscribe/TOKEN>, shop.example:8443/m/track/TOKEN", true),
+            (r#"{"url": "https:\/\/shop.example:8443\/m\/unsubscribe\/TOKEN"}"#, true),
+            ("https://click.example/?u=https%3A%2F%2Fshop.example%3A8443%2Fm%2Funsubscribe%2FTOKEN&a=1", true),
+            ("https://shop.example:8443/m/unsubscribe/test", false),
+            ("https://parcels.example/m/track/TOKEN https://shop.example:8443/orders/TOKEN", false),
+        ] {
+            let original = text.replace("TOKEN", "X5U3Uv9V4wEN1E7Je3TInHDe9jB7tsv84qiH7i8I-_");
+            let mut shown = original.clone();
+            assert!(links.may_be_in(shown.as_bytes()));
+            links.hide(&mut shown);
+            assert_eq!(shown, if is_hidden { text.replace("TOKEN", "hidden") } else { original });
+        }
+    }
+}
