@@ -1,6 +1,6 @@
 //! Every method of the protos and every HTTP route, by every role and a browser key, without a key and without TLS: served or refused as the table says.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use baton_local_cluster::Node;
 use baton_model::access::{METHODS, Method, Need, Role};
@@ -48,6 +48,51 @@ fn the_table_has_every_method_of_the_protos_and_no_other() {
         .map(|method| (method.path.to_owned(), method.is_stream))
         .collect();
     assert_eq!(listed.symmetric_difference(&described()).collect::<Vec<_>>(), [] as [&(String, bool); 0]);
+}
+
+/// The table of roles in `docs/security.md`.
+fn role_table() -> String {
+    let names = |is_listed: &dyn Fn(Need) -> bool| {
+        let mut services: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for method in METHODS.iter().filter(|method| is_listed(method.need)) {
+            let grpc =
+                method.path.rsplit_once('.').filter(|_| is_grpc(method)).and_then(|(_, end)| end.split_once('/'));
+            let (service, name) = grpc.unwrap_or(("HTTP", method.path));
+            let (names, name) = (services.entry(service).or_default(), format!("`{name}`"));
+            // Reflection is served in two versions.
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        let lines: Vec<_> =
+            services.iter().map(|(service, names)| format!("{service}: {}", names.join(", "))).collect();
+        lines.join("<br>")
+    };
+    let mut rows = vec![
+        "| Caller | Includes | May also call |\n|---|---|---|".to_owned(),
+        format!("| no API key | | {} |", names(&|need| need == Need::Nothing)),
+        format!("| a browser key | | {} |", names(&|need| need == Need::WriteKey)),
+        format!("| any other key, including `--metrics-only` | | {} |", names(&|need| need == Need::AnyKey)),
+    ];
+    rows.extend(Role::ALL.map(|role| {
+        let included = Role::ALL.into_iter().filter(|other| *other != role && role.includes(*other));
+        let included: Vec<_> = included.map(|other| format!("`{other}`")).collect();
+        format!("| `{role}` | {} | {} |", included.join(", "), names(&|need| need.roles().contains(&role)))
+    }));
+    rows.join("\n")
+}
+
+#[test]
+fn the_manual_has_the_role_table_of_the_code() {
+    const BEGIN: &str = "<!-- Generated: BATON_GOLDEN=write cargo test -p tests --test api -- role_table -->\n\n";
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/security.md");
+    let page = std::fs::read_to_string(path).unwrap();
+    let (before, rest) = page.split_once(BEGIN).unwrap();
+    let (table, after) = rest.split_once("\n\n").unwrap();
+    if std::env::var("BATON_GOLDEN").is_ok_and(|value| value == "write") {
+        return std::fs::write(path, format!("{before}{BEGIN}{}\n\n{after}", role_table())).unwrap();
+    }
+    assert_eq!(table, role_table(), "docs/security.md is out of date: run this test with BATON_GOLDEN=write");
 }
 
 #[tokio::test(flavor = "multi_thread")]
