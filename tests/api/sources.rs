@@ -145,6 +145,23 @@ async fn what_is_wrong_with_a_request_is_said_and_others_are_served_meanwhile() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_source_whose_signatures_all_fail_is_reported_until_one_is_valid() {
+    let (shop, body) = (Shop::with_helpdesk(1, "").await, tickets(&[json!({"user_id": "ada"})]));
+    assert_eq!(shop.deliver("helpdesk", &[], &body).await.status, 401);
+    shop.operator.does("cluster health").await;
+    for _ in 0..5 {
+        shop.deliver("helpdesk", &signature("zendesk", "rotated", &body, now()), &body).await;
+    }
+    let health = shop.operator.tries("cluster health").await.unwrap_err();
+    assert!(health.contains("source helpdesk: node 1: the last 6 requests all failed"), "{health}");
+    assert!(shop.operator.does("source list").await.contains("failing"));
+    let failing = r#"baton_source_failing{source="helpdesk"} 1"#;
+    eventually("the metric is set", async || shop.metrics().await.contains(failing).then_some(())).await;
+    assert_eq!(shop.deliver("helpdesk", &by_helpdesk(&body), &body).await.status, 200);
+    shop.operator.does("cluster health").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn cloud_events_come_in_every_mode_with_a_key() {
     let shop = Shop::start(1, "").await;
     shop.operator.applies("{kind: Source, id: bus, webhook: {}, format: cloudevents}").await;

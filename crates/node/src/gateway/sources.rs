@@ -83,14 +83,15 @@ impl Sources for Gateway {
 impl Gateway {
     fn source_view(&self, source: &Source, kept: Vec<Kept>, with_leftovers: bool) -> SourceView {
         let seen = self.sources_seen.with(&source.id, |seen| seen.clone());
-        let lacks = self.source_means.lacks(source).map(|lacks| format!("node {}: {lacks}", self.here.node));
+        let here = self.source_means.lacks(source).or_else(|| seen.signature_problem(self.clock.wall_now()));
+        let here = here.map(|problem| format!("node {}: {problem}", self.here.node));
         let mut view = SourceView {
             source: source.id.clone(),
             origin: format!("webhook /in/{}", source.id),
             is_paused: source.is_paused,
             counts: seen.counts,
             refused: seen.refused,
-            problems: lacks.into_iter().chain(seen.problems()).collect(),
+            problems: here.into_iter().chain(seen.problems()).collect(),
             last_refusal: seen.last_refusal,
             partitions: Vec::new(),
             leftovers: seen.leftovers.into_iter().filter(|_| with_leftovers).map(|leftover| (None, leftover)).collect(),

@@ -80,7 +80,7 @@ impl Sources {
             let partitions = || seen.partitions.values();
             let is_recent = |loss: &Loss| now.duration_since(loss.at) < LOSS_TOLD_FOR;
             SourceState {
-                is_failing: lacks.is_some() || !seen.problems().is_empty(),
+                is_failing: lacks.is_some() || seen.signature_problem(now).is_some() || !seen.problems().is_empty(),
                 lag: partitions().filter_map(|seen| Some(seen.end?.saturating_sub(seen.next?))).sum(),
                 lost: partitions().filter_map(|seen| seen.loss.filter(is_recent)).map(|loss| loss.records).sum(),
             }

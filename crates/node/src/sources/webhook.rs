@@ -54,15 +54,14 @@ impl Sources {
             return (request.proof == Proof::Key).then(|| Scheme::name_of(None, signed)).ok_or_else(changed);
         };
         let secrets = self.gateway.source_means.secrets(signature).map_err(WebhookError::NotYet)?;
-        let verify = |body| signature.scheme.verify(Signed { body, ..signed }, &secrets, self.gateway.clock.wall_now());
+        let now = self.gateway.clock.wall_now();
+        let verify = |body| signature.scheme.verify(Signed { body, ..signed }, &secrets, now);
         // A sender may sign before it packs, or after.
         let as_packed = |error| request.packed.as_deref().and_then(|packed| verify(packed).ok()).ok_or(error);
-        verify(&request.body).or_else(as_packed).map_err(|error| {
+        let checked = verify(&request.body).or_else(as_packed);
+        self.gateway.sources_seen.with(&source.id, |seen| seen.note_signature(&checked, now));
+        checked.map_err(|error| {
             self.gateway.metrics.sources.count(&source.id, SourceCounts::default(), 1);
-            self.gateway.sources_seen.with(&source.id, |seen| {
-                seen.refused += 1;
-                seen.last_refusal = Some(error.to_string());
-            });
             WebhookError::Unsigned(error.to_string())
         })?;
         Ok(Scheme::name_of(Some(&signature.scheme), signed))

@@ -14,12 +14,13 @@ const EXCERPT_CHARS_MAX: usize = 300;
 pub(super) async fn list(connection: &Connection) -> Result<Answer, Failure> {
     let listed = ask(connection, String::new()).await?;
     let row = |source: &pb::SourceStatus| {
-        let pb::SourceStatus { id, origin, payloads, events, unmatched, set_aside, .. } = source;
+        let pb::SourceStatus { id, origin, payloads, events, unmatched, set_aside, refused, .. } = source;
         let [payloads, events, unmatched, set_aside] = [payloads, events, unmatched, set_aside].map(u64::to_string);
         let lag = source.partitions.iter().filter_map(lag).reduce(|sum, lag| sum + lag);
-        [id.clone(), origin.clone(), state(source).to_owned(), payloads, events, unmatched, set_aside, or_dash(lag)]
+        let (state, refused) = (state(source).to_owned(), refused.to_string());
+        [id.clone(), origin.clone(), state, payloads, events, unmatched, set_aside, or_dash(lag), refused]
     };
-    let heading = ["SOURCE", "FROM", "STATE", "PAYLOADS", "EVENTS", "UNMATCHED", "SET ASIDE", "LAG"];
+    let heading = ["SOURCE", "FROM", "STATE", "PAYLOADS", "EVENTS", "UNMATCHED", "SET ASIDE", "LAG", "REFUSED"];
     let text = table(heading, listed.sources.iter().map(row)) + &missing(&listed);
     Ok(Answer::new(json::from_pb(&listed), text))
 }
