@@ -168,7 +168,10 @@ async fn a_message_whose_retries_are_exhausted_waits_for_a_person() {
     eventually("the receiver has it", async || (stage.sinks.hook.receipts().sends() == 1).then_some(())).await;
     assert_eq!(stage.message("app", "accepted").await.id, message.id, "under the same id");
     let refused = messages.retry(retry).await.unwrap_err();
-    assert_eq!(refused.message(), "message_id: is accepted: only a dead one is decided about");
+    assert_eq!(
+        refused.message(),
+        "message_id: is accepted: only a failed, render_error or dead message can be retried"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

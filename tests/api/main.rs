@@ -29,6 +29,7 @@ mod kill_switch;
 mod limits;
 mod message_text;
 mod odd_events;
+mod outcomes;
 mod overload;
 mod personal_data;
 mod provider_health;

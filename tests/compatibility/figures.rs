@@ -5,7 +5,7 @@ use baton_customer::{
 };
 use baton_figures::{Amount, By, Calendar, Fact, Figure, Grain, JournalEntry, Measure, Query, Subject, Variant};
 use baton_model::format::Format;
-use baton_model::ids::{DefinitionsVersion, EnrolmentId};
+use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::send::MessageStatus;
 use baton_ports::record_store::Records;
 use baton_storage::records::{self, Counting, Figures};
@@ -111,4 +111,27 @@ fn experiments_are_written_and_read_as_ever() {
     assert_eq!(written, golden("experiments-1.txt", &written));
     let loaded = records::load_customer(stored(&folder, "experiments-1.txt").as_ref(), known.id()).unwrap().unwrap();
     assert_eq!(*loaded.sections().enrolments, enrolments);
+}
+
+#[test]
+fn unknown_messages_are_written_and_read_as_ever() {
+    let ((known, mut decision), at) = (everything(Format::FIGURES), jiff::Timestamp::UNIX_EPOCH);
+    let ledger = known.sections().ledger.clone().with_unknown([(SendId(1), at)].into());
+    let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
+    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    decision.sections = SectionSet::LEDGER;
+    let (known_rows, folder) = (rows(Format::FIGURES), tempfile::tempdir().unwrap());
+    let mut written = records::decision_writes(&customer, &decision, Format::UNKNOWN_COUNTED);
+    written.retain(|row| !known_rows.contains(row));
+    let mut entry = JournalEntry::default();
+    entry.add(Fact {
+        subject: Subject { journey: "cart".parse().ok(), version: DefinitionsVersion(300) },
+        at: Some(at),
+        figure: Figure { variant: None, step: None, measure: Measure::Unknown },
+        amount: Amount::of(1),
+    });
+    let written: Vec<_> = written.iter().chain([&records::journal_write(1, &entry)]).map(text).collect();
+    assert_eq!(written, golden("unknown-1.txt", &written));
+    let loaded = records::load_customer(stored(&folder, "unknown-1.txt").as_ref(), known.id()).unwrap().unwrap();
+    assert_eq!(*loaded.sections().ledger, ledger);
 }

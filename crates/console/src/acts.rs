@@ -128,7 +128,10 @@ pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Addre
             back = Address::message(&again.customer_id, &again.id);
         }
         Act::Retry => {
-            api.messages().retry(pb::RetryMessageRequest { workspace, customer_id, message_id: id, by }).await?;
+            let request = pb::RetryMessageRequest { workspace, customer_id, message_id: id, by };
+            if let Some(retry) = api.messages().retry(request).await?.into_inner().message {
+                back = Address::message(&retry.customer_id, &retry.id);
+            }
         }
         Act::Drop => {
             api.messages().drop(pb::DropMessageRequest { workspace, customer_id, message_id: id, by }).await?;

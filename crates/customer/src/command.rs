@@ -67,11 +67,11 @@ pub enum Command {
         /// An attempt is known of that the send does not tell of any more.
         attempted: bool,
     },
-    /// Somebody has a message sent again that was accepted.
+    /// An operator has an accepted message sent again, or a failed one retried.
     Resend {
         /// The message.
         send: SendId,
-        /// The new one. If there is one of that id, nothing happens.
+        /// The new one, which is [`SendId::retry`] for a retry. If there is one of that id, nothing happens.
         again: SendId,
         /// What it is written from; `None` if nobody knows any more.
         carried: Option<Carried>,

@@ -58,6 +58,8 @@ pub enum Measure {
     Goal,
     /// Messages that reached the status.
     Message(MessageStatus),
+    /// Messages that a provider may or may not have accepted.
+    Unknown,
     /// Times that a message began to wait for that reason.
     Held(String),
     /// Messages that ended without going out.

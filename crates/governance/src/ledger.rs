@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::address::AddressHash;
 use baton_model::ids::{EnrolmentId, SendId, Visit};
-use baton_model::send::Send;
+use baton_model::send::{Send, SendState};
 use baton_model::sends::Sends;
 use baton_model::text_id::{ChannelId, PolicyId, StepId};
 use jiff::Timestamp;
@@ -20,15 +20,18 @@ pub struct Ledger {
     sends: Sends,
     /// Suppression policies with a cool-down: until when they hold although their rule does not.
     cooldowns: BTreeMap<PolicyId, Cooldown>,
-    /// Those of the sends that somebody asked for. No enrolment waits for one, and no cap counts it.
+    /// The resends and retries among the sends. No enrolment waits for one.
     resends: BTreeMap<SendId, Resend>,
+    /// The sends that the statistics count as unknown, and for which instant. The state alone does not tell: earlier formats counted
+    /// such a send as sent, and a dead letter may still have been delivered after an operator has dropped it.
+    unknown: BTreeMap<SendId, Timestamp>,
     contents: Contents,
 }
 
 /// A send that somebody asked for.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Resend {
-    /// The message that it repeats: the one that its step made.
+    /// The message that a resend repeats, or that a retry replaces.
     pub of: SendId,
     /// What it is written from; `None` once it is final.
     pub carried: Option<Carried>,
@@ -66,6 +69,26 @@ impl Ledger {
         Self { resends, ..self }
     }
 
+    /// The same with the sends that the statistics count as unknown.
+    #[must_use]
+    pub fn with_unknown(self, unknown: BTreeMap<SendId, Timestamp>) -> Self {
+        Self { unknown, ..self }
+    }
+
+    /// The sends that the statistics count as unknown, and for which instant.
+    pub fn unknown(&self) -> &BTreeMap<SendId, Timestamp> {
+        &self.unknown
+    }
+
+    /// Counts a send as unknown if it may have been delivered, until it is accepted.
+    pub fn count_if_unknown(&mut self, id: SendId) {
+        if let Some(SendState::Unknown { at, .. } | SendState::Dead { at, maybe_delivered: true }) =
+            self.get(id).map(|send| send.state)
+        {
+            self.unknown.entry(id).or_insert(at);
+        }
+    }
+
     /// Every send.
     pub fn sends(&self) -> &Sends {
         &self.sends
@@ -83,7 +106,7 @@ impl Ledger {
 
     /// The sends that one visit to a message step made.
     pub fn visit(&self, enrolment: EnrolmentId, step: &StepId, visit: Visit) -> impl Iterator<Item = Send> {
-        self.visit_and_resends(enrolment, step, visit).filter(move |send| !self.is_resend(send.id))
+        self.visit_and_resends(enrolment, step, visit).filter(move |send| !self.is_requested(send.id))
     }
 
     /// The same, and those that somebody asked for.
@@ -94,7 +117,7 @@ impl Ledger {
 
     /// Whether an enrolment has made sends that are not final.
     pub fn is_awaited(&self, enrolment: EnrolmentId) -> bool {
-        self.pending().any(|send| send.enrolment == enrolment && !self.is_resend(send.id))
+        self.pending().any(|send| send.enrolment == enrolment && !self.is_requested(send.id))
     }
 
     /// What is known of sends that somebody asked for.
@@ -102,9 +125,25 @@ impl Ledger {
         &self.resends
     }
 
-    /// Whether somebody asked for that send.
-    pub fn is_resend(&self, send: SendId) -> bool {
+    /// Whether the send is a resend or a retry, and so does not belong to its enrolment.
+    pub fn is_requested(&self, send: SendId) -> bool {
         self.resends.contains_key(&send)
+    }
+
+    /// Whether the send repeats a message that was accepted. Unlike a retry, it is exempt from caps and gaps.
+    pub fn is_resend(&self, send: SendId) -> bool {
+        self.resends.get(&send).is_some_and(|resend| resend.of.retry() != send)
+    }
+
+    /// The message that a resend repeats; any other send is its own original.
+    pub fn original(&self, send: SendId) -> SendId {
+        self.resends.get(&send).filter(|_| self.is_resend(send)).map_or(send, |resend| resend.of)
+    }
+
+    /// The newest retry of a send, if it has any. Each retry replaces the one before it.
+    pub fn last_retry(&self, send: SendId) -> Option<Send> {
+        let next = |id: &SendId| Some(id.retry()).filter(|retry| self.is_requested(*retry));
+        self.get(std::iter::successors(next(&send), next).last()?)
     }
 
     /// Where suppression policies with a cool-down stand.
@@ -120,6 +159,9 @@ impl Ledger {
             if let Some(resend) = self.resends.get_mut(&send.id) {
                 resend.carried = None;
             }
+        }
+        if matches!(send.state, SendState::Accepted { .. }) {
+            self.unknown.remove(&send.id);
         }
         self.sends.insert(send);
     }
@@ -148,7 +190,8 @@ impl Ledger {
     }
 
     fn forget_orphans(&mut self) {
-        let Self { sends, resends, contents, .. } = self;
+        let Self { sends, resends, unknown, contents, .. } = self;
+        unknown.retain(|id, _| sends.get(*id).is_some());
         resends.retain(|id, _| sends.get(*id).is_some());
         contents.inbox.retain(|id, _| sends.get(*id).is_some());
     }

@@ -27,7 +27,7 @@ pub(crate) use expiry::deadline as expires;
 pub use expiry::expires_at;
 pub use permit::{Permit, PermitAnswer, permit};
 pub use report::{Reported, report, was_attempted};
-pub use resend::resend;
+pub use resend::{resend, retry_failed};
 pub use settle::settle;
 pub use surplus::forget_surplus;
 pub use wake::next_wake;

@@ -185,6 +185,12 @@ impl SendId {
     pub fn again(self, request: &str) -> Self {
         Self(hash("baton/send-again/1", &[&self.0.to_be_bytes(), request.as_bytes()]))
     }
+
+    /// The id of this message's retry. No resend has it, because the request of a resend is never empty.
+    #[must_use]
+    pub fn retry(self) -> Self {
+        self.again("")
+    }
 }
 
 /// XXH3-128 over a domain name and parts, each preceded by its length, so that no two lists of parts give one input.

@@ -254,6 +254,13 @@ pub enum MessageStatus {
 }
 
 impl MessageStatus {
+    /// The statuses that providers and customers report after a message was sent.
+    #[rustfmt::skip]
+    pub const REPORTED: [Self; 8] = [
+        Self::Delivered, Self::Opened, Self::Clicked, Self::Replied,
+        Self::Bounced, Self::Complained, Self::Undelivered, Self::Unsubscribed,
+    ];
+
     /// The status's name in documents and answers.
     pub fn name(self) -> &'static str {
         match self {
@@ -274,6 +281,11 @@ impl MessageStatus {
 }
 
 impl SendState {
+    /// Whether a provider refused the send or its template could not be rendered. Such a send can be retried.
+    pub fn is_failure(&self) -> bool {
+        matches!(self, Self::Failed { .. } | Self::RenderError { .. })
+    }
+
     /// The state's name in the API, in filters and in metrics.
     pub fn name(&self) -> &'static str {
         match self {
@@ -359,6 +371,11 @@ impl Send {
             | SendState::Dead { at, maybe_delivered: true } => Some(at),
             _ => None,
         }
+    }
+
+    /// Whether the send was accepted, may have been, or is still pending.
+    pub fn may_arrive(&self) -> bool {
+        !self.is_final() || self.counted_at().is_some()
     }
 
     /// Whether the send holds a reservation under the caps without having been accepted.

@@ -98,8 +98,10 @@ impl pb::message_service_server::MessageService for MessageService {
         request: Request<pb::RetryMessageRequest>,
     ) -> Result<Response<pb::RetryMessageResponse>, Status> {
         let here = |request: pb::RetryMessageRequest, customer, deadline| async move {
-            self.redeliver(customer, &request.message_id, true, &request.by, deadline).await?;
-            Ok(pb::RetryMessageResponse {})
+            let retried = self.redeliver(customer, &request.message_id, true, &request.by, deadline).await?;
+            let (message, already_retried) =
+                retried.map_or((None, false), |(view, was)| (Some(view_to_pb(&view)), was));
+            Ok(pb::RetryMessageResponse { message, already_retried })
         };
         self.way.ask_owner(request, here, method!(MessageServiceClient::retry)).await
     }
@@ -135,7 +137,7 @@ impl MessageService {
         retry: bool,
         by: &str,
         deadline: Deadline,
-    ) -> Result<(), Failure> {
+    ) -> Result<Option<(SendView, bool)>, Failure> {
         let send = message_id.parse().map_err(|error| wrong("message_id", error))?;
         let request = Redelivery { customer, send, retry, by: owner(by)? };
         Ok(deadline.bound(self.messages.redeliver(request)).await??)
@@ -176,6 +178,7 @@ pub(crate) fn view_to_pb(view: &SendView) -> pb::Message {
     pb::Message {
         shard: Some(view.shard.0),
         resend_of: view.resend_of.map(|of| of.to_string()).unwrap_or_default(),
+        retried_as: view.retried_as.map(|retry| retry.to_string()).unwrap_or_default(),
         ..message::attempted_to_pb(&view.customer, &view.send, &view.attempts)
     }
 }
@@ -189,8 +192,9 @@ fn list_name(request: &pb::ListMessagesRequest) -> String {
 pub(crate) fn parse_filter(request: pb::ListMessagesRequest, list: &str) -> Result<MessageFilter, RequestError> {
     let pb::ListMessagesRequest { workspace, customer_id, journey, channel, state, page_size, page_token } = request;
     check_workspace(workspace)?;
-    if !state.is_empty() && !message::STATES.contains(&state.as_str()) {
-        return Err(wrong("state", format!("`{state}` is none: write one of {}", message::STATES.join(", "))));
+    let states = [&message::STATES[..], &MessageStatus::REPORTED.map(MessageStatus::name)].concat();
+    if !state.is_empty() && !states.contains(&state.as_str()) {
+        return Err(wrong("state", format!("`{state}` is none: write one of {}", states.join(", "))));
     }
     Ok(MessageFilter {
         customer: optional("customer_id", &customer_id, CustomerId::new)?,

@@ -28,6 +28,7 @@
 //! | `report` | a status such as `opened`, and the step; `refused=…` if that is refused, with a part of the reason; also of `resend` |
 //! | `operator` | `retry` or `drop`, and the step of a dead message |
 //! | `resend` | the step of a message that was accepted, and why; `request=2` for another time |
+//! | `retry` | the step of a message that failed, and its channel if it has several; `refused=…` |
 //! | `end` | a journey that ends for the customer, and why; `key=…` |
 //! | `approve`, `reject` | the step of an approval that waits, and why |
 //! | `pause`, `resume` | a reason; `until=+2h` |

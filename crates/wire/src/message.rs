@@ -70,6 +70,7 @@ pub fn to_pb(customer: &CustomerId, send: &Send) -> pb::Message {
         shard: None,
         attempts: Vec::new(),
         resend_of: String::new(),
+        retried_as: String::new(),
         refused_by: reason.map(|reason| reason.name().to_owned()).unwrap_or_default(),
     }
 }

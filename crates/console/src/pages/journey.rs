@@ -173,6 +173,7 @@ fn filters(page: &Address, journey: &pb::Journey) -> Markup {
 
 fn figures(counted: &Counted<'_>, experiments: &[pb::Experiment]) -> Markup {
     let (all, stuck) = (counted.at(""), counted.all(|row| row.stuck));
+    let unknown = counted.all(|row| row.unknown);
     let reached = format!(
         "reached the goal{}",
         if all.entered == 0 { String::new() } else { format!(", {}", percent(all.goals, all.entered)) }
@@ -181,6 +182,7 @@ fn figures(counted: &Counted<'_>, experiments: &[pb::Experiment]) -> Markup {
         Some((number(all.entered), "entered")),
         Some((number(counted.all(|row| row.waiting)), "active")),
         Some((number(counted.all(|row| row.sent)), "messages sent")),
+        (unknown > 0).then(|| (number(unknown), "may have gone out")),
         (all.goals > 0 || !counted.journey.goal.is_empty()).then(|| (number(all.goals), reached.as_str())),
         (all.goal_value != 0.0).then(|| (decimal(all.goal_value, 2), "value of goals")),
         experiments::headline(experiments),

@@ -58,12 +58,18 @@ fn acts(forms: Forms<'_>, message: &pb::Message, others: &[pb::Message]) -> Mark
         others.iter().find(|other| !other.resend_of.is_empty()).map_or("", |newest| &newest.id)
     );
     let about = [("customer", message.customer_id.as_str()), ("id", &message.id), ("request", &request)];
+    let retry = others.iter().find(|other| other.id == message.id).map_or("", |listed| &listed.retried_as);
+    let is_retried = others.iter().any(|other| other.id == retry && fate::may_arrive(other));
     let terms = html! { p.soft { "It goes to the address that the customer has today. Consent and quiet hours count; caps do not." } };
     html! {
         div.acts {
             @match message.state.as_str() {
                 "accepted" | "unknown" => (forms.with_reason(Act::Resend, &about, "Send again", &terms)),
                 "dead" => { (forms.button(Act::Retry, &about, "Retry")) (forms.button(Act::Drop, &about, "Drop")) },
+                "failed" | "render_error" if !is_retried => {
+                    (forms.button(Act::Retry, &about, "Retry"))
+                    p.soft { "A retry uses the customer’s current address and the published template, and passes all checks again." }
+                },
                 _ => {},
             }
         }

@@ -45,7 +45,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let (journeys, channels) = futures::try_join!(api.ids("Journey"), api.ids("Channel"))?;
     let body = html! {
         form.filters action=(Address::of(&page.page)) {
-            @if !is_dead { (choice(page, "state", "State", fate::STATES.map(|(state, word, _)| (state, word)))) }
+            @if !is_dead { (choice(page, "state", "State", fate::STATES.map(|(state, word, _)| (state, word)).into_iter().chain(fate::REPORTS))) }
             (choice(page, "journey", "Journey", plain(&journeys)))
             (choice(page, "channel", "Channel", plain(&channels)))
             label { "Customer id" input name="customer" value=(customer); }

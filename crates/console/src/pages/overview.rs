@@ -58,10 +58,12 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 fn charts(stats: &pb::StatsResponse, is_today: bool) -> Markup {
     let (axis, days) = (if is_today { Axis::hours(stats) } else { Axis::days(stats, DAYS) }, format!("{DAYS} days"));
     let (shown, other) = if is_today { ("Today", days.as_str()) } else { (days.as_str(), "Today") };
+    let unknown: u64 = stats.rows.iter().map(|row| row.unknown).sum();
     html! { section.sheet {
         div.apart { h2 { (shown) ", in " (stats.zone) } a href=(Address::of("overview").with("today", if is_today { "" } else { "1" })) { (other) } }
         (axis.chart("entered a journey", &stats.rows, |row| row.entered))
         (axis.chart("messages sent", &stats.rows, |row| row.sent))
+        @if unknown > 0 { p.count { a href=(Address::of("messages").with("state", "unknown")) { "Messages that may have gone out" } span.num { (number(unknown)) } } }
         (axis.chart("goals reached", &stats.rows, |row| row.goals))
     } }
 }

@@ -21,6 +21,14 @@ pub(crate) const STATES: [(&str, &str, &str); 12] = [
     ("guard_false", "no longer fitting", "off"),
 ];
 
+/// The reports by which lists can be filtered besides states.
+pub(crate) const REPORTS: [(&str, &str); 2] = [("bounced", "bounced"), ("complained", "complained about")];
+
+/// Whether the message was sent, may have been, or is still pending.
+pub(crate) fn may_arrive(message: &pb::Message) -> bool {
+    ["deferred", "released", "attempting", "dead", "accepted", "unknown"].contains(&message.state.as_str())
+}
+
 /// The word and the tone: of the most telling report, else of the state.
 pub(crate) fn of(message: &pb::Message) -> (&str, &'static str) {
     let reports = [

@@ -5,6 +5,7 @@ mod list;
 mod opt_out;
 mod report;
 mod resend;
+mod retry;
 mod show;
 
 use crate::{Answer, Connection, Failure};
@@ -22,8 +23,8 @@ pub enum MessageVerb {
     OptOut(opt_out::OptOut),
     /// Send a message again that had been accepted, as a new one
     Resend(resend::ResendMessage),
-    /// Try a message again whose retries are exhausted
-    Retry(dead::DeadMessage),
+    /// Retry a failed or dead message, or all that match a filter
+    Retry(retry::RetryMessages),
     /// Give a message up whose retries are exhausted
     Drop(dead::DeadMessage),
 }
@@ -36,7 +37,7 @@ impl MessageVerb {
             Self::Report(verb) => verb.run(connection).await,
             Self::OptOut(verb) => verb.run(connection).await,
             Self::Resend(verb) => verb.run(connection).await,
-            Self::Retry(verb) => verb.retry(connection).await,
+            Self::Retry(verb) => verb.run(connection).await,
             Self::Drop(verb) => verb.drop(connection).await,
         }
     }

@@ -39,7 +39,7 @@ pub(super) fn run(
 /// come to its end is over with the next input.
 fn set_aside_who_waits(turn: &mut Turn<'_>, send: SendId, is_answered: bool) {
     let Some(send) = turn.state.ledger.get(send).filter(Send::is_final) else { return };
-    if turn.state.ledger.is_resend(send.id) {
+    if turn.state.ledger.is_requested(send.id) {
         return;
     }
     let waits = |enrolment: &&mut Enrolment| {

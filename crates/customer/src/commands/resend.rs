@@ -1,8 +1,9 @@
-//! Resend: somebody has a message sent again that was accepted. It is a message of its own, of the same step, written from what the
-//! enrolment carried then.
+//! Resend and retry: an operator has an accepted message sent again, or a failed one retried. Either is a message of its own, of the same
+//! step, written from what the enrolment carried then.
 
-use baton_governance::{Carried, Ledger};
+use baton_governance::{Carried, Ledger, Messages, Strategy};
 use baton_journey::step::StepKind;
+use baton_journey::step::call::CALL;
 use baton_model::decision::Cause;
 use baton_model::ids::SendId;
 use baton_model::send::{Send, SendState};
@@ -20,7 +21,7 @@ pub(crate) struct Wish {
     pub reason: String,
 }
 
-/// Has the message `send` sent again as `again`. Whoever asks for the same twice gets it once.
+/// Has the message `send` sent again as `again`, which is a retry if it is [`SendId::retry`]. The same command twice sends once.
 pub(super) fn run(
     turn: &mut Turn<'_>,
     (send, again): (SendId, SendId),
@@ -33,7 +34,12 @@ pub(super) fn run(
     let Some(known) = turn.state.ledger.get(send) else {
         return Err(GivenUp::Unknown);
     };
-    check(turn, &known).map_err(GivenUp::Refused)?;
+    let is_retry = again == send.retry();
+    if is_retry { check_retry(turn, &known) } else { check_resend(turn, &known) }.map_err(GivenUp::Refused)?;
+    if turn.state.ledger.pending().len() >= Ledger::PENDING_MAX {
+        let why = format!("has to wait: {} messages of the customer are pending", Ledger::PENDING_MAX);
+        return Err(GivenUp::Refused(why));
+    }
     let Some(carried) = carried else {
         let why = "cannot be written again: its enrolment is over, and what it carried is no longer known";
         return Err(GivenUp::Refused(why.to_owned()));
@@ -44,33 +50,61 @@ pub(super) fn run(
     }
     fire::due(turn);
     let Wish { by, reason } = wish.clone();
-    let words = format!("sent again by {by}: {reason}");
+    let words = if is_retry { format!("retried by {by}") } else { format!("sent again by {by}: {reason}") };
     turn.open_input(Cause::Operator(by.as_str().to_owned()), |_| {
         let carried = carried.clone();
         Input::Resent { send, again, carried, by, reason }
     });
-    let decided =
-        turn.govern(|ledger, world, _| baton_governance::resend((send, again), carried, &words, ledger, world));
+    let version = turn.current.version;
+    let decided = turn.govern(|ledger, world, _| {
+        if is_retry {
+            baton_governance::retry_failed(&known, version, carried, &words, ledger, world)
+        } else {
+            baton_governance::resend((send, again), carried, &words, ledger, world)
+        }
+    });
     turn.take_decided(decided);
     pass::react(turn, Stimulus::Fact);
     Ok(Answer::Done)
 }
 
+/// Why the message is not retried, if it is not. The customer must not get it twice, on whichever channel.
+fn check_retry(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
+    let (ledger, kind) = (&turn.state.ledger, &send.kind);
+    let may_arrive = |one: &Send| one.may_arrive() || ledger.unknown().contains_key(&one.id);
+    // A retry that a check has refused can be retried too: its cause may have been fixed since.
+    let is_retry = ledger.is_requested(send.id) && !ledger.is_resend(send.id);
+    if may_arrive(send) || !(send.state.is_failure() || is_retry) {
+        return Err("may have been delivered, so it is not retried".to_owned());
+    }
+    let message = turn.messages.message(turn.current.version, &kind.journey, &kind.step);
+    let Some(message) = message.filter(|message| message.channels.contains(&kind.channel)) else {
+        return Err(format!("cannot be retried: step `{}` no longer sends on channel `{}`", kind.step, kind.channel));
+    };
+    if kind.channel.as_str() == CALL {
+        return Err("is the call of a service: only messages are retried".to_owned());
+    }
+    let replaces = |other: &Send| other.kind.channel == kind.channel || message.strategy != Strategy::All;
+    let mut others = ledger.visit_and_resends(send.enrolment, &kind.step, send.visit).filter(replaces);
+    others.find(may_arrive).map_or(Ok(()), |Send { id, kind, state, .. }| {
+        Err(format!("is not retried: the same message is {} on channel `{}`, as {id}", state.name(), kind.channel))
+    })
+}
+
 /// Why the message is not sent again, if it is not.
-fn check(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
+fn check_resend(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
     if let SendState::Dead { .. } = send.state {
         return Err("is dead: have it tried again, under its own id".to_owned());
+    }
+    if send.state.is_failure() {
+        return Err(format!("is {}: fix the cause, then use `baton message retry`", send.state));
     }
     if !matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. }) {
         return Err(format!("is {}: only what was accepted is sent again", send.state));
     }
     let ledger = &turn.state.ledger;
-    let first = |id| ledger.resends().get(&id).map_or(id, |resend| resend.of);
-    if let Some(other) = ledger.pending().find(|other| first(other.id) == first(send.id)) {
+    if let Some(other) = ledger.pending().find(|other| ledger.original(other.id) == ledger.original(send.id)) {
         return Err(format!("is being sent again already, as {}", other.id));
-    }
-    if ledger.pending().len() >= Ledger::PENDING_MAX {
-        return Err(format!("has to wait: {} messages of the customer are pending", Ledger::PENDING_MAX));
     }
     let definitions = turn.environment.library.version(send.kind.version);
     let journey = definitions.and_then(|definitions| definitions.journeys.get(&send.kind.journey));

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use baton_governance::{Decided, Holds, Ledger, World};
-use baton_model::decision::Verdict;
+use baton_model::decision::{SendFate, Verdict};
+use baton_model::format::Format;
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::reason::Reason;
 use baton_model::text_id::StepId;
@@ -51,6 +52,11 @@ impl Turn<'_> {
         for decided in all {
             if let Verdict::NoSend { enrolled, reason, .. } = &decided.verdict {
                 self.no_send.insert(enrolled.enrolment, reason.clone());
+            }
+            if let Verdict::Send { send, fate: SendFate::Unknown | SendFate::Dead(_), .. } = decided.verdict
+                && self.environment.settings.format >= Format::UNKNOWN_COUNTED
+            {
+                Arc::make_mut(&mut self.state.ledger).count_if_unknown(send);
             }
             self.output.outbox.extend(decided.outbox);
             self.record(decided.verdict, decided.checks, decided.next);

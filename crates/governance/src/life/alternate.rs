@@ -54,7 +54,7 @@ pub(super) fn next(
     ledger: &Ledger,
     world: &World<'_>,
 ) -> Option<Send> {
-    if message.strategy == Strategy::All || ledger.is_resend(send.id) {
+    if message.strategy == Strategy::All || ledger.is_requested(send.id) {
         return None;
     }
     let tried = |channel: &ChannelId| {

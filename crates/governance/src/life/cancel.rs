@@ -36,7 +36,7 @@ fn cancel_all(
     world: &World<'_>,
 ) -> Vec<Decided> {
     // Those that somebody asked for do not belong to the enrolment.
-    let ends = |send: &&Send| which(send) && !ledger.is_resend(send.id);
+    let ends = |send: &&Send| which(send) && !ledger.is_requested(send.id);
     let pending: Vec<_> = ledger.pending().filter(ends).map(|send| send.id).collect();
     pending.into_iter().filter_map(|id| cancel_one(id, reason, ledger, world)).collect()
 }

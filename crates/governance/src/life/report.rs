@@ -55,6 +55,10 @@ pub fn report(
     let known = send.engagement.get();
     let mut engagement = known;
     let learnt = note(&mut engagement, status, at.min(world.at));
+    if status == MessageStatus::Clicked {
+        // A click implies an open, which a mail client that blocks images never reports.
+        note(&mut engagement, MessageStatus::Opened, at.min(world.at));
+    }
     send.engagement = engagement.into();
     let before = send.state.clone();
     if let Some(state) = accepted(&before, world).filter(|_| proves_acceptance(status)) {

@@ -1,18 +1,20 @@
-//! Resend: somebody asks for a message once more that had been accepted.
+//! Resend and retry: an operator asks for a message again. Either is a send of its own, made of the same step.
 //!
-//! It is a send of its own, made of the same step. Whatever concerns the customer is asked again. What only looks at how many messages
-//! there were, and when, is not: the customer asked for it, or never got the first one.
+//! A resend repeats a message that was accepted. It skips the checks on how many messages there were, and when, because the customer
+//! asked for it. A retry replaces a message that failed. It follows the current documents and passes every check.
 
 use std::sync::Arc;
 
 use baton_model::decision::Check;
-use baton_model::ids::SendId;
+use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Rare, Send, SendState};
 
+use super::alternate;
 use super::transition::transition;
 use crate::carried::Carried;
 use crate::decided::Decided;
+use crate::intent::Intent;
 use crate::ledger::{Ledger, Resend};
 use crate::world::World;
 
@@ -26,7 +28,7 @@ pub fn resend(
     world: &World<'_>,
 ) -> Option<Decided> {
     let first = ledger.get(message)?;
-    let of = ledger.resends().get(&message).map_or(message, |resend| resend.of);
+    let of = ledger.original(message);
     let send = Send {
         id: again,
         decided_at: world.at,
@@ -38,5 +40,25 @@ pub fn resend(
     };
     Arc::make_mut(ledger).put_resend(send.clone(), Resend { of, carried: Some(carried) });
     let link = Check { name: "accepted_before".to_owned(), passed: true, detail: of.to_string(), explain: None };
+    Some(transition(send, None, vec![link], ledger, world))
+}
+
+/// Adds the retry of a failed message to the ledger, made of its step as it is at `version`. It is deferred, and the next
+/// [`decide`](crate::decide) runs the pipeline. `None` if that version has no such step.
+pub fn retry_failed(
+    failed: &Send,
+    version: DefinitionsVersion,
+    carried: Carried,
+    why: &str,
+    ledger: &mut Arc<Ledger>,
+    world: &World<'_>,
+) -> Option<Decided> {
+    let intent = Intent { version, ..Intent::of(failed) };
+    let message = world.messages.message(version, &intent.journey, &intent.step)?;
+    let reason = Reason::new(ReasonCode::Operator, why);
+    let send =
+        Send { id: failed.id.retry(), ..alternate::first(&intent, &failed.kind.channel, &message, reason, world) };
+    Arc::make_mut(ledger).put_resend(send.clone(), Resend { of: failed.id, carried: Some(carried) });
+    let link = Check { name: "failed_before".to_owned(), passed: true, detail: failed.id.to_string(), explain: None };
     Some(transition(send, None, vec![link], ledger, world))
 }

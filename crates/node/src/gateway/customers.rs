@@ -236,6 +236,9 @@ fn entry(row: HistoryRow) -> TimelineEntry {
         Input::Attempted { send, outcome, asked, only_noted } => attempted(send, &outcome, &asked, only_noted),
         Input::Report { send, status, .. } => TimelineFact::Routine(format!("{send} was reported {}", status.name())),
         Input::Redelivered { send, by, .. } => TimelineFact::Other(format!("{by} decided about {send}")),
+        Input::Resent { send, again, by, .. } if again == send.retry() => {
+            TimelineFact::Other(format!("{by} retried {send} as {again}"))
+        }
         Input::Resent { send, again, by, reason, .. } => {
             TimelineFact::Other(format!("{by} had {send} sent again as {again}: {reason}"))
         }

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use baton_governance::Ledger;
 use baton_model::format::Format;
 use baton_model::ids::{SendId, ShardId};
-use baton_model::send::Send as SendRecord;
+use baton_model::send::{MessageStatus, Send as SendRecord};
 use baton_model::text_id::CustomerId;
 use baton_ports::gateway::{AskError, MessageFilter, MessagePage, MessagePlace, SendView};
 use baton_ports::record_store::Records;
@@ -18,6 +18,7 @@ use super::{Gateway, walk_shard};
 pub(super) struct Found {
     pub(super) send: SendRecord,
     resend_of: Option<SendId>,
+    retried_as: Option<SendId>,
 }
 
 impl Gateway {
@@ -126,17 +127,19 @@ fn views_of_all(
 
 /// The sends of a customer that a list is about.
 pub(super) fn matching(ledger: &Ledger, filter: &MessageFilter) -> Vec<Found> {
+    let report = MessageStatus::REPORTED.into_iter().find(|status| filter.state.as_deref() == Some(status.name()));
     let wanted = |send: &SendRecord| {
         let journey = filter.journey.as_ref().is_none_or(|journey| *journey == send.kind.journey);
         let channel = filter.channel.as_ref().is_none_or(|channel| *channel == send.kind.channel);
         let state = filter.state.as_ref().is_none_or(|state| *state == send.state.name());
-        journey && channel && state
+        journey && channel && (state || report.is_some_and(|status| send.reached(status).is_some()))
     };
     ledger.sends().iter().filter(wanted).map(|send| found(ledger, send)).collect()
 }
 
 fn found(ledger: &Ledger, send: SendRecord) -> Found {
-    Found { resend_of: ledger.resends().get(&send.id).map(|resend| resend.of), send }
+    let resend_of = ledger.resends().get(&send.id).map(|resend| resend.of);
+    Found { resend_of, retried_as: ledger.last_retry(send.id).map(|retry| retry.id), send }
 }
 
 /// The sends with the attempts at them.
@@ -147,9 +150,9 @@ pub(super) fn views(
     sends: Vec<Found>,
 ) -> Result<Vec<SendView>, ReadError> {
     let mut attempts = attempts(records, customer, sends.iter().map(|found| &found.send))?;
-    let view = |Found { send, resend_of }| {
+    let view = |Found { send, resend_of, retried_as }| {
         let attempts = attempts.remove(&send.id).unwrap_or_default();
-        SendView { shard, customer: customer.clone(), send, attempts, resend_of }
+        SendView { shard, customer: customer.clone(), send, attempts, resend_of, retried_as }
     };
     Ok(sends.into_iter().map(view).collect())
 }

@@ -1,12 +1,12 @@
 //! Sends, and what became of them.
 
-use baton_customer::{Command, was_attempted};
+use baton_customer::{Command, Customer, was_attempted};
 use baton_model::attempted::Attempted;
 use baton_model::format::Format;
 use baton_model::ids::SendId;
 use baton_model::opt_out::{Number, OptOut};
 use baton_model::send::{MessageStatus, Send as SendRecord, SendState};
-use baton_model::text_id::CustomerId;
+use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::gateway::{
     AskError, ClusterError, FoundSends, MessageContent, MessageFilter, MessagePage, Messages, OptOutRequest,
     OutcomeReport, Redelivery, ResendRequest, SendView,
@@ -84,18 +84,26 @@ impl Messages for Gateway {
         self.write_opt_out(request).boxed()
     }
 
-    fn redeliver(&self, request: Redelivery) -> BoxFuture<'_, Result<(), AskError>> {
+    fn redeliver(&self, request: Redelivery) -> BoxFuture<'_, Result<Option<(SendView, bool)>, AskError>> {
         let Redelivery { customer, send, retry, by } = request;
         let decide = async move {
             let known = self.customer(&customer).await?;
             let Some(record) = known.sections().ledger.get(send) else {
                 return Err(AskError::NotFound { what: "message", id: send.to_string() });
             };
+            if retry && record.state.is_failure() {
+                return self.retry_failed(known, record, by).await.map(Some);
+            }
             if !matches!(record.state, SendState::Dead { .. }) {
-                let message = format!("is {}: only a dead one is decided about", record.state.name());
+                let allowed = if retry {
+                    "failed, render_error or dead message can be retried"
+                } else {
+                    "dead message can be dropped"
+                };
+                let message = format!("is {}: only a {allowed}", record.state.name());
                 return Err(AskError::Invalid { field: "message_id", message });
             }
-            self.done(customer, Command::Redeliver { send, retry, by }).await
+            self.done(customer, Command::Redeliver { send, retry, by }).await.map(|()| None)
         };
         decide.boxed()
     }
@@ -118,15 +126,32 @@ impl Messages for Gateway {
                 };
                 self.done(customer.clone(), Command::Resend { send, again, carried, by, reason }).await?;
             }
-            self.send_view(&customer, again)
-                .await?
-                .ok_or_else(|| AskError::Internal { detail: format!("message {again} was not made") })
+            self.new_send(&customer, again).await
         };
         resend.boxed()
     }
 }
 
 impl Gateway {
+    /// Returns the retry of a failed message, and whether it existed already. A further retry is made only if the last one is known not
+    /// to have been sent. Its id is derived from that one's, so concurrent calls make the same retry.
+    async fn retry_failed(&self, known: Customer, failed: SendRecord, by: Owner) -> Result<(SendView, bool), AskError> {
+        self.check_format(Format::FAILED_RETRIES)?;
+        let (customer, last) = (known.id().clone(), known.sections().ledger.last_retry(failed.id).unwrap_or(failed));
+        if last.may_arrive() {
+            return Ok((self.new_send(&customer, last.id).await?, true));
+        }
+        let (send, again, carried) = (last.id, last.id.retry(), self.carried(known, last).await?);
+        self.done(customer.clone(), Command::Resend { send, again, carried, by, reason: String::new() }).await?;
+        Ok((self.new_send(&customer, again).await?, false))
+    }
+
+    /// The send that a resend or a retry has made.
+    async fn new_send(&self, customer: &CustomerId, send: SendId) -> Result<SendView, AskError> {
+        let view = self.send_view(customer, send).await?;
+        view.ok_or_else(|| AskError::Internal { detail: format!("message {send} was not made") })
+    }
+
     /// Whether the end of an attempt is on record that got as far as a provider.
     async fn is_attempt_known(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, AskError> {
         let id = customer.clone();

@@ -34,8 +34,8 @@ pub trait Messages: Send + Sync {
     /// system group can.
     fn set_opt_out(&self, request: OptOutRequest) -> BoxFuture<'_, Result<(OptOut, bool), ClusterError>>;
 
-    /// Decides about a send whose retries are exhausted.
-    fn redeliver(&self, request: Redelivery) -> BoxFuture<'_, Result<(), AskError>>;
+    /// Retries or drops a dead send, or retries a failed one. For a failed one, returns its retry and whether that existed already.
+    fn redeliver(&self, request: Redelivery) -> BoxFuture<'_, Result<Option<(SendView, bool)>, AskError>>;
 
     /// Has a message sent again that was accepted; gives the new one as it stands then. The same request again gives the same one.
     fn resend(&self, request: ResendRequest) -> BoxFuture<'_, Result<SendView, AskError>>;
@@ -72,7 +72,7 @@ pub struct MessageFilter {
     pub journey: Option<JourneyId>,
     /// Only those on this channel.
     pub channel: Option<ChannelId>,
-    /// Only those in this state, by its name, such as `deferred`.
+    /// Only those in this state, such as `deferred`, or with this report, such as `bounced`.
     pub state: Option<String>,
     /// Where the last page ended.
     pub after: Option<MessagePlace>,
@@ -126,6 +126,8 @@ pub struct SendView {
     pub attempts: Vec<Attempted>,
     /// The message that it repeats, if somebody asked for it.
     pub resend_of: Option<SendId>,
+    /// Its newest retry.
+    pub retried_as: Option<SendId>,
 }
 
 /// What a send says.

@@ -39,6 +39,7 @@ pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calen
             Measure::Message(MessageStatus::Complained) => row.complained = all.count,
             Measure::Message(MessageStatus::Undelivered) => row.undelivered = all.count,
             Measure::Message(MessageStatus::Unsubscribed) => row.unsubscribed = all.count,
+            Measure::Unknown => row.unknown = all.count,
             Measure::Held(reason) => row.held.push(named(reason)),
             Measure::NotSent(reason) => row.not_sent.push(named(reason)),
             Measure::Waiting => row.waiting = all.count,
@@ -92,7 +93,7 @@ fn add(row: &mut pb::Figures, more: pb::Figures) {
         };
     }
     add!(entered goals goal_value waiting stuck asking decided sent delivered opened clicked replied bounced complained undelivered
-         unsubscribed underway dead; refused left exited held not_sent held_now);
+         unsubscribed underway dead unknown; refused left exited held not_sent held_now);
     add_customers(&mut row.customer_ids, more.customer_ids);
     add_customers(&mut row.recipient_ids, more.recipient_ids);
 }

@@ -332,8 +332,8 @@ impl Messages for Scripted {
         async { Err(ClusterError::Refused { reason: "no numbers here".to_owned() }) }.boxed()
     }
 
-    fn redeliver(&self, request: Redelivery) -> BoxFuture<'_, Result<(), AskError>> {
-        async move { ask(&request.customer) }.boxed()
+    fn redeliver(&self, request: Redelivery) -> BoxFuture<'_, Result<Option<(SendView, bool)>, AskError>> {
+        async move { ask(&request.customer).map(|()| None) }.boxed()
     }
 
     fn resend(&self, request: ResendRequest) -> BoxFuture<'_, Result<SendView, AskError>> {

@@ -42,6 +42,7 @@ layout_enum!(Measure {
     1 => Entered, 2 => Refused(reason), 3 => Arrived, 4 => Left { by, to }, 5 => Exited(reason), 6 => Goal,
     7 => Message(status), 8 => Held(reason), 9 => NotSent(reason), 10 => Units { held_out }, 11 => Converted { held_out },
     12 => Waiting, 13 => Stuck, 14 => Asking, 15 => HeldNow(reason), 16 => Underway, 17 => Dead, 18 => Parked, 19 => Customers,
+    20 => Unknown,
 });
 
 /// Whom the gauges of a shard have. From when there is such a row, every decision is counted.

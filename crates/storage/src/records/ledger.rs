@@ -29,11 +29,16 @@ pub(crate) const VERSION: u8 = 4;
 /// The section for nodes that read that format.
 pub(crate) fn write(ledger: &Ledger, format: Format) -> Bytes {
     let reports = early_reports(ledger);
-    if !reports.is_empty() || !ledger.contents().is_empty() {
-        return row_by(5, |out| {
+    // No send is counted as unknown before all nodes read version 6.
+    let has_unknown = !ledger.unknown().is_empty();
+    if has_unknown || !reports.is_empty() || !ledger.contents().is_empty() {
+        return row_by(if has_unknown { 6 } else { 5 }, |out| {
             ledger.put(out);
             reports.put(out);
             ledger.contents().put(out);
+            if has_unknown {
+                ledger.unknown().put(out);
+            }
         });
     }
     if !ledger.resends().is_empty() {
@@ -63,6 +68,7 @@ pub(crate) fn read(row: &[u8]) -> Result<Ledger, Malformed> {
         Some(2) => read_row_by(2, row, |input| take_version_2(input).map(OfVersion2::into_ledger)),
         Some(3) => read_row_by(3, row, take_version_3),
         Some(5) => read_row_by(5, row, take_version_5),
+        Some(6) => read_row_by(6, row, |input| Ok(take_version_5(input)?.with_unknown(Layout::take(input)?))),
         _ => read_row(VERSION, row),
     }
 }

@@ -1,6 +1,6 @@
 //! The figures of a life against the life itself: all that its decisions have counted must add up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use baton_customer::{Before, Customer, Decision};
 use baton_figures::{Amount, Fact, JournalEntry, Measure};
@@ -16,6 +16,8 @@ pub(super) struct Books {
     facts: Vec<Fact>,
     /// Each message as it was last seen.
     messages: BTreeMap<SendId, Send>,
+    /// Messages that were seen in a state in which they may have been delivered.
+    were_in_doubt: BTreeSet<SendId>,
     /// Visits to message steps that made none.
     without_send: usize,
 }
@@ -25,6 +27,10 @@ impl Books {
         self.facts.extend(customer.facts(before, decision, library));
         let sends = customer.sections().ledger.sends().iter();
         self.messages.extend(sends.filter(|send| send.kind.channel.as_str() != CALL).map(|send| (send.id, send)));
+        let in_doubt = |send: &&Send| {
+            matches!(send.state, SendState::Unknown { .. } | SendState::Dead { maybe_delivered: true, .. })
+        };
+        self.were_in_doubt.extend(self.messages.values().filter(in_doubt).map(|send| send.id));
         self.without_send +=
             decision.records.iter().filter(|record| matches!(record.verdict, Verdict::NoSend { .. })).count();
     }
@@ -46,15 +52,21 @@ impl Books {
         };
         let status = |status| counted(&|measure| *measure == Measure::Message(status));
         let messages = |is_it: &dyn Fn(&Send) -> bool| self.messages.values().filter(|send| is_it(send)).count();
-        let went_out = |send: &Send| matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. });
+        let is_sent = |send: &Send| matches!(send.state, SendState::Accepted { .. });
+        let is_unknown = |send: &Send| !is_sent(send) && self.were_in_doubt.contains(&send.id);
         let live = counted(&|measure| *measure == Measure::Entered)
             - counted(&|measure| matches!(measure, Measure::Exited(_)));
         let not_sent = counted(&|measure| matches!(measure, Measure::NotSent(_)));
         let sums = [
             ("enrolments that have not ended", live, customer.sections().enrolments.live.len()),
             ("decided", status(MessageStatus::Decided), self.messages.len() + self.without_send),
-            ("sent", status(MessageStatus::Accepted), messages(&went_out)),
-            ("not sent", not_sent, messages(&|send| send.is_final() && !went_out(send)) + self.without_send),
+            ("sent", status(MessageStatus::Accepted), messages(&is_sent)),
+            ("unknown", counted(&|measure| *measure == Measure::Unknown), messages(&is_unknown)),
+            (
+                "not sent",
+                not_sent,
+                messages(&|send| send.is_final() && !is_sent(send) && !is_unknown(send)) + self.without_send,
+            ),
             ("opened", status(MessageStatus::Opened), messages(&|send| send.engagement.get().opened.is_some())),
             ("bounced", status(MessageStatus::Bounced), messages(&|send| send.engagement.get().bounced.is_some())),
         ];

@@ -176,6 +176,7 @@ impl<'s> Stage<'s> {
             "report" => self.report(line)?,
             "operator" => self.operator(line)?,
             "resend" => support::resend(&self.shard, line)?,
+            "retry" => support::retry(&self.shard, line)?,
             "end" => support::end(line)?,
             "approve" | "reject" => self.approve(line)?,
             "provider" => return self.provider(line),

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, anyhow, bail};
 use baton_customer::{Answer, Command};
+use baton_model::send::Send;
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
 
 use super::line::Line;
@@ -18,6 +19,18 @@ pub(super) fn resend(shard: &Shard, line: &Line) -> Result<Command> {
     Ok(Command::Resend { send: send.id, again, carried, by: Owner::new("operator")?, reason: reason.join(" ") })
 }
 
+/// `retry bill`: the newest message of a step, or its last retry.
+pub(super) fn retry(shard: &Shard, line: &Line) -> Result<Command> {
+    let step = line.words.first().context("write `retry bill`: a step")?;
+    let (sends, ledger) = (sends_of(&shard.customer, step), shard.customer.sections().ledger);
+    let is_meant = |send: &&Send| line.words.get(1).is_none_or(|channel| send.kind.channel.as_str() == channel);
+    let first = sends.iter().filter(is_meant).find(|send| !ledger.is_requested(send.id));
+    let first = first.with_context(|| format!("step `{step}` sent nothing"))?;
+    let send = ledger.last_retry(first.id).unwrap_or_else(|| first.clone());
+    let (carried, by) = (shard.carried(&send).map_err(|error| anyhow!(error))?, Owner::new("operator")?);
+    Ok(Command::Resend { send: send.id, again: send.id.retry(), carried, by, reason: String::new() })
+}
+
 /// `end receipt was a test`: a journey, and why; `key=…` for one of several.
 pub(super) fn end(line: &Line) -> Result<Command> {
     let (journey, reason) = line.words.split_first().context("write `end receipt was a test`: a journey, and why")?;
@@ -32,7 +45,7 @@ pub(super) fn end(line: &Line) -> Result<Command> {
 
 /// What is refused has to be expected: `report opened bill refused="never sent"`.
 pub(super) fn check(line: &Line, answer: &Answer) -> Result<()> {
-    let expected = line.named.get("refused").filter(|_| ["report", "resend"].contains(&line.verb.as_str()));
+    let expected = line.named.get("refused").filter(|_| ["report", "resend", "retry"].contains(&line.verb.as_str()));
     match (answer, expected) {
         (Answer::Refused(why), Some(expected)) if why.contains(expected) => Ok(()),
         (Answer::Refused(why), _) => bail!("it is refused: {why}"),

@@ -19,6 +19,7 @@ pub(super) async fn detail(api: &Api, counted: &Counted<'_>, step: &pb::JourneyS
         html! {}
     };
     let now = [
+        ("may have gone out", row.unknown),
         ("waiting now", row.waiting),
         ("asking a person", row.asking),
         ("stuck", row.stuck),

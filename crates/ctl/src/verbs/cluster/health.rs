@@ -1,5 +1,7 @@
 //! `baton cluster health`
 
+use std::time::Duration;
+
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -9,13 +11,24 @@ use crate::reading::when;
 use crate::verbs::source;
 use crate::{Answer, Connection, Exit, Failure};
 
+/// How long the statistics may take. Health is reported without them after that.
+const STATS_WAIT_MAX: Duration = Duration::from_secs(5);
+
 pub(super) async fn run(connection: &Connection, now: Timestamp) -> Result<Answer, Failure> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
     let mut findings: Vec<_> = baton_wire::health::findings(&cluster).into_iter().map(|finding| finding.text).collect();
     let warnings = event_warnings(&cluster);
     findings.extend(source::status::findings(connection, now).await);
-    let value = json!({"healthy": findings.is_empty(), "closed": cluster.closed, "findings": findings, "event_warnings": warnings});
+    let is_whole = cluster.shards.iter().all(|shard| shard.leader != 0);
+    let unknown = if is_whole { unknown_messages(connection).await } else { None };
+    let value = json!({
+        "healthy": findings.is_empty(),
+        "closed": cluster.closed,
+        "findings": findings,
+        "event_warnings": warnings,
+        "unknown_messages": unknown,
+    });
     let is_healthy = findings.is_empty();
     let mut lines = findings;
     if is_healthy {
@@ -27,12 +40,26 @@ pub(super) async fn run(connection: &Connection, now: Timestamp) -> Result<Answe
             "open: whoever reaches it may read and change everything; `baton cluster close` ends that".to_owned(),
         );
     }
+    if let Some(count @ 1..) = unknown {
+        lines.push(format!(
+            "messages with an unknown outcome today and yesterday: {count}; see `baton message list --state unknown`"
+        ));
+    }
     if !warnings.is_empty() {
         lines.push("events that their senders should look at:".to_owned());
         lines.extend(warnings);
     }
     let exit = if is_healthy { Exit::Done } else { Exit::Violations };
     Ok(Answer { exit, ..Answer::new(value, lines.join("\n")) })
+}
+
+/// How many messages of today and yesterday may or may not have been sent. They do not make the cluster unhealthy, because an operator
+/// cannot fix them. `None` if the statistics are unavailable.
+async fn unknown_messages(connection: &Connection) -> Option<u64> {
+    let call = async |node: baton_client::Node, request| node.journeys().stats(request).await;
+    let stats = connection.client().ask(pb::StatsRequest { days: 2, ..Default::default() }, call);
+    let stats = tokio::time::timeout(STATS_WAIT_MAX, stats).await.ok()?.ok()?;
+    Some(stats.rows.iter().map(|row| row.unknown).sum())
 }
 
 /// The warnings that all nodes gave to senders of events, the most frequent first. They say nothing about the health of the cluster.

@@ -1,4 +1,4 @@
-//! `baton message retry` and `drop`
+//! `baton message drop`
 
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
@@ -19,16 +19,6 @@ pub struct DeadMessage {
 }
 
 impl DeadMessage {
-    pub(super) async fn retry(self, connection: &Connection) -> Result<Answer, Failure> {
-        let Self { customer_id, message_id, by } = self;
-        let value = json!({"message_id": message_id, "retried": true});
-        let about = customer_id.clone();
-        let request = pb::RetryMessageRequest { workspace: 0, customer_id, message_id, by };
-        let call = async |node: baton_client::Node, request| node.messages().retry(request).await;
-        connection.client().ask_about(&about, request, call).await?;
-        Ok(Answer::new(value, "it is tried again as soon as it may go out"))
-    }
-
     pub(super) async fn drop(self, connection: &Connection) -> Result<Answer, Failure> {
         let Self { customer_id, message_id, by } = self;
         let value = json!({"message_id": message_id, "dropped": true});

@@ -1,8 +1,9 @@
 //! `baton message list`
 
 use baton_model::printable::one_line;
-use baton_wire::json;
 use baton_wire::pb::v1 as pb;
+use baton_wire::{instant, json};
+use jiff::Timestamp;
 
 use crate::reading::{refused_by, said, when};
 use crate::verbs::paging::{Limit, PAGE_SIZE, list};
@@ -20,46 +21,74 @@ const ATTEMPTS_SHOWN_MAX: usize = 10;
 /// Messages that match.
 #[derive(Debug, clap::Args)]
 pub struct ListMessages {
-    /// Only of this customer
-    #[arg(long, default_value = "", hide_default_value = true)]
-    customer: String,
-    /// Only of this journey
-    #[arg(long, default_value = "", hide_default_value = true)]
-    journey: String,
-    /// Only on this channel
-    #[arg(long, default_value = "", hide_default_value = true)]
-    channel: String,
-    /// Only in this state, such as `deferred`
-    #[arg(long, default_value = "", hide_default_value = true)]
-    state: String,
+    #[command(flatten)]
+    filter: Filter,
     #[command(flatten)]
     limit: Limit,
 }
 
-impl ListMessages {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+/// Selects messages.
+#[derive(Debug, Clone, clap::Args)]
+pub(super) struct Filter {
+    /// Only of this customer
+    #[arg(long)]
+    customer: Option<String>,
+    /// Only of this journey
+    #[arg(long)]
+    journey: Option<String>,
+    /// Only on this channel
+    #[arg(long)]
+    channel: Option<String>,
+    /// Only in this state, such as `failed`, or with this report, such as `bounced`
+    #[arg(long)]
+    pub(super) state: Option<String>,
+    /// Only those decided at or after this time, such as 2026-03-31T09:00:00Z
+    #[arg(long, value_name = "TIME")]
+    since: Option<Timestamp>,
+}
+
+impl Filter {
+    /// Reads pages until `is_enough` accepts the number of matching messages. Returns them, and whether there are no more.
+    pub(super) async fn read(
+        self,
+        connection: &Connection,
+        is_enough: impl Fn(usize) -> bool,
+    ) -> Result<(Vec<pb::Message>, bool), Failure> {
         let mut request = pb::ListMessagesRequest {
             workspace: 0,
-            customer_id: self.customer,
-            journey: self.journey,
-            channel: self.channel,
-            state: self.state,
+            customer_id: self.customer.unwrap_or_default(),
+            journey: self.journey.unwrap_or_default(),
+            channel: self.channel.unwrap_or_default(),
+            state: self.state.unwrap_or_default(),
             page_size: PAGE_SIZE,
             page_token: String::new(),
         };
+        let decided = |message: &pb::Message| message.decide_time.and_then(|time| instant::from_pb(time).ok());
         let mut messages = Vec::new();
-        let is_whole = loop {
+        loop {
             let page = connection
                 .client()
                 .ask(request.clone(), async |node, request| node.messages().list(request).await)
                 .await?;
-            messages.extend(page.messages);
+            messages.extend(page.messages.into_iter().filter(|message| decided(message) >= self.since));
             request.page_token = page.next_page_token;
             let is_last = request.page_token.is_empty();
-            if is_last || self.limit.is_reached_by(messages.len()) {
-                break is_last;
+            if is_last || is_enough(messages.len()) {
+                return Ok((messages, is_last));
             }
-        };
+        }
+    }
+
+    /// The same filter for another state.
+    pub(super) fn in_state(&self, state: &str) -> Self {
+        Self { state: Some(state.to_owned()), ..self.clone() }
+    }
+}
+
+impl ListMessages {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let is_of_all = self.filter.customer.as_ref().is_none_or(String::is_empty);
+        let (mut messages, is_whole) = self.filter.read(connection, |found| self.limit.is_reached_by(found)).await?;
         // Those of all customers come by shard and customer: of a part nobody knows whether it has the newest.
         if is_whole {
             newest_first(&mut messages);
@@ -68,9 +97,9 @@ impl ListMessages {
         self.limit.is_reached(&mut messages);
         newest_first(&mut messages);
         let is_cut = !is_whole || messages.len() < found;
-        let heading = ["ID", "CUSTOMER", "JOURNEY", "STEP", "CHANNEL", "STATE", "SINCE", "DECIDED", "REASON"];
-        let what =
-            if request.customer_id.is_empty() && !is_whole { "messages by shard and customer" } else { "messages" };
+        let heading =
+            ["ID", "CUSTOMER", "JOURNEY", "STEP", "CHANNEL", "STATE", "SINCE", "DECIDED", "REPORTED", "REASON"];
+        let what = if is_of_all && !is_whole { "messages by shard and customer" } else { "messages" };
         let text = table(heading, messages.iter().map(row)) + &self.limit.note(is_cut, what);
         Ok(Answer::new(list("messages", messages.iter().map(json::from_pb), is_cut), text))
     }
@@ -81,10 +110,25 @@ fn newest_first(messages: &mut [pb::Message]) {
     messages.sort_by(|one, other| (decided(other), &other.id).cmp(&(decided(one), &one.id)));
 }
 
-fn row(message: &pb::Message) -> [String; 9] {
+fn row(message: &pb::Message) -> [String; 10] {
     let pb::Message { id, customer_id, journey, step, channel, state, .. } = message.clone();
     let (since, decided) = (when(message.state_time), when(message.decide_time));
-    [id, customer_id, journey, step, channel, state, since, decided, why(message)]
+    [id, customer_id, journey, step, channel, state, since, decided, reported(message).to_owned(), why(message)]
+}
+
+/// The most significant report about the message, if it has any.
+fn reported(message: &pb::Message) -> &'static str {
+    let reports = [
+        (message.complaint_time, "complained"),
+        (message.bounce_time, "bounced"),
+        (message.unsubscribe_time, "unsubscribed"),
+        (message.reply_time, "replied"),
+        (message.click_time, "clicked"),
+        (message.open_time, "opened"),
+        (message.deliver_time, "delivered"),
+        (message.undeliver_time, "undelivered"),
+    ];
+    reports.into_iter().find_map(|(at, word)| at.map(|_| word)).unwrap_or_default()
 }
 
 /// Why the message is as it is: a check, or what was answered at the last attempt. Below that the attempts before, the newest first.
@@ -105,6 +149,9 @@ fn why(message: &pb::Message) -> String {
     }));
     if let Some(more @ 1..) = attempts.len().checked_sub(ATTEMPTS_SHOWN_MAX) {
         lines.push(format!("and {more} before: `baton customer explain` shows them"));
+    }
+    if !message.retried_as.is_empty() {
+        lines.push(format!("retried as {}", message.retried_as));
     }
     lines.retain(|line| !line.is_empty());
     lines.join("\n")
@@ -149,7 +196,7 @@ mod tests {
                 attempts,
                 ..Default::default()
             };
-            assert_eq!(row(&message)[8], expected);
+            assert_eq!(row(&message)[9], expected);
         };
         check("render_error", vec![], "`customer.name` has no value for customer `ana`");
         check("deferred", vec![], "render");

@@ -39,7 +39,7 @@ impl ResendMessage {
 }
 
 /// Where the new message stands.
-fn told(message: &pb::Message) -> String {
+pub(super) fn told(message: &pb::Message) -> String {
     let pb::Message { id, state, reason, detail, .. } = message;
     let why = match detail.as_str() {
         "" => reason.clone(),

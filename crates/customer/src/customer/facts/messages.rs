@@ -12,18 +12,6 @@ use super::{Facts, Place};
 use crate::state::State;
 use crate::{Assignment, Decision, Input, SectionSet};
 
-/// What providers and customers tell.
-const REPORTED: [MessageStatus; 8] = [
-    MessageStatus::Delivered,
-    MessageStatus::Opened,
-    MessageStatus::Clicked,
-    MessageStatus::Replied,
-    MessageStatus::Bounced,
-    MessageStatus::Complained,
-    MessageStatus::Undelivered,
-    MessageStatus::Unsubscribed,
-];
-
 /// What is true of the decision's messages now and was not, and the reverse. Calls are no messages.
 pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledger, after: &State) {
     if !decision.sections.contains(SectionSet::LEDGER) {
@@ -43,8 +31,8 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
     for send in ids.into_iter().filter_map(|id| after.ledger.get(id)).filter(|send| send.kind.channel.as_str() != CALL)
     {
         let (known, variants) = (before.get(send.id), variants(&send, &after.enrolments.experiments.assignments));
-        let (was, is, place) =
-            (known.as_ref().map(outcomes).unwrap_or_default(), outcomes(&send), place(&send, &variants));
+        let was = known.as_ref().map(|known| outcomes(known, before)).unwrap_or_default();
+        let (is, place) = (outcomes(&send, &after.ledger), place(&send, &variants));
         for (at, measure) in was.iter().filter(|outcome| !is.contains(outcome)) {
             facts.add(place, Some(*at), measure.clone(), Amount::of(-1));
         }
@@ -58,9 +46,10 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
 }
 
 /// All that is true of a message for good, with the instant for which it counts.
-fn outcomes(send: &Send) -> Vec<(Timestamp, Measure)> {
+fn outcomes(send: &Send, ledger: &Ledger) -> Vec<(Timestamp, Measure)> {
     let not_sent = |at, reason: &str| Some((at, Measure::NotSent(reason.to_owned())));
     let end = match &send.state {
+        // The ledger names each unknown send but those that an earlier format has counted as sent.
         SendState::Accepted { at, .. } | SendState::Unknown { at, .. } => {
             Some((*at, Measure::Message(MessageStatus::Accepted)))
         }
@@ -75,8 +64,9 @@ fn outcomes(send: &Send) -> Vec<(Timestamp, Measure)> {
         | SendState::Attempting { .. }
         | SendState::Dead { .. } => None,
     };
+    let end = ledger.unknown().get(&send.id).map(|at| (*at, Measure::Unknown)).or(end);
     let at = end.as_ref().map_or(send.decided_at, |(at, _)| *at);
-    let reported = REPORTED
+    let reported = MessageStatus::REPORTED
         .into_iter()
         .filter(|status| send.reached(*status).is_some())
         .map(|status| (at, Measure::Message(status)));

@@ -1,8 +1,12 @@
 //! What support does after the fact: a message is written again from what its enrolment carried, and reports of earlier releases are lived
 //! again.
 
+use baton_figures::Measure;
 use baton_governance::Carried;
 use baton_model::decision::SendFate;
+use baton_model::format::Format;
+use baton_model::reason::{Reason, ReasonCode};
+use baton_model::send::MessageStatus;
 
 use super::*;
 use crate::replay::{Documents, Recorded, carried, replay};
@@ -151,7 +155,7 @@ fn a_report_that_an_earlier_release_took_is_lived_again() {
     assert_eq!(life.happens("s1", "Sale", []), []);
     let send = life.bench.customer.sections().ledger.sends().iter().next().unwrap();
     assert_eq!(send.state.name(), "dropped");
-    let (status, at) = (baton_model::send::MessageStatus::Delivered, life.bench.now);
+    let (status, at) = (MessageStatus::Delivered, life.bench.now);
     let report = Command::Report { send: send.id, status, at, detail: String::new(), attempted: false };
     let refused = life.apply(report);
     assert!(matches!(&refused.answer, Answer::Refused(why) if why.contains("consent")), "{:?}", refused.answer);
@@ -187,4 +191,39 @@ fn a_message_that_other_documents_keep_back_is_not_sent_because_it_was_then() {
     assert!(is_sent(DOCUMENTS));
     let asking = DOCUMENTS.replace("category: transactional", "category: marketing\npurpose: ads\ntopic: sales");
     assert!(!is_sent(&asking), "she never consented");
+}
+
+#[test]
+fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_first() {
+    for (format, at_first) in [(Format::FIGURES, [1, 0]), (Format::UNKNOWN_COUNTED, [0, 1])] {
+        let mut life = Life::new();
+        life.bench.library.insert(Arc::new(publish(&DOCUMENTS.replace("webhook", "webhook\nat_most_once: true"), 3)));
+        life.bench.settings.format = format;
+        life.happens("o", "Order Completed", [("total", 1.into())]);
+        let send = life.happens("p", "Packed", [("parcel", "a".into())])[0];
+        life.apply(Command::Permit { send, epoch: Epoch(1) });
+        let mut facts = Vec::new();
+        let mut sent_and_unknown = |command| {
+            let (before, decision) = (life.bench.customer.before(), life.apply(command));
+            facts.extend(life.bench.customer.facts(&before, &decision, &life.bench.library));
+            life.bench.settings.format = Format::UNKNOWN_COUNTED;
+            [Measure::Message(MessageStatus::Accepted), Measure::Unknown].map(|measure| {
+                facts.iter().filter(|fact| fact.figure.measure == measure).map(|fact| fact.amount.count).sum::<i64>()
+            })
+        };
+        let outcome = AttemptOutcome::InDoubt(Reason::new(ReasonCode::Provider, "no answer"));
+        assert_eq!(
+            sent_and_unknown(Command::Settle { send, attempt: None, outcome, asked: Asked::default() }),
+            at_first
+        );
+        let report = |status| Command::Report {
+            send,
+            status,
+            at: Timestamp::UNIX_EPOCH,
+            detail: String::new(),
+            attempted: true,
+        };
+        assert_eq!(sent_and_unknown(report(MessageStatus::Bounced)), at_first, "a bounce does not prove acceptance");
+        assert_eq!(sent_and_unknown(report(MessageStatus::Delivered)), [1, 0]);
+    }
 }

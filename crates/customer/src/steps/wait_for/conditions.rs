@@ -152,7 +152,7 @@ fn reached(turn: &Turn<'_>, visiting: Visiting<'_>, step: StepIndex, statuses: &
         return false;
     };
     let ledger = &turn.state.ledger;
-    let counts = |send: &Send| !ledger.is_resend(send.id) || send.counted_at().is_some();
+    let counts = |send: &Send| !ledger.is_requested(send.id) || send.counted_at().is_some();
     let mut sends = ledger.visit_and_resends(visiting.id, &step.id, *visit).filter(counts);
     sends.any(|send| statuses.iter().any(|status| send.reached(*status).is_some()))
 }

@@ -6,10 +6,26 @@ use jiff::tz::TimeZone;
 
 use crate::table;
 
+/// A heading, and the number below it.
+type Column = (&'static str, fn(&pb::Figures) -> u64);
+
+const MESSAGE_COLUMNS: [Column; 11] = [
+    ("DECIDED", |row| row.decided),
+    ("HELD NOW", |row| total(&row.held_now)),
+    ("NOT SENT", |row| total(&row.not_sent)),
+    ("SENT", |row| row.sent),
+    ("UNKNOWN", |row| row.unknown),
+    ("DELIVERED", |row| row.delivered),
+    ("OPENED", |row| row.opened),
+    ("CLICKED", |row| row.clicked),
+    ("UNSUBSCRIBED", |row| row.unsubscribed),
+    ("BOUNCED", |row| row.bounced),
+    ("COMPLAINED", |row| row.complained),
+];
+
 pub(super) fn text(stats: &pb::StatsResponse) -> String {
     let zone = baton_model::time::zone(&stats.zone).unwrap_or(TimeZone::UTC);
     let rows: Vec<_> = stats.rows.iter().map(|row| (name(row, &zone), row)).collect();
-    let total = |counts: &[pb::Count]| counts.iter().map(|one| one.count).sum::<u64>();
     let enrolments = rows.iter().map(|(name, row)| {
         let [entered, waiting, exited, goals] = [row.entered, row.waiting, total(&row.exited), row.goals].map(cell);
         [
@@ -21,18 +37,9 @@ pub(super) fn text(stats: &pb::StatsResponse) -> String {
             if row.goal_value == 0.0 { cell(0) } else { format!("{:.2}", row.goal_value) },
         ]
     });
-    let messages = rows.iter().filter(|(_, row)| row.decided + row.sent + row.opened > 0).map(|(name, row)| {
-        let numbers = [
-            row.decided,
-            total(&row.held_now),
-            total(&row.not_sent),
-            row.sent,
-            row.delivered,
-            row.opened,
-            row.clicked,
-            row.unsubscribed,
-        ];
-        std::array::from_fn(|place| place.checked_sub(1).map_or_else(|| name.clone(), |place| cell(numbers[place])))
+    let messages = rows.iter().filter_map(|(name, row)| {
+        let numbers = MESSAGE_COLUMNS.map(|(_, number)| number(row));
+        numbers.iter().any(|number| *number > 0).then(|| after(name, &numbers.map(cell)))
     });
     let reasons = rows.iter().flat_map(|(name, row)| {
         let all = [
@@ -51,10 +58,7 @@ pub(super) fn text(stats: &pb::StatsResponse) -> String {
     });
     let tables = [
         filled(["OF", "ENTERED", "WAITING", "ENDED", "GOALS", "VALUE"], enrolments),
-        filled(
-            ["OF", "DECIDED", "HELD NOW", "NOT SENT", "SENT", "DELIVERED", "OPENED", "CLICKED", "UNSUBSCRIBED"],
-            messages,
-        ),
+        filled(after(&"OF", &MESSAGE_COLUMNS.map(|(heading, _)| heading)), messages),
         filled(["OF", "WHAT", "BY", "COUNT"], reasons),
         filled(
             ["EXPERIMENT", "ARM", "UNITS", "GOALS", "LIFT IN POINTS", "FINDING"],
@@ -64,6 +68,15 @@ pub(super) fn text(stats: &pb::StatsResponse) -> String {
     ];
     let text = tables.into_iter().flatten().collect::<Vec<_>>().join("\n\n");
     if text.is_empty() { "nothing was counted".to_owned() } else { text }
+}
+
+fn total(counts: &[pb::Count]) -> u64 {
+    counts.iter().map(|one| one.count).sum()
+}
+
+/// A row of the table of messages.
+fn after<T: Clone>(first: &T, rest: &[T; MESSAGE_COLUMNS.len()]) -> [T; MESSAGE_COLUMNS.len() + 1] {
+    std::array::from_fn(|place| place.checked_sub(1).map_or(first, |place| &rest[place]).clone())
 }
 
 /// Most cells have nothing.

@@ -1,0 +1,119 @@
+//! `baton message retry`
+
+use std::collections::BTreeSet;
+
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use futures::{StreamExt, stream};
+use serde_json::{Value, json};
+use tonic::{Code, Status};
+
+use super::list::Filter;
+use super::resend::told;
+use crate::verbs::by::by;
+use crate::{Answer, Connection, Exit, Failure, table};
+
+/// The states in which a message can be retried.
+const STATES: [&str; 3] = ["dead", "failed", "render_error"];
+
+/// The most calls in flight. Each replays one customer's history on a node.
+const CALLS_MAX: usize = 8;
+
+/// Retry one message, or all that match a filter.
+#[derive(Debug, clap::Args)]
+pub struct RetryMessages {
+    /// The customer of a single message
+    #[arg(requires = "message_id", required_unless_present = "Filter", conflicts_with = "Filter")]
+    customer_id: Option<String>,
+    /// Its id, 32 hexadecimal digits; `baton message list --state failed` shows them
+    message_id: Option<String>,
+    #[command(flatten)]
+    filter: Filter,
+    /// Who asks
+    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    by: String,
+}
+
+impl RetryMessages {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        if let Some((customer, id)) = self.customer_id.as_ref().zip(self.message_id.as_ref()) {
+            let (value, text) = describe(id, &self.retry(connection, customer, id).await?);
+            return Ok(Answer::new(value, text));
+        }
+        let messages = self.matching(connection).await?;
+        let calls = messages.iter().map(|message| self.retry(connection, &message.customer_id, &message.id));
+        let mut answers = stream::iter(calls).buffered(CALLS_MAX).zip(stream::iter(&messages));
+        let (mut values, mut rows, mut retried, mut already, mut refused) = (Vec::new(), Vec::new(), 0, 0, 0);
+        while let Some((answer, pb::Message { id, customer_id, .. })) = answers.next().await {
+            let (mut value, text) = match answer {
+                Ok(response) => {
+                    *(if response.already_retried { &mut already } else { &mut retried }) += 1;
+                    describe(id, &response)
+                }
+                // No other call would succeed either.
+                Err(status) if rows.is_empty() && is_about_all(&status) => return Err(status.into()),
+                Err(status) => {
+                    refused += 1;
+                    let error = status.message();
+                    (
+                        json!({"message_id": id, "retried": false, "error": error}),
+                        error.replacen("message_id:", "it", 1),
+                    )
+                }
+            };
+            value["customer_id"] = json!(customer_id);
+            values.push(value);
+            rows.push([id.clone(), customer_id.clone(), text]);
+        }
+        let mut text = format!("{retried} retried, {already} already retried, {refused} not retried");
+        if !rows.is_empty() {
+            text = format!("{}\n\n{text}", table(["ID", "CUSTOMER", "RESULT"], rows));
+        }
+        let value = json!({"messages": values, "retried": retried, "already_retried": already, "not_retried": refused});
+        Ok(Answer { exit: if refused == 0 { Exit::Done } else { Exit::Incomplete }, ..Answer::new(value, text) })
+    }
+
+    /// Lists everything before the first retry, so that a retry that fails at once is not retried by the same run.
+    async fn matching(&self, connection: &Connection) -> Result<Vec<pb::Message>, Failure> {
+        let wanted = self.filter.state.as_deref();
+        if let Some(state) = wanted.filter(|state| !STATES.contains(state)) {
+            let advice = format!("set --state to one of {}, or leave it out", STATES.join(", "));
+            return Err(Failure::usage(format!("`{state}` messages cannot be retried"), advice));
+        }
+        let mut messages = Vec::new();
+        for state in STATES.into_iter().filter(|state| wanted.is_none_or(|wanted| wanted == *state)) {
+            messages.extend(self.filter.in_state(state).read(connection, |_| false).await?.0);
+        }
+        // A message and its failed retries are one message to the customer.
+        let mut seen = BTreeSet::new();
+        messages.retain(|one| seen.insert(if one.retried_as.is_empty() { &one.id } else { &one.retried_as }.clone()));
+        Ok(messages)
+    }
+
+    async fn retry(
+        &self,
+        connection: &Connection,
+        customer: &str,
+        id: &str,
+    ) -> Result<pb::RetryMessageResponse, Status> {
+        let (customer_id, message_id, by) = (customer.to_owned(), id.to_owned(), self.by.clone());
+        let request = pb::RetryMessageRequest { workspace: 0, customer_id, message_id, by };
+        let call = async |node: baton_client::Node, request| node.messages().retry(request).await;
+        connection.client().ask_about(customer, request, call).await
+    }
+}
+
+fn is_about_all(status: &Status) -> bool {
+    matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)
+}
+
+/// What a call did, for programs and for people.
+fn describe(id: &str, response: &pb::RetryMessageResponse) -> (Value, String) {
+    let mut value = json!({"message_id": id, "retried": !response.already_retried});
+    let Some(retry) = &response.message else {
+        return (value, "it is tried again as soon as it may go out".to_owned());
+    };
+    value["message"] = json::from_pb(retry);
+    let already = || format!("it was already retried as {}, which is {}", retry.id, retry.state);
+    (value, if response.already_retried { already() } else { told(retry) })
+}
