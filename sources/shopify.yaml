@@ -18,7 +18,8 @@ events:
     properties: {checkout_id: item.token, total: double(item.total_price), currency: item.currency, url: item.abandoned_checkout_url}
 
   - when: headers['x-shopify-topic'] in ['orders/create', 'orders/fulfilled']
-    customer: [{trait: email, is: item.customer.email}, "'shopify-' + string(item.customer.id)"]
+    # An order may have no `customer`.
+    customer: [{trait: email, is: item.customer.email}, {trait: email, is: item.email}, "'shopify-' + string(item.customer.id)"]
     event: {expr: "headers['x-shopify-topic'] == 'orders/create' ? 'Order Completed' : 'Order Shipped'"}
     id: "headers['x-shopify-topic'] + '/' + string(item.id)"
     timestamp: item.updated_at

@@ -11,18 +11,31 @@ events:
     timestamp: item.time
     properties: {ticket_id: item.detail.id, severity: item.detail.priority}
 
-  - when: item.type == 'zen:event-type:ticket.status_changed' && item.event.current in ['SOLVED', 'CLOSED']
+  # Zendesk closes a solved ticket some days later, which must not resolve it again.
+  - when: >-
+      item.type == 'zen:event-type:ticket.status_changed' &&
+      item.event.current in ['SOLVED', 'CLOSED'] && !(item.event.previous in ['SOLVED', 'CLOSED'])
     customer: "'zendesk-' + item.detail.requester_id"
     event: Ticket Resolved
     id: item.id
     timestamp: item.time
     properties: {ticket_id: item.detail.id}
 
-  # A webhook of a trigger can name the requester as you know them. Give it this body:
+  - when: >-
+      item.type == 'zen:event-type:ticket.status_changed' &&
+      item.event.previous == 'SOLVED' && item.event.current in ['NEW', 'OPEN', 'PENDING', 'HOLD']
+    customer: "'zendesk-' + item.detail.requester_id"
+    event: Ticket Reopened
+    id: item.id
+    timestamp: item.time
+    properties: {ticket_id: item.detail.id, severity: item.detail.priority}
+
+  # A webhook of a trigger can name the requester as you know them. It does not have the previous status, so `Closed`, which follows
+  # `Solved`, is left out, and a ticket that is closed without being solved stays open in Baton. Give it this body:
   #   {"ticket_id": "{{ticket.id}}", "status": "{{ticket.status}}", "updated_at": "{{ticket.updated_at_with_timestamp}}",
   #    "user_id": "{{ticket.requester.external_id}}", "email": "{{ticket.requester.email}}"}
-  - when: has(item.ticket_id)
+  - when: has(item.ticket_id) && item.status != 'Closed'
     customer: [item.user_id, {trait: email, is: item.email}]
-    event: {expr: "item.status in ['Solved', 'Closed'] ? 'Ticket Resolved' : 'Ticket Opened'"}
+    event: {expr: "item.status == 'Solved' ? 'Ticket Resolved' : 'Ticket Opened'"}
     timestamp: item.updated_at
     properties: {ticket_id: item.ticket_id}

@@ -67,3 +67,34 @@ async fn each_payload_becomes_its_event() {
     }
     assert!(shop.operator.does("customer find bob@biller.com").await.contains("shopify-706405506930370084"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn variants_of_the_payloads_make_the_right_event_or_none() {
+    let secrets =
+        ["shopify", "stripe", "zendesk", "intercom"].map(|name| format!("sources.secrets.{name}.secret = 's'"));
+    let shop = Shop::start(1, &format!("{}\nclock.test_start = '{OLDEST}'", secrets.join("\n"))).await;
+    shop.operator.does(&format!("apply -f {FOLDER}")).await;
+    shop.operator.does("event send agent --trait email=admin219@email.com").await;
+    shop.operator.does("event send jon --trait email=jon@example.com").await;
+    let (changed, requester) = ("zendesk/ticket-status-changed", "zendesk-8447388090494");
+    for (name, field, value, expected) in [
+        (changed, "/event", json!({"previous": "SOLVED", "current": "CLOSED"}), None),
+        (changed, "/event", json!({"previous": "SOLVED", "current": "OPEN"}), Some((requester, "Ticket Reopened"))),
+        ("zendesk/trigger", "", json!({"ticket_id": "1", "status": "Closed", "user_id": "jon"}), None),
+        ("intercom/conversation-admin-closed", "/data/item/contacts", Value::Null, None),
+        ("shopify/orders-fulfilled", "/customer", Value::Null, Some(("jon", "Order Shipped"))),
+    ] {
+        let (sender, topic) = name.split_once('/').unwrap();
+        let body = std::fs::read(format!("{}/api/sources/payloads/{name}.json", env!("CARGO_MANIFEST_DIR"))).unwrap();
+        let mut body: Value = serde_json::from_slice(&body).unwrap();
+        *body.pointer_mut(field).unwrap() = value;
+        let body = body.to_string().into_bytes();
+        let mut headers = signature(sender, "s", &body, now());
+        headers.push(format!("X-Shopify-Topic: {}", topic.replace('-', "/")));
+        let receipt = shop.deliver(sender, &headers, &body).await.json();
+        assert_eq!(receipt["events"], u8::from(expected.is_some()), "{name}: {receipt}");
+        if let Some((customer, event)) = expected {
+            assert!(shop.events(customer).await.iter().any(|known| known["name"] == event), "{name}");
+        }
+    }
+}
