@@ -9,14 +9,15 @@
 //!                          │                  │ lost or silent: unknown
 //! ```
 //!
-//! A 5xx is *failed for good* where it speaks of the message or its recipient, and *retry* where it speaks of us ([`refusal`]). In the same
-//! way a 4xx says that a recipient's side asks for patience, as with greylisting, or that the relay is in trouble.
+//! A 5xx is *failed for good* where it speaks of the message, its recipient or a template's own sender, *our fault* where it clearly
+//! speaks of the account, and otherwise *retry* ([`refusal`]). In the same way a 4xx says that a recipient's side asks for patience, as
+//! with greylisting, or that the relay is in trouble.
 
 use std::time::Duration;
 
 use baton_ports::channel::{Delivery, Outcome, Provider, Rendered};
 use futures::future::BoxFuture;
-use lettre::address::Envelope;
+use lettre::address::{Address, Envelope};
 use lettre::message::Mailbox;
 use lettre::transport::smtp::Error as SmtpError;
 use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
@@ -28,7 +29,7 @@ use tokio::time::timeout;
 use crate::Secret;
 use answer::{describe, taken, text};
 use connections::Connections;
-use refusal::Said;
+use refusal::{Said, Sender};
 
 mod answer;
 mod connections;
@@ -141,7 +142,8 @@ impl SmtpProvider {
                 if !is_closed(&error) {
                     self.connections.put_back(connection);
                 }
-                answered(Said::Message, &error).unwrap_or_else(|| Outcome::Unknown { reason: describe(&error) })
+                self.answered(Said::Message, &error, envelope)
+                    .unwrap_or_else(|| Outcome::Unknown { reason: describe(&error) })
             }
             Err(_) => Outcome::Unknown { reason: format!("no answer to the message within {:?}", self.timeout) },
         }
@@ -160,7 +162,7 @@ impl SmtpProvider {
                         self.connections.give_up(connection).await;
                     }
                     let lost = || Outcome::RetryLater { reason: describe(&error), after: None };
-                    return Err(answered(said, &error).unwrap_or_else(lost));
+                    return Err(self.answered(said, &error, envelope).unwrap_or_else(lost));
                 }
                 Err(Refusal::Unsupported(reason)) => {
                     self.connections.put_back(connection);
@@ -188,6 +190,13 @@ impl SmtpProvider {
             self.say(Said::Recipient, connection.command(Rcpt::new(recipient.clone(), Vec::new()))).await?;
         }
         self.say(Said::Recipient, connection.command(Data)).await
+    }
+
+    /// The outcome that the relay's own answer gives; `None` if there was no answer.
+    fn answered(&self, said: Said, error: &SmtpError, envelope: &Envelope) -> Option<Outcome> {
+        let from = envelope.from().unwrap_or(&self.from.email);
+        let sender = Sender { address: from.as_ref(), is_default: is_same(from, &self.from.email) };
+        Some(refusal::outcome(said, error.status()?.into(), &text(error), sender, describe(error)))
     }
 
     /// Waits for the answer to a command.
@@ -256,15 +265,9 @@ fn is_closed(error: &SmtpError) -> bool {
     error.status().is_none_or(|code| u16::from(code) == 421)
 }
 
-/// The outcome that the relay's own answer gives; `None` if there was no answer.
-fn answered(said: Said, error: &SmtpError) -> Option<Outcome> {
-    let (code, reason, text) = (error.status()?.into(), describe(error), text(error));
-    Some(match (refusal::is_ours(said, code, &text), error.is_permanent()) {
-        (true, _) => Outcome::RetryLater { reason, after: None },
-        (false, true) if refusal::is_no_address(said, &text) => Outcome::NoAddress { reason },
-        (false, true) => Outcome::FailedForGood { reason },
-        (false, false) => Outcome::Postponed { reason },
-    })
+/// Whether two addresses are the same sender. Providers ignore case when they verify one.
+pub(crate) fn is_same(one: &Address, other: &Address) -> bool {
+    AsRef::<str>::as_ref(one).eq_ignore_ascii_case(other.as_ref())
 }
 
 #[cfg(test)]

@@ -50,13 +50,8 @@ impl Connections {
             return Ok((connection, true));
         }
         let wait = self.config.command_timeout();
-        let reason = match timeout(wait, self.open()).await {
-            Ok(Ok(connection)) => return Ok((connection, false)),
-            Ok(Err(reason)) => reason,
-            Err(_) => format!("it did not let us in within {wait:?}"),
-        };
-        // Also when the relay answers 5xx: it refuses us, not the message.
-        Err(Outcome::RetryLater { reason, after: None })
+        let opened = timeout(wait, self.open()).await;
+        Ok((opened.map_err(|_| retry(format!("it did not let us in within {wait:?}")))??, false))
     }
 
     fn take_idle(&self) -> Option<AsyncSmtpConnection> {
@@ -81,15 +76,19 @@ impl Connections {
         }
     }
 
-    async fn open(&self) -> Result<AsyncSmtpConnection, String> {
-        let mut connection = self.connect().await?;
+    /// No failure here is the message's, not even a 5xx.
+    async fn open(&self) -> Result<AsyncSmtpConnection, Outcome> {
+        let mut connection = self.connect().await.map_err(retry)?;
         let Self { config, hello_name, tls, .. } = self;
         if let (Security::StartTls, Some(tls)) = (config.security, tls.clone()) {
-            connection.starttls(tls, hello_name).await.map_err(|error| describe(&error))?;
+            connection.starttls(tls, hello_name).await.map_err(|error| retry(describe(&error)))?;
         }
         if let Some((user, password)) = &config.credentials {
             let credentials = Credentials::new(user.clone(), password.expose().to_owned());
-            connection.auth(DEFAULT_MECHANISMS, &credentials).await.map_err(|error| describe(&error))?;
+            connection.auth(DEFAULT_MECHANISMS, &credentials).await.map_err(|error| {
+                let reason = describe(&error);
+                if error.is_permanent() { Outcome::OurFault { reason } } else { retry(reason) }
+            })?;
         }
         Ok(connection)
     }
@@ -112,6 +111,10 @@ impl Connections {
         let greeted = AsyncSmtpConnection::connect_with_transport(Box::new(stream), hello_name).await;
         greeted.map_err(|error| describe(&error))
     }
+}
+
+fn retry(reason: String) -> Outcome {
+    Outcome::RetryLater { reason, after: None }
 }
 
 /// The name of the machine, or the sender's domain for one that has none: relays turn away who says to be `localhost`.

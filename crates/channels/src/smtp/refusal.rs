@@ -20,6 +20,37 @@
 //! What is refused for now is tried again in any case, and the table says whether the relay works. It does where it asks for patience with a
 //! recipient (greylisting, a full mailbox), most often with a bare 450 or 451, or 4.7.1. It does not where it speaks of itself: 421, 454, 455,
 //! a bare 452, all of 4.3.x but 4.3.4, and a "local problem".
+//!
+//! Three kinds of refusal are decided before the table, in [`outcome`]:
+//!
+//! * One that does not depend on the message (login, quota, the configured sender) pauses the provider and costs no attempt.
+//! * One of a template's own sender affects only that message, because mail from other senders may still be accepted.
+//! * One that denies access to a single recipient is retried without counting against the relay. Postfix says the same to a client that
+//!   may not send at all, so the message does not fail at once.
+
+use baton_ports::channel::Outcome;
+
+/// Phrases with which relays refuse the sender, whichever command they answer: Postfix, Exim, `SendGrid`, Exchange, Resend.
+const SENDER_REFUSED: [&str; 7] = [
+    "sender address rejected",
+    "sender verify failed",
+    "verified sender identity",
+    "sendasdenied",
+    "to send as this sender",
+    "not authorized to send emails from",
+    "domain is not verified",
+];
+
+/// Words that show that a refusal of `MAIL` is about the client or its account, and not about the sender's address.
+const CLIENT_REFUSED: [&str; 8] = ["authenticat", "log in", "client host", "helo", "tls", "quota", "limit", "too many"];
+
+/// The envelope sender of a refused mail.
+#[derive(Clone, Copy)]
+pub(super) struct Sender<'a> {
+    pub address: &'a str,
+    /// It is the `from` of the provider's configuration, and not a template's own.
+    pub is_default: bool,
+}
 
 /// What the relay was told when it refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,8 +63,45 @@ pub(super) enum Said {
     Message,
 }
 
+/// What a refusal with `code` (4xx or 5xx) and `text` means for the attempt.
+pub(super) fn outcome(said: Said, code: u16, text: &str, sender: Sender<'_>, reason: String) -> Outcome {
+    let (is_permanent, text) = (code >= 500, text.to_lowercase());
+    let finer = enhanced(if is_permanent { "5." } else { "4." }, &text);
+    let has_any = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
+    let of_message =
+        |reason| if is_permanent { Outcome::FailedForGood { reason } } else { Outcome::Postponed { reason } };
+    if matches!(code, 525 | 530 | 534 | 535 | 538) || (is_permanent && matches!(finer, Some((4, 5) | (7, 8 | 9)))) {
+        return Outcome::OurFault { reason };
+    }
+    // Amazon SES lists the addresses that are not verified, which may be the recipient alone.
+    let mut words = text.split([' ', ',', '<', '>']);
+    let is_unverified = text.contains("not verified") && words.any(|word| word.eq_ignore_ascii_case(sender.address));
+    let names_sender = matches!(finer, Some((1, 7 | 8))) || has_any(&SENDER_REFUSED) || is_unverified;
+    // 555 refuses a parameter, which depends on the message.
+    let refuses_mail = is_permanent && said == Said::Sender && code != 555 && is_ours(said, code, &text);
+    if sender.is_default {
+        if is_permanent && (names_sender || refuses_mail) {
+            return Outcome::OurFault { reason };
+        }
+    } else {
+        // DKIM, SPF, DMARC and MX checks of the sender's domain.
+        let fails_checks = matches!(finer, Some((7, 20..=24 | 26 | 27 | 509 | 515)));
+        let is_of_relay = matches!(code, 500 | 502..=504 | 520..=539) || matches!(finer, Some((3, _) | (7, 600..)));
+        if code != 421 && (names_sender || fails_checks || (refuses_mail && !is_of_relay && !has_any(&CLIENT_REFUSED)))
+        {
+            return of_message(reason);
+        }
+    }
+    match is_ours(said, code, &text) {
+        true if is_permanent && text.contains("recipient address rejected") => Outcome::Postponed { reason },
+        true => Outcome::RetryLater { reason, after: None },
+        false if is_permanent && is_no_address(said, &text) => Outcome::NoAddress { reason },
+        false => of_message(reason),
+    }
+}
+
 /// Whether a refusal with `code` (4xx or 5xx) and `text` is our trouble with the relay, and not the message's.
-pub(super) fn is_ours(said: Said, code: u16, text: &str) -> bool {
+fn is_ours(said: Said, code: u16, text: &str) -> bool {
     if matches!(code, 421 | 454 | 455 | 520..=539) {
         return true;
     }
@@ -56,7 +124,7 @@ pub(super) fn is_ours(said: Said, code: u16, text: &str) -> bool {
 
 /// Whether a refusal that is the message's says that the recipient's address leads nowhere: no such mailbox (5.1.1) or domain (5.1.2), no
 /// address at all (5.1.3), moved without a trace (5.1.6), or a domain that takes no mail (5.1.10). 5.1.0 does not say what is wrong.
-pub(super) fn is_no_address(said: Said, text: &str) -> bool {
+fn is_no_address(said: Said, text: &str) -> bool {
     said != Said::Sender && matches!(enhanced("5.", text), Some((1, 1..=3 | 6 | 10)))
 }
 
@@ -131,6 +199,37 @@ mod tests {
             ("550 5.7.2 Not allowed to post to this list", messages),
         ] {
             check(refusal, expected);
+        }
+    }
+
+    #[test]
+    fn a_refused_sender_pauses_the_relay_only_if_it_is_the_configured_one() {
+        use Said::{Message, Recipient, Sender as Mail};
+        let (by_sender, account) = (["OurFault", "FailedForGood"], ["OurFault"; 2]);
+        for (said, refusal, expected) in [
+            (Mail, "553 5.7.1 Not owned by user baton", by_sender),
+            (Mail, "550 not allowed", by_sender),
+            (Recipient, "553 5.1.8 Domain does not exist", by_sender),
+            (Recipient, "550 5.1.1 <a@shop.example>: Sender address rejected: User unknown", by_sender),
+            (Message, "550 The from address does not match a verified Sender Identity", by_sender),
+            (Message, "554 Email address is not verified. These failed: Shop <A@shop.example>", by_sender),
+            (Message, "554 Email address is not verified. These failed: ada@shop.example", ["FailedForGood"; 2]),
+            (Message, "550 5.7.26 Unauthenticated email is not accepted", ["RetryLater", "FailedForGood"]),
+            (Recipient, "450 4.1.8 Sender address rejected: Domain not found", ["RetryLater", "Postponed"]),
+            (Mail, "530 5.7.0 Authentication required", account),
+            (Message, "550 5.4.5 Daily user sending limit exceeded", account),
+            (Mail, "554 5.7.1 Client host blocked", ["OurFault", "RetryLater"]),
+            (Mail, "555 parameters not recognized", ["RetryLater"; 2]),
+            (Mail, "451 later", ["RetryLater"; 2]),
+            (Recipient, "554 5.7.1 <ada@example.org>: Recipient address rejected: Access denied", ["Postponed"; 2]),
+            (Recipient, "550 5.1.1 No such user", ["NoAddress"; 2]),
+        ] {
+            let (code, text) = refusal.split_once(' ').unwrap();
+            for (is_default, expected) in [true, false].into_iter().zip(expected) {
+                let sender = Sender { address: "a@shop.example", is_default };
+                let got = format!("{:?}", outcome(said, code.parse().unwrap(), text, sender, String::new()));
+                assert!(got.starts_with(expected), "{refusal}, default sender: {is_default}: {got}");
+            }
         }
     }
 

@@ -96,7 +96,7 @@ async fn where_a_relay_breaks_off_decides_the_outcome() {
         (&["554 not you"], "retry", "554 not you"),
         (&["220 hi", HELLO, ""], "retry", ""),
         (&["220 hi", HELLO, "451 later"], "retry", "451 later"),
-        (&["220 hi", HELLO, "530 5.7.0 log in first"], "retry", "log in first"),
+        (&["220 hi", HELLO, "530 5.7.0 log in first"], "our_fault", "log in first"),
         (&["220 hi", HELLO, "250 ok", "550 5.1.1 no such user"], "failed", "\"550 5.1.1 no such user\""),
         (&["220 hi", HELLO, "250 ok", "554 5.7.1 Relay access denied"], "retry", "Relay access denied"),
         (&["220 hi", HELLO, "250 ok", "450 greylisted"], "retry", "greylisted"),
@@ -106,7 +106,7 @@ async fn where_a_relay_breaks_off_decides_the_outcome() {
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "452 full"], "retry", "full"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "554 5.7.1 not from here"], "retry", "not from here"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "554 spam"], "failed", "spam"),
-        (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "550 5.4.5 quota"], "retry", "quota"),
+        (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "550 5.4.5 quota"], "our_fault", "quota"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "250 queued as 7"], "accepted", "queued as 7"),
     ];
     // At once, because the silent ones take their time.
@@ -119,16 +119,26 @@ async fn where_a_relay_breaks_off_decides_the_outcome() {
 }
 
 #[tokio::test]
-async fn a_refused_login_is_a_retry_because_it_is_not_the_message_that_is_refused() {
+async fn a_refused_login_is_the_fault_of_the_account() {
     let accepts = relay(&["220 hi", LOGIN, "235 ok", "250 ok", "250 ok", "354 go", "250 done"]);
     let refuses = relay(&["220 hi", LOGIN, "535 who?"]);
     let offers_none = relay(&["220 hi", HELLO]);
-    for (address, expected) in [(accepts.await, "accepted"), (refuses.await, "retry"), (offers_none.await, "retry")] {
+    for (address, expected) in [(accepts.await, "accepted"), (refuses.await, "our_fault"), (offers_none.await, "retry")]
+    {
         let credentials = Some(("user".to_owned(), Secret::new("hunter2!")));
         let config = SmtpConfig { credentials, ..config(address) };
         let outcome = SmtpProvider::new(config).unwrap().deliver(testing::email(1, 1)).await;
         assert_eq!(outcome.name(), expected, "{outcome:?}");
         assert!(!format!("{outcome:?}").contains("hunter2"), "{outcome:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_sender_counts_as_the_configured_one_by_its_address() {
+    let address = relay(&["220 hi", HELLO, "553 5.7.1 not yours"]).await;
+    for (from, expected) in [("Shop <shop@shop.example>", "failed"), ("Hello@shop.example", "our_fault")] {
+        let provider = SmtpProvider::new(SmtpConfig { from: from.to_owned(), ..config(address) }).unwrap();
+        assert_eq!(provider.deliver(testing::email(1, 1)).await.name(), expected, "{from}");
     }
 }
 
