@@ -32,7 +32,7 @@ pub(crate) enum Refused {
     #[error(transparent)]
     Webhook(#[from] WebhookError),
     #[error(
-        "the body has more than {0} bytes: a call may have 32 KB, a batch 500 KB, and a request to a webhook 1 MiB"
+        "the body has more than {0} bytes: a call may have 32 KB, a batch 500 KB, a request to a source 1 MiB, and a provider's webhook 32 MiB"
     )]
     TooLarge(usize),
     #[error("this `Content-Encoding` is not taken: send gzip, or none")]

@@ -6,6 +6,7 @@
 //!
 //! A request proves itself as the provider's recipe says.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,14 +14,14 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{ConnectInfo, Path, Request, State};
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::header::{AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use baton_net::Origin;
 use baton_ports::callbacks::{Callback, Callbacks, Receipt};
 use baton_ports::gatekeeper::Gatekeeper;
-use baton_wire::limits::PAYLOAD_BYTES_MAX;
+use encoding_rs::{Encoding, UTF_8};
 
 use crate::answer::Refused;
 use crate::body::Budget;
@@ -30,6 +31,10 @@ use crate::write_key;
 
 /// What the addresses of providers begin with, behind the public URL.
 pub const PROVIDERS: &str = "/providers/";
+
+/// The largest request; a larger one is answered 400. Providers post inbound mail of up to 30 MB with its attachments. All requests
+/// together stay within the [`Budget`].
+const BODY_BYTES_MAX: usize = 32 << 20;
 
 /// What the routes ask.
 pub(crate) struct CallbackApi {
@@ -69,7 +74,7 @@ impl CallbackApi {
         let mut segments = segments.into_iter();
         let provider = segments.next().filter(|provider| self.callbacks.serves(provider)).ok_or(Refused::NoProvider)?;
         let mut held = self.budget.hold();
-        let mut body = held.read(&head.headers, body, PAYLOAD_BYTES_MAX).await?.unpacked;
+        let mut body = held.read(&head.headers, body, BODY_BYTES_MAX).await?.unpacked;
         let mut headers = without_credentials(&head.headers);
         if let Some(boundary) =
             headers.get("content-type").and_then(|media_type| multer::parse_boundary(media_type).ok())
@@ -78,7 +83,7 @@ impl CallbackApi {
             body = form.map_err(|error| Refused::Malformed(format!("the body is not in parts as it says: {error}")))?;
             headers.insert("content-type".to_owned(), "application/x-www-form-urlencoded".to_owned());
         }
-        let password = write_key::password(&head.headers);
+        let password = write_key::password(&head.headers).or_else(|| bearer_token(&head.headers));
         let receipt = self
             .callbacks
             .take(Callback { provider, reference: segments.next(), url, headers, password, body })
@@ -112,14 +117,29 @@ async fn take(
     }
 }
 
-/// The parts that are no files.
+fn bearer_token(headers: &HeaderMap) -> Option<String> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.trim().split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().to_owned())
+}
+
+/// The parts that are no files, in UTF-8. A part names its encoding in its own header, or, as in `SendGrid`'s inbound mail, the part
+/// `charsets` names the encodings of all.
 async fn as_form(body: Bytes, boundary: String) -> multer::Result<Bytes> {
     let mut parts = multer::Multipart::new(futures::stream::iter([Ok::<_, Infallible>(body)]), boundary);
     let mut fields = Vec::new();
     while let Some(part) = parts.next_field().await? {
         if let Some(name) = part.name().filter(|_| part.file_name().is_none()).map(str::to_owned) {
-            fields.push((name, part.text().await?));
+            let charset = part.content_type().and_then(|media_type| media_type.get_param("charset"));
+            let encoding = charset.and_then(|charset| Encoding::for_label(charset.as_str().as_bytes()));
+            fields.push((name, encoding, part.bytes().await?));
         }
     }
+    let charsets = fields.iter().find(|(name, ..)| name == "charsets");
+    let charsets: BTreeMap<String, String> =
+        charsets.and_then(|(.., json)| serde_json::from_slice(json).ok()).unwrap_or_default();
+    let fields = fields.iter().map(|(name, encoding, bytes)| {
+        let encoding = encoding.or_else(|| Encoding::for_label(charsets.get(name)?.as_bytes()));
+        (name, encoding.unwrap_or(UTF_8).decode(bytes).0)
+    });
     Ok(form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish().into())
 }

@@ -35,7 +35,7 @@ pub struct Callback {
     pub url: String,
     /// By their names in lower case, without credentials.
     pub headers: std::collections::BTreeMap<String, String>,
-    /// That of HTTP's basic authentication.
+    /// The password of basic authentication, or a bearer token.
     pub password: Option<String>,
     /// Unpacked; of several parts, those that are no files as a form.
     pub body: Bytes,
