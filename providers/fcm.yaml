@@ -3,6 +3,7 @@
 channel: push
 platforms: [android]
 needs: [project, service_account]
+reserved_data: [from, message_type, "google*", "gcm*"]
 request:
   post: "https://fcm.googleapis.com/v1/projects/{{ project }}/messages:send"
   auth: {google: {key: service_account, scope: "https://www.googleapis.com/auth/firebase.messaging"}}
@@ -19,6 +20,9 @@ answers:
     refused: body.error.message
   - {when: status == 400 && has(body.error), refused: body.error.message}
   - {when: "status in [401, 403, 404]", our_fault: body.error.message}
+  # The project's quota is named in the message. `QUOTA_EXCEEDED` alone may be the rate of one device.
+  - {when: "status == 429 && body.error.message.contains('quota metric')", throttled: true, after: 60}
+  - {when: "body.error.details.exists(one, has(one.errorCode) && one.errorCode == 'QUOTA_EXCEEDED')", postponed: body.error.message}
   - {when: status == 429, throttled: true, after: 60}
   - {when: "body.error.status == 'UNAVAILABLE'", retry: body.error.message}
   - {when: status >= 500, unknown: true}

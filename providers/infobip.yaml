@@ -3,6 +3,7 @@
 # provider with `?password=` and `webhook_password` at its end.
 channel: sms
 needs: [api_key, from]
+needs_country_code: true
 request:
   post: https://api.infobip.com/sms/3/messages
   auth: {header: {name: Authorization, prefix: "App ", value: api_key}}
@@ -33,7 +34,7 @@ outcomes:
   events:
     - {when: item.status.id == 5, is: delivered}
     - {when: "item.status.groupId in [1, 3]", is: accepted}
-    # `error.permanent` is true of spam and of wrong senders, too.
-    - {when: "item.error.id in [1, 11, 352, 568, 629, 3041]", is: bounced}
+    # `error.permanent` is true of spam and of wrong senders, too. Error 11 is a suspended line, which may be restored.
+    - {when: "item.error.id in [1, 352, 568, 629, 3041]", is: bounced}
     - {when: "item.status.groupId in [2, 4, 5]", is: undelivered}
   replies: {each: body.results, when: has(item.receivedAt), from: item.from, id: item.messageId, text: item.text, at: item.receivedAt}

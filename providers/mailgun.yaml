@@ -25,6 +25,7 @@ answers:
   - when: status == 400 && body.message.contains('is not a valid address') && (body.message.startsWith('to ') || body.message.startsWith("'to' "))
     address_is_bad: body.message
   - {when: status == 413 || status == 400 && has(body.message), refused: body.message}
+  - {when: "body.message.contains('authorized recipients')", refused: body.message}      # a sandbox or a free account
   - {when: "status in [401, 402, 403, 404]", our_fault: body.message}
   - {when: status == 429, throttled: true}
   - {when: status >= 500, unknown: true}
@@ -38,6 +39,8 @@ outcomes:
     - {when: "item.event == 'accepted' || item.severity == 'temporary'", is: accepted}
     - {when: "item.event == 'delivered'", is: delivered}
     # `permanent` is also what it says when it has tried for long enough, or a filter has refused.
+    - when: item.event == 'failed' && item['delivery-status']['enhanced-code'].matches('^(4[.]|5[.]2[.][23]$|5[.][367][.])')
+      is: undelivered
     - {when: "item.event == 'failed' && item.reason in ['bounce', 'suppress-bounce']", is: bounced}
     - {when: "item.event == 'failed' && item['delivery-status']['enhanced-code'] in ['5.1.1', '5.1.2', '5.1.3', '5.1.6', '5.1.10']", is: bounced}
     - {when: "item.event in ['failed', 'rejected']", is: undelivered}
@@ -45,4 +48,10 @@ outcomes:
     - {when: "item.event == 'unsubscribed'", is: unsubscribed}
     - {when: "item.event == 'opened'", is: opened}
     - {when: "item.event == 'clicked'", is: clicked}
-  replies: {when: has(item.sender), from: item.from, id: "item['message-headers']", subject: item.subject, text: ["item['stripped-text']", "item['body-plain']"]}
+  replies:
+    when: has(item.sender)
+    from: item.from
+    id: item['message-headers']
+    subject: item.subject
+    text: ["item['stripped-text']", "item['body-plain']"]
+    automatic: item['message-headers']

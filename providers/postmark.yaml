@@ -32,8 +32,10 @@ answers:
   - {when: "body.ErrorCode == 300 && body.Message.contains(\"'To'\")", address_is_bad: body.Message}
   # Inactive: it bounced, complained, or unsubscribed from this stream alone.
   - {when: body.ErrorCode == 406, opted_out: body.Message}
-  - {when: "status == 401 || body.ErrorCode in [10, 400, 401, 405, 412, 413]", our_fault: body.Message}
-  - {when: "body.ErrorCode == 300 && body.Message.contains('sender signature')", our_fault: body.Message}
+  # 1235 and 1236: the stream is missing or cannot send. 412, an account that may only write to its own domain, depends on the recipient.
+  - {when: "status == 401 || body.ErrorCode in [10, 405, 413, 1235, 1236]", our_fault: body.Message}
+  - when: from_is_default && (body.ErrorCode in [400, 401] || body.ErrorCode == 300 && body.Message.contains('sender signature'))
+    our_fault: body.Message
   - {when: body.ErrorCode == 100, retry: body.Message}
   - {when: status == 413 || status == 422 && has(body.ErrorCode), refused: body.Message}
   - {when: status == 429, throttled: true}
@@ -50,4 +52,10 @@ outcomes:
     - {when: "item.Type in ['SoftBounce', 'DnsError', 'SpamNotification', 'Blocked', 'DMARCPolicy', 'ManuallyDeactivated']", is: undelivered}
     - {when: "item.SuppressSending && item.SuppressionReason == 'ManualSuppression'", is: unsubscribed, at: item.ChangedAt}
     - {when: "item.RecordType == 'Open'", is: opened, at: item.ReceivedAt}
-  replies: {when: has(item.FromFull), from: item.FromFull.Email, id: item.MessageID, subject: item.Subject, text: [item.StrippedTextReply, item.TextBody]}
+  replies:
+    when: has(item.FromFull)
+    from: item.FromFull.Email
+    id: item.MessageID
+    subject: item.Subject
+    text: [item.StrippedTextReply, item.TextBody]
+    automatic: item.Headers

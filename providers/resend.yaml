@@ -1,8 +1,8 @@
 # Resend: https://resend.com/docs/api-reference/emails/send-email
-# Give a webhook the address of this provider; `webhook_secret` is its signing secret. A reply comes without its text.
+# Give a webhook the address of this provider; `webhook_secret` is its signing secret. A reply comes without its text and headers.
 channel: email
 needs: [api_key, from]
-idempotent: true                          # Resend keeps a key for 24 hours
+idempotent: 24h
 own_tracking: opens and clicks are tracked if the domain's settings say so
 request:
   post: https://api.resend.com/emails
@@ -28,6 +28,8 @@ answers:
   - {when: "body.name == 'invalid_idempotent_request'", accepted: true}
   - {when: "body.name == 'concurrent_idempotent_requests'", unknown: body.message}
   - {when: "body.message.startsWith('Invalid `to` field')", address_is_bad: body.message}
+  - {when: "!from_is_default && body.message.matches('domain is not verified|not authorized to send emails from')", refused: body.message}
+  - {when: "body.message.contains('only send testing emails')", refused: body.message}
   - {when: "status in [401, 403] || body.name in ['daily_quota_exceeded', 'monthly_quota_exceeded']", our_fault: body.message}
   - {when: "body.message.contains('API key')", our_fault: body.message}
   - {when: "status in [400, 422] && has(body.name)", refused: body.message}

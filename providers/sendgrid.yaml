@@ -23,6 +23,9 @@ request:
 answers:
   - {when: status == 202, accepted: "headers['x-message-id']"}
   - {when: "status == 400 && body.errors[0].field == 'personalizations.0.to.0.email'", address_is_bad: "body.errors[0].message"}
+  # A sender that is not verified: the account's own pauses the provider, a template's fails that message.
+  - when: status == 403 && !from_is_default && (body.errors[0].field == 'from' || body.errors[0].message.contains('Sender Identity'))
+    refused: body.errors[0].message
   - {when: "status in [400, 413] && has(body.errors)", refused: "body.errors[0].message"}
   - {when: "status in [401, 403]", our_fault: "body.errors[0].message"}
   - {when: status == 429, throttled: true}
@@ -35,6 +38,8 @@ outcomes:
   events:
     - {when: "item.event in ['processed', 'deferred']", is: accepted}
     - {when: "item.event == 'delivered'", is: delivered}
+    # A temporary failure, a full mailbox, or a refusal of this mail says nothing about the address.
+    - {when: "item.event == 'bounce' && item.status.matches('^(4[.]|5[.]2[.][23]$|5[.][367][.])')", is: undelivered}
     - {when: "item.event == 'bounce' && item.type == 'bounce'", is: bounced}
     - {when: "item.event == 'dropped' && item.reason in ['Bounced Address', 'Invalid']", is: bounced}
     - {when: "item.event in ['bounce', 'dropped']", is: undelivered}
@@ -42,4 +47,4 @@ outcomes:
     - {when: "item.event in ['unsubscribe', 'group_unsubscribe']", is: unsubscribed}
     - {when: "item.event == 'open'", is: opened}
     - {when: "item.event == 'click'", is: clicked}
-  replies: {when: has(item.envelope), from: item.from, id: item.headers, subject: item.subject, text: item.text}
+  replies: {when: has(item.envelope), from: item.from, id: item.headers, subject: item.subject, text: item.text, automatic: item.headers}

@@ -30,7 +30,15 @@ request:
     ConfigurationOverrides: {Tracking: {OpenTrackingEnabled: DISABLED, ClickTrackingEnabled: DISABLED}}
 answers:                                  # "Illegal address" does not say whose: it ends none
   - {when: status == 200, accepted: body.MessageId}
-  - {when: "body.message.contains('quota exceeded') || body.message.contains('is not verified')", our_fault: body.message}
+  - {when: "body.message.contains('quota exceeded')", our_fault: body.message}
+  # SES lists the identities that are not verified or not allowed. They may be a template's sender or, in the sandbox, the recipient.
+  - when: >-
+      from_is_default && body.message.contains('is not verified') &&
+      (body.message.contains(' ' + from_address) || body.message.contains('<' + from_address) || !body.message.contains('@'))
+    our_fault: body.message
+  - {when: "body.message.contains('is not verified') || body.message.contains(':identity/' + to)", refused: body.message}
+  - when: "!from_is_default && (headers['x-amzn-errortype'].contains('MailFromDomainNotVerified') || body.message.contains(':identity/'))"
+    refused: body.message
   - {when: status == 429, throttled: true}
   - {when: "headers['x-amzn-errortype'].contains('BadRequest') || headers['x-amzn-errortype'].contains('MessageRejected')", refused: body.message}
   - {when: "status in [400, 401, 403, 404] && 'x-amzn-errortype' in headers", our_fault: body.message}

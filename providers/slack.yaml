@@ -7,10 +7,9 @@ request:
   auth: {bearer: token}
   headers: {Content-Type: application/json; charset=utf-8}
   json: {channel: "{{ to }}", text: "{{ body_escaped }}", mrkdwn: false, unfurl_links: false, unfurl_media: false}
-answers:
+answers:                                  # no error ends an address: `channel_not_found` also means that the bot was not invited
   - {when: body.ok, accepted: body.ts}
   - {when: "status == 429 || body.error in ['ratelimited', 'rate_limited']", throttled: true}
-  - {when: "body.error in ['channel_not_found', 'is_archived']", address_is_bad: body.error}
   - when: >-
       body.error in ['not_authed', 'invalid_auth', 'token_expired', 'token_revoked', 'account_inactive', 'missing_scope',
       'not_allowed_token_type', 'team_access_not_granted', 'message_limit_exceeded']

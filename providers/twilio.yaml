@@ -13,9 +13,12 @@ request:
     StatusCallback: "{{ callback }}"
 answers:
   - {when: "status in [200, 201]", accepted: body.sid}
-  - {when: "body.code in [21211, 21614]", address_is_bad: body.message}
+  # A number without `+` may only lack its country code.
+  - {when: "body.code in [21211, 21614] && to.startsWith('+')", address_is_bad: body.message}
   - {when: body.code == 21610, opted_out: body.message}
-  - {when: "status in [401, 403, 404] || body.code in [20005, 21212, 21603, 21609]", our_fault: body.message}
+  - {when: "status in [401, 403, 404] || body.code in [20005, 21212, 21603, 21609, 21660, 21661, 21701]", our_fault: body.message}
+  # For a short code or a name, these two may depend on the recipient's country.
+  - {when: "body.code in [21606, 21659] && from.matches('^[+]|^[0-9]{10}')", our_fault: body.message}
   - {when: status == 429 || body.code == 21611, throttled: true}
   - {when: status == 400 && has(body.code), refused: body.message}
   - {when: status >= 500, unknown: true}
@@ -26,13 +29,15 @@ outcomes:
     - {when: "body.MessageStatus in ['accepted', 'queued', 'sending', 'sent']", is: accepted}
     - {when: "body.MessageStatus == 'delivered'", is: delivered}
     - {when: "body.MessageStatus == 'read'", is: opened}
-    - {when: "body.ErrorCode in ['21211', '21614', '30005']", is: bounced}
+    # 30005, an unknown handset, is also a phone without signal.
+    - {when: "body.ErrorCode in ['21211', '21614']", is: bounced}
     - {when: "body.MessageStatus in ['undelivered', 'failed', 'canceled']", is: undelivered}
   replies:
     when: "body.SmsStatus == 'received'"
     from: body.From
     id: body.MessageSid
     text: body.Body
+    keyword: body.OptOutType
     # Twilio answers its own English words, except at short codes.
     confirmed: has(body.OptOutType) || size(body.To) > 6 && word in ['stop', 'stopall', 'unsubscribe', 'end', 'quit', 'revoke', 'optout', 'cancel', 'start', 'unstop', 'help', 'info']
   answer: {content_type: text/xml, body: <Response/>}

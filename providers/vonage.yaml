@@ -3,6 +3,7 @@
 # (`webhook_secret`), or with `?password=` and `webhook_password` at its end.
 channel: sms
 needs: [api_key, api_secret, from]
+needs_country_code: true
 request:
   post: https://rest.nexmo.com/sms/json
   auth: {basic: [api_key, api_secret]}
@@ -17,8 +18,9 @@ answers:                                  # one entry for each part of the text,
   - {when: "body.messages.exists(part, part.status in ['0', '5'])", unknown: true}
   - {when: "body.messages[0].status in ['1', '10']", throttled: true}
   - {when: "body.messages[0].status == '33'", address_is_bad: "body.messages[0]['error-text']"}
-  - {when: "body.messages[0].status in ['4', '8', '9', '11', '14', '15', '32']", our_fault: "body.messages[0]['error-text']"}
-  - {when: "body.messages[0].status in ['2', '3', '6', '7', '12', '22', '23', '29']", refused: "body.messages[0]['error-text']"}
+  - {when: "body.messages[0].status in ['4', '8', '9', '11', '14', '32']", our_fault: "body.messages[0]['error-text']"}
+  # 15, a sender that is not allowed, depends on the recipient's country.
+  - {when: "body.messages[0].status in ['2', '3', '6', '7', '12', '15', '22', '23', '29']", refused: "body.messages[0]['error-text']"}
   - {when: "status in [401, 403]", our_fault: true}
   - {when: status == 429, throttled: true}
   - {when: status >= 500, unknown: true}

@@ -12,9 +12,8 @@ request:
   json: {id: "{{ id }}", title: "{{ title }}", body: "{{ body }}", data: "{{ data }}"}
 answers:
   - {when: "status in [201, 202]", accepted: true}
-  - {when: status == 410, address_is_bad: true}
+  - {when: "status in [404, 410]", address_is_bad: true}
   # Each browser has its own service, and each subscription its own key: what one says pauses nobody else.
-  - {when: "status in [400, 401, 403, 404, 413]", refused: true}
-  - {when: status == 429, throttled: true}
-  - {when: status == 503, retry: true}
+  - {when: "status in [400, 401, 403, 413]", refused: true}
+  - {when: "status in [406, 429, 503]", postponed: true}      # Microsoft's service throttles with 406
   - {when: status >= 500, unknown: true}

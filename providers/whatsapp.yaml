@@ -4,6 +4,7 @@
 channel: whatsapp
 needs: [phone_number_id, token]
 optional: {version: v23.0}
+needs_country_code: true
 request:
   post: "https://graph.facebook.com/{{ version }}/{{ phone_number_id }}/messages"
   auth: {bearer: token}
@@ -27,7 +28,9 @@ answers:                                  # by code: Meta promises no status, an
   - {when: body.error.code == 131050, opted_out: body.error.message}
   - {when: "body.error.code in [4, 80007, 130429]", throttled: true}
   - {when: "body.error.code in [131056]", postponed: body.error.message}
-  - {when: "body.error.code in [0, 3, 10, 33, 190, 368, 131005, 131031, 131037, 131042, 131045, 131048]", our_fault: body.error.message}
+  - {when: "body.error.code in [0, 3, 10, 33, 190, 368, 131005, 131031, 131037, 131042, 131045, 131048, 133010]", our_fault: body.error.message}
+  # The `phone_number_id` is wrong, or the token has no access to it.
+  - {when: body.error.code == 100 && body.error.error_subcode == 33, our_fault: body.error.message}
   - {when: body.error.code >= 200 && body.error.code <= 299, our_fault: body.error.message}
   - {when: "body.error.code in [131016, 131057, 133004]", retry: body.error.message}
   - {when: "status >= 500 || body.error.code in [1, 2, 131000]", unknown: true}
@@ -46,7 +49,10 @@ outcomes:
     - {when: "item.status == 'failed'", is: undelivered}
   replies:
     each: body.entry.changes.value.messages
-    from: item.from
+    # Meta may leave out the number of a user who has a username. If `contacts` lacks it too, the node logs a warning.
+    from: >-
+      has(item.from) ? item.from :
+      body.entry[0].changes[0].value.contacts.filter(contact, contact.user_id == item.from_user_id)[0].wa_id
     id: item.id
     text: [item.text.body, item.button.text, item.interactive.button_reply.title, item.interactive.list_reply.title]
     at: item.timestamp

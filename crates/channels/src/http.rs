@@ -170,7 +170,11 @@ impl HttpProvider {
         }
         let response = self.client.execute(request).await.map_err(|error| match Forbidden::behind(&error) {
             Some(forbidden) => for_good(self.refuse(&forbidden.to_string())),
-            None => lost(&error),
+            None => match lost(&error) {
+                // Each message names its own host, so one that is down says nothing about the others.
+                Outcome::RetryLater { reason, .. } if self.hosts.is_some() => Outcome::Postponed { reason },
+                outcome => outcome,
+            },
         })?;
         let (status, headers) = (response.status(), response.headers().clone());
         let mut body = String::from_utf8_lossy(&read_bounded(response, ANSWER_BYTES_MAX).await).into_owned();

@@ -8,6 +8,7 @@ use baton_model::value::{Fields, Value};
 use crate::answers::{HttpAnswer, Verdict};
 use crate::recipe::{Key, Recipe};
 use crate::request::HttpRequest;
+use crate::variables::OF_ANSWERS;
 
 /// One account at a provider. It has no `Debug`, for the sake of its secrets.
 pub struct Account {
@@ -66,14 +67,21 @@ impl Account {
 
     /// The request for a message, whose fields are its [`variables`](crate::variables); the error says what the message lacks.
     pub fn request(&self, message: &Fields) -> Result<HttpRequest, String> {
-        let value = |name: &String| message.get(name).or_else(|| self.values.get(name)).unwrap_or(&Value::Null);
-        self.recipe.request.fill(&self.recipe.variables.iter().map(value).collect::<Vec<_>>())
+        self.recipe
+            .request
+            .fill(&self.recipe.variables.iter().map(|name| self.variable(name, message)).collect::<Vec<_>>())
     }
 
     /// What the answer to the request for that message means; `None` if no line takes it.
     pub fn verdict(&self, answer: &HttpAnswer, message: &Fields) -> Option<Verdict> {
         let status = Value::Int(answer.status.into());
-        let values = [&status, &answer.headers, &answer.body, message.get("device").unwrap_or(&Value::Null)];
+        let mut values = vec![&status, &answer.headers, &answer.body, message.get("device").unwrap_or(&Value::Null)];
+        let of_request = self.recipe.variables.iter().filter(|name| !OF_ANSWERS.contains(&name.as_str()));
+        values.extend(of_request.map(|name| self.variable(name, message)));
         self.recipe.answers.iter().find_map(|line| line.verdict(&values))
+    }
+
+    fn variable<'v>(&'v self, name: &str, message: &'v Fields) -> &'v Value {
+        message.get(name).or_else(|| self.values.get(name)).unwrap_or(&Value::Null)
     }
 }

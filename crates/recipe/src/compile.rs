@@ -3,6 +3,7 @@
 mod outcomes;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use baton_journey::DocumentError;
 use baton_journey::source::deserializer::read_fields;
@@ -10,6 +11,7 @@ use baton_journey::source::node::Node;
 use baton_journey::source::path::Path;
 use baton_journey::source::{Source, yaml};
 use baton_model::catalogue::ChannelKind;
+use baton_model::span::Span;
 use baton_model::value::Value;
 
 use crate::answers::{AnswerLine, Meaning};
@@ -58,6 +60,20 @@ impl Recipe {
     }
 }
 
+/// Whether the provider has idempotency keys, and how long it keeps them.
+fn idempotency(written: &Value) -> Result<(bool, Option<Duration>), String> {
+    match written {
+        Value::Null => Ok((false, None)),
+        Value::Bool(has_keys) => Ok((*has_keys, None)),
+        other => {
+            let span = other.as_str().and_then(|text| text.parse::<Span>().ok()).filter(Span::is_positive);
+            let window = span.and_then(|span| Duration::try_from_secs_f64(span.nominal_seconds()).ok());
+            let expected = "must be `true`, `false`, or how long the provider keeps a key, such as `24h`";
+            window.map(|window| (true, Some(window))).ok_or_else(|| expected.to_owned())
+        }
+    }
+}
+
 /// Collects what is wrong. What returns `None` has said why.
 struct Compiler<'t> {
     tree: &'t Node,
@@ -66,16 +82,19 @@ struct Compiler<'t> {
 
 impl Compiler<'_> {
     fn recipe(&mut self, document: RecipeDocument) -> Option<Recipe> {
-        let RecipeDocument { channel, idempotent, ref platforms, ref hosts, .. } = document;
+        let RecipeDocument { channel, needs_country_code, ref platforms, ref hosts, .. } = document;
         let (mut keys, mut secrets) = self.keys(&document);
         let of_message: Vec<&str> = variables(channel).collect();
         let of_account = keys.keys().map(String::as_str).filter(|key| !of_message.contains(key));
         let names: Vec<&str> = of_message.iter().copied().chain(of_account).collect();
         let request = self.request(&document.request, &names);
-        let variables = names.into_iter().map(str::to_owned).collect();
+        let of_request = names.iter().copied().filter(|name| !OF_ANSWERS.contains(name));
+        let of_answers: Vec<&str> = OF_ANSWERS.into_iter().chain(of_request).collect();
         let path = Path::root().field("answers");
-        let answers: Vec<_> =
-            document.answers.iter().enumerate().filter_map(|(at, line)| self.answer(line, &path.item(at))).collect();
+        let lines = document.answers.iter().enumerate();
+        let answers: Vec<_> = lines.filter_map(|(at, line)| self.answer(line, &path.item(at), &of_answers)).collect();
+        let variables = names.into_iter().map(str::to_owned).collect();
+        let idempotency = self.take(&Path::root().field("idempotent"), idempotency(&document.idempotent));
         self.require(
             document.answers.iter().any(|line| line.accepted.is_some()),
             "answers",
@@ -99,9 +118,13 @@ impl Compiler<'_> {
             "hosts",
             "is for a URL whose host messages say, which needs it: write the hosts that may be asked",
         );
+        let (is_idempotent, idempotency_window) = idempotency?;
         Some(Recipe {
             channel,
-            is_idempotent: idempotent,
+            is_idempotent,
+            idempotency_window,
+            needs_country_code,
+            reserved_data: document.reserved_data,
             platforms: platforms.clone(),
             hosts: hosts.clone(),
             own_tracking: document.own_tracking,
@@ -191,7 +214,7 @@ impl Compiler<'_> {
         })
     }
 
-    fn answer(&mut self, line: &AnswerDocument, path: &Path) -> Option<AnswerLine> {
+    fn answer(&mut self, line: &AnswerDocument, path: &Path, names: &[&str]) -> Option<AnswerLine> {
         let meanings = [
             ("accepted", Meaning::Accepted, &line.accepted),
             ("refused", Meaning::Refused, &line.refused),
@@ -203,7 +226,7 @@ impl Compiler<'_> {
             ("retry", Meaning::Retry, &line.retry),
             ("unknown", Meaning::Unknown, &line.unknown),
         ];
-        let when = self.expression(&line.when, &path.field("when"), &OF_ANSWERS);
+        let when = self.expression(&line.when, &path.field("when"), names);
         let written: Vec<_> =
             meanings.iter().filter_map(|(name, meaning, said)| Some((name, *meaning, said.as_ref()?))).collect();
         let [(name, meaning, said)] = written[..] else {
@@ -212,11 +235,10 @@ impl Compiler<'_> {
         };
         let said = match said {
             Value::Bool(true) => None,
-            Value::String(source) => self.expression(source, &path.field(name), &OF_ANSWERS),
+            Value::String(source) => self.expression(source, &path.field(name), names),
             _ => self.refuse(&path.field(name), "says what is kept of the answer: write an expression, or `true`"),
         };
-        let after =
-            line.after.as_ref().and_then(|after| self.expression(&text(after), &path.field("after"), &OF_ANSWERS));
+        let after = line.after.as_ref().and_then(|after| self.expression(&text(after), &path.field("after"), names));
         Some(AnswerLine { when: when?, meaning, said, after })
     }
 

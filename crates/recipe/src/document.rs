@@ -23,8 +23,13 @@ pub(crate) struct RecipeDocument {
     /// Beside those that `auth` names.
     #[serde(default)]
     pub secrets: Vec<String>,
+    /// A boolean, or how long the provider keeps a key.
     #[serde(default)]
-    pub idempotent: bool,
+    pub idempotent: Value,
+    #[serde(default)]
+    pub needs_country_code: bool,
+    #[serde(default)]
+    pub reserved_data: Vec<String>,
     #[serde(default)]
     pub platforms: Vec<String>,
     #[serde(default)]
@@ -109,6 +114,10 @@ pub(crate) struct RepliesDocument {
     pub at: Option<String>,
     /// The provider has answered the keyword itself.
     pub confirmed: Option<String>,
+    /// The provider's own verdict on the text.
+    pub keyword: Option<String>,
+    /// A condition, or the headers of a mail.
+    pub automatic: Option<String>,
 }
 
 /// What a webhook is answered.

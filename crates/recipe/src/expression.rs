@@ -34,6 +34,12 @@ impl Expression {
         self.value(values).is_some_and(|value| *value == Value::Bool(true))
     }
 
+    /// Whether it mentions that variable. A word in a string literal counts too.
+    pub(crate) fn names(&self, variable: &str) -> bool {
+        let paths = self.source().split(|letter: char| !letter.is_alphanumeric() && !"_.".contains(letter));
+        paths.filter_map(|path| path.split('.').next()).any(|root| root == variable)
+    }
+
     pub(crate) fn source(&self) -> &str {
         self.0.source()
     }

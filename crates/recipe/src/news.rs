@@ -1,18 +1,19 @@
 //! What a webhook of a provider tells: what became of messages, and what customers wrote.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
-use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use baton_model::address::{Address, AddressKind};
 use baton_model::send::MessageStatus;
 use baton_model::value::Value;
-use baton_source::instant;
+use baton_source::{Signed, instant};
 use jiff::Timestamp;
-use ring::digest::{SHA256, digest};
+use jiff::fmt::rfc2822::DateTimeParser;
 
 use crate::account::Account;
 use crate::document::ReceiptDocument;
 use crate::expression::Expression;
+use crate::recipe::Recipe;
+use crate::reply::{Replies, Reply};
 use crate::verify::{Disbelief, Proof, Trust, Webhook};
 
 /// All that one webhook tells.
@@ -24,6 +25,8 @@ pub struct News {
     pub replies: Vec<Reply>,
     /// How many items say nothing that the recipe asks for, or nothing about a message of ours.
     pub ignored: usize,
+    /// How many replies have a text but no sender address. They reach no customer, even if they are an opt-out.
+    pub without_sender: usize,
     /// What an operator has to open before more comes.
     pub subscribe_url: Option<String>,
 }
@@ -48,23 +51,6 @@ pub enum Named {
     Reference(String),
     /// By its own id.
     Id(String),
-}
-
-/// What somebody wrote.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reply {
-    /// Who.
-    pub from: Address,
-    /// The same each time that the provider tells of it.
-    pub id: String,
-    /// Empty if it has none, as a picture.
-    pub text: String,
-    /// Of a mail.
-    pub subject: Option<String>,
-    /// When, if the provider says.
-    pub at: Option<Timestamp>,
-    /// If it is a keyword, the provider has answered it.
-    pub is_confirmed: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -92,19 +78,6 @@ pub(crate) struct EventLine {
     pub detail: Option<Expression>,
 }
 
-#[derive(Debug, Clone)]
-pub(crate) struct Replies {
-    pub kind: AddressKind,
-    pub each: Each,
-    pub when: Option<Expression>,
-    pub from: Expression,
-    pub id: Option<Expression>,
-    pub text: Vec<Expression>,
-    pub subject: Option<Expression>,
-    pub at: Option<Expression>,
-    pub confirmed: Option<Expression>,
-}
-
 impl Account {
     /// Whether the provider tells anything later.
     pub fn has_webhook(&self) -> bool {
@@ -126,14 +99,28 @@ impl Account {
     pub fn news(&self, webhook: &Webhook<'_>, now: Timestamp) -> Result<News, Disbelief> {
         let outcomes = self.recipe.outcomes.as_ref().ok_or(Disbelief::NoWebhook)?;
         let trust = self.believe(&outcomes.proofs, webhook, now)?;
+        outcomes.news(webhook, trust)
+    }
+}
+
+impl Recipe {
+    /// What a webhook would tell if it were verified. If the request sends `callback`, it counts as a call to such an address.
+    pub fn unverified_news(&self, headers: &BTreeMap<String, String>, body: &[u8]) -> Result<News, Disbelief> {
+        let reference = self.request.names("callback").then_some("(of the callback URL)");
+        let webhook = Webhook { signed: Signed { url: "", headers, body }, reference, password: None };
+        self.outcomes.as_ref().ok_or(Disbelief::NoWebhook)?.news(&webhook, Trust::Provider)
+    }
+}
+
+impl Outcomes {
+    fn news(&self, webhook: &Webhook<'_>, trust: Trust) -> Result<News, Disbelief> {
         let body = webhook.body().map_err(Disbelief::Unreadable)?;
         let headers = webhook.signed.headers.iter().map(|(name, text)| (name.clone(), Value::from(text.as_str())));
         let (headers, reference) = (Value::Map(headers.collect()), webhook.reference.map_or(Value::Null, Value::from));
         let mut news = News::default();
-        for item in outcomes.each.items(&body) {
+        for item in self.each.items(&body) {
             let values = [&body, &headers, &reference, &*item];
-            let report =
-                outcomes.events.iter().find(|line| line.when.holds(&values)).and_then(|line| line.report(&values));
+            let report = self.line(&values).and_then(|line| line.report(&values));
             match (report, webhook.reference.filter(|_| trust == Trust::OneMessage)) {
                 (Some(report), Some(only)) => {
                     news.reports.push(Report { message: Named::Reference(only.to_owned()), ..report });
@@ -143,21 +130,48 @@ impl Account {
             }
         }
         if trust == Trust::Provider {
-            for (replies, item) in outcomes
-                .replies
-                .iter()
-                .flat_map(|replies| replies.each.items(&body).into_iter().map(move |item| (replies, item)))
-            {
-                news.replies.extend(replies.reply([&body, &headers, &reference, &item]));
-            }
+            self.add_replies([&body, &headers, &reference], &mut news);
             news.subscribe_url =
-                outcomes.subscribe_url.as_ref().and_then(|url| url.text(&[&body, &headers, &reference, &body]));
-        }
-        if outcomes.replies.as_ref().is_some_and(|replies| replies.each == outcomes.each) {
-            // They were no reports.
-            news.ignored = news.ignored.saturating_sub(news.replies.len());
+                self.subscribe_url.as_ref().and_then(|url| url.text(&[&body, &headers, &reference, &body]));
         }
         Ok(news)
+    }
+
+    fn line(&self, values: &[&Value]) -> Option<&EventLine> {
+        self.events.iter().find(|line| line.when.holds(values))
+    }
+
+    /// Without an `each` of its own, `replies` reads the body, and if that is no reply, the items of `outcomes`. The body comes first
+    /// because some providers wrap their reports but not their replies.
+    fn add_replies(&self, [body, headers, reference]: [&Value; 3], news: &mut News) {
+        let Some(replies) = &self.replies else { return };
+        let whole = Each(Vec::new());
+        let first = replies.each.as_ref().unwrap_or(&whole);
+        let inherited = (replies.each.is_none() && self.each != whole).then_some(&self.each);
+        for each in [first].into_iter().chain(inherited) {
+            news.without_sender = 0;
+            for item in each.items(body) {
+                let values = [body, headers, reference, &*item];
+                let is_reply = match &replies.when {
+                    Some(when) => when.holds(&values),
+                    // Reports often have a `from` too.
+                    None => each == first || self.line(&values).is_none(),
+                };
+                if is_reply {
+                    match replies.reply(values) {
+                        Some(reply) => news.replies.push(reply),
+                        None => news.without_sender += usize::from(!replies.text(&values).is_empty()),
+                    }
+                }
+            }
+            if *each == self.each {
+                // They were no reports.
+                news.ignored = news.ignored.saturating_sub(news.replies.len());
+            }
+            if !news.replies.is_empty() {
+                return;
+            }
+        }
     }
 }
 
@@ -201,38 +215,9 @@ impl EventLine {
     }
 }
 
-impl Replies {
-    fn reply(&self, values: [&Value; 4]) -> Option<Reply> {
-        if self.when.as_ref().is_some_and(|when| !when.holds(&values)) {
-            return None;
-        }
-        let text = |expression: &Option<Expression>| expression.as_ref()?.text(&values);
-        let from = self.from.text(&values)?;
-        // `Ada <ada@example.org>`
-        let from = from.rsplit_once('<').map_or(from.as_str(), |(_, address)| address.trim_end().trim_end_matches('>'));
-        let [body, headers, reference, item] = values;
-        let written =
-            self.text.iter().filter_map(|text| text.text(&values)).find(|text| !text.is_empty()).unwrap_or_default();
-        let word = Value::String(written.trim().to_lowercase());
-        Some(Reply {
-            from: Address::new(self.kind, from)?,
-            id: name(&text(&self.id).unwrap_or_else(|| item.to_string())),
-            text: written,
-            subject: text(&self.subject),
-            at: time(self.at.as_ref(), &values),
-            is_confirmed: self
-                .confirmed
-                .as_ref()
-                .is_some_and(|confirmed| confirmed.holds(&[body, headers, reference, item, &word])),
-        })
-    }
-}
-
-fn time(at: Option<&Expression>, values: &[&Value]) -> Option<Timestamp> {
-    instant(&*at?.value(values)?)
-}
-
-/// Short, whatever the provider's ids are like.
-fn name(id: &str) -> String {
-    BASE64_URL_SAFE_NO_PAD.encode(&digest(&SHA256, id.as_bytes()).as_ref()[..18])
+/// The time that an expression gives: anything that a source takes as a timestamp, or an RFC 2822 date as in a mail.
+pub(crate) fn time(at: Option<&Expression>, values: &[&Value]) -> Option<Timestamp> {
+    const RFC_2822: DateTimeParser = DateTimeParser::new().relaxed_weekday(true);
+    let value = at?.value(values)?;
+    instant(&value).or_else(|| RFC_2822.parse_timestamp(value.as_str()?.trim()).ok())
 }

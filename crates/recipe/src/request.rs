@@ -40,6 +40,12 @@ pub(crate) enum Encoding {
 }
 
 impl RequestShape {
+    /// Whether the URL, a header or the body mentions that variable.
+    pub(crate) fn names(&self, variable: &str) -> bool {
+        let mut shapes = self.headers.iter().map(|(_, shape)| shape).chain(self.body.iter().map(|(_, shape)| shape));
+        self.url.names(variable) || shapes.any(|shape| shape.names(variable))
+    }
+
     /// The request; the error says what this message lacks.
     pub(crate) fn fill(&self, values: &[&Value]) -> Result<HttpRequest, String> {
         let url = self.url.text(values, in_url).ok_or("a value of the URL is missing, or is `.` or `..`")?;

@@ -52,6 +52,10 @@ impl Text {
         }
     }
 
+    pub(crate) fn names(&self, variable: &str) -> bool {
+        self.0.iter().any(|piece| matches!(piece, Piece::Computed(expression) if expression.names(variable)))
+    }
+
     /// The expressions before the path of a URL.
     pub(crate) fn of_origin(&self) -> impl Iterator<Item = &Expression> {
         let before_path =
@@ -91,6 +95,16 @@ pub(crate) enum Shape {
 }
 
 impl Shape {
+    /// Whether one of its values mentions that variable.
+    pub(crate) fn names(&self, variable: &str) -> bool {
+        match self {
+            Self::Literal(_) => false,
+            Self::Text(text) => text.names(variable),
+            Self::List(shapes) => shapes.iter().any(|shape| shape.names(variable)),
+            Self::Object { fields, .. } => fields.iter().any(|(_, shape)| shape.names(variable)),
+        }
+    }
+
     /// Its value. A list or an object of which nothing is left is none.
     pub(crate) fn value(&self, values: &[&Value]) -> Option<Value> {
         match self {

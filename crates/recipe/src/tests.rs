@@ -1,5 +1,7 @@
 //! Small recipes, and what comes of them.
 
+mod providers;
+mod replies;
 mod webhooks;
 
 use std::collections::BTreeMap;
@@ -25,6 +27,42 @@ fn every_recipe_that_the_binary_has_is_right() {
     for (name, text) in built_in() {
         let faults = Recipe::read(name, text).err().unwrap_or_default();
         assert_eq!(faults.iter().map(ToString::to_string).collect::<Vec<_>>(), [""; 0]);
+        assert_eq!(Recipe::read(name, text).unwrap().warnings(), [""; 0], "{name}");
+    }
+}
+
+#[test]
+fn idempotency_keys_may_have_a_lifetime() {
+    let stated = |line: &str| {
+        let recipe =
+            Recipe::read("r.yaml", &format!("{HEAD}{ANSWERS}request: {{post: 'https://a.example'}}\n{line}")).unwrap();
+        (recipe.is_idempotent, recipe.idempotency_window.map(|window| window.as_secs()))
+    };
+    assert_eq!([stated(""), stated("idempotent: false")], [(false, None); 2]);
+    assert_eq!(stated("idempotent: true"), (true, None));
+    assert_eq!(stated("idempotent: 30m"), (true, Some(1_800)));
+    assert_eq!(stated("idempotent: 2d"), (true, Some(172_800)));
+}
+
+#[test]
+fn outcomes_that_can_match_nothing_are_warned_of() {
+    let events = "events: [{when: 'true', is: delivered}]";
+    for (sent, outcomes, warning) in [
+        ("to", format!("verify: password, {events}"), Some("can match no message")),
+        ("data.ref", format!("verify: password, ref: item.r, {events}"), Some("can match no message")),
+        ("ref", format!("verify: password, {events}"), Some("can match no message")),
+        ("ref_parts[0]", format!("verify: password, ref: item.r, {events}"), None),
+        ("callback", format!("verify: callback, {events}"), None),
+        ("to", format!("verify: password, id: item.id, {events}"), None),
+        ("to", format!("verify: callback, id: item.id, {events}"), Some("every webhook is refused")),
+        ("callback", "verify: callback, replies: {from: item.from}".to_owned(), Some("never proves a reply")),
+        ("to", "verify: password".to_owned(), Some("without `events` or `replies`")),
+    ] {
+        let request = format!("request: {{post: 'https://a.example', json: {{a: ['{{{{ {sent} }}}}']}}}}");
+        let warnings =
+            Recipe::read("r.yaml", &format!("{HEAD}{ANSWERS}{request}\noutcomes: {{{outcomes}}}")).unwrap().warnings();
+        assert_eq!(warnings.len(), usize::from(warning.is_some()), "{sent}, {outcomes}: {warnings:?}");
+        assert!(warning.is_none_or(|part| warnings[0].contains(part)), "{sent}, {outcomes}: {warnings:?}");
     }
 }
 
@@ -90,6 +128,9 @@ fn a_mistake_is_told_with_its_place_and_what_to_write() {
         ("[token]", "[token, body]", "needs: has `body`"),
         ("channel: sms", "channel: push", "platforms: is for `channel: push`"),
         ("accepted: body.id", "accepted: body.id, refused: true", "answers[0]: means one thing"),
+        ("answers:", "idempotent: soon\nanswers:", "idempotent: must be `true`, `false`, or how long"),
+        ("answers:", "idempotent: 0h\nanswers:", "idempotent: must be"),
+        ("answers:", "outcomes: {verify: {signature: rsa, header: a}}\nanswers:", "`ed25519`"),
         ("accepted:", "refused:", "answers: has no line with `accepted`"),
         ("answers:", "outcomes: {verify: md5}\nanswers:", "outcomes.verify: `md5` is not known"),
         ("answers:", "outcomes: {verify: []}\nanswers:", "outcomes.verify: is empty"),

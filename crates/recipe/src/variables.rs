@@ -4,15 +4,17 @@ use baton_model::catalogue::ChannelKind;
 
 const OF_ALL: [&str; 7] = ["id", "uuid", "category", "to", "ref", "ref_parts", "callback"];
 
-const OF_MAILS: [&str; 10] = [
+const OF_MAILS: [&str; 12] = [
     "from",
     "from_address",
     "from_name",
     "from_ascii",
+    "from_is_default",
     "reply_to",
     "reply_to_address",
     "subject",
     "text",
+    "text_as_html",
     "html",
     "unsubscribe_url",
 ];
@@ -20,7 +22,7 @@ const OF_MAILS: [&str; 10] = [
 const OF_NOTES: [&str; 9] =
     ["to_digits", "title", "body", "body_escaped", "is_gsm", "data", "data_texts", "held", "device"];
 
-/// Those of `answers`.
+/// Those of `answers`, which also see the variables of the request that have other names.
 pub(crate) const OF_ANSWERS: [&str; 4] = ["status", "headers", "body", "device"];
 
 /// Those of `outcomes`. `ref` is that of the callback address.

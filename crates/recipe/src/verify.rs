@@ -27,7 +27,7 @@ pub struct Webhook<'a> {
     pub signed: Signed<'a>,
     /// The `ref` at the end of its path, if this cluster made it.
     pub reference: Option<&'a str>,
-    /// That of HTTP's basic authentication.
+    /// The password of basic authentication, or a bearer token.
     pub password: Option<&'a str>,
 }
 
@@ -56,10 +56,11 @@ pub(crate) enum Proof {
     Mailgun,
     /// HMAC-SHA-256 of the fields, among them.
     Vonage,
-    /// A signature as [`Proof::Hmac`], and the password in a handshake.
+    /// A signature as [`Proof::Signature`], and the password in a handshake.
     Meta(Scheme),
-    Hmac(Scheme),
-    /// By basic authentication, or as `password` in the query.
+    /// An HMAC or Ed25519 signature in a header.
+    Signature(Scheme),
+    /// By basic authentication, as a bearer token, or as `password` in the query.
     Password,
     /// It came to the address that only this message was given.
     Callback,
@@ -80,12 +81,14 @@ impl Proof {
             "mailgun" => Self::Mailgun,
             "vonage" => Self::Vonage,
             "meta" => Self::Meta(Scheme::named(name)?),
-            "svix" | "standard_webhooks" => Self::Hmac(Scheme::named(name)?),
-            "password" => Self::Password,
+            "svix" | "standard_webhooks" => Self::Signature(Scheme::named(name)?),
+            "password" | "bearer" => Self::Password,
             "callback" => Self::Callback,
             _ => {
-                let known = "`callback`, `password`, `mailgun`, `meta`, `sendgrid`, `standard_webhooks`, `svix`, `twilio`, `vonage`";
-                return Err(format!("`{name}` is not known: write one of {known}, or `{{hmac: sha256, header: ..}}`"));
+                let known = "`bearer`, `callback`, `password`, `mailgun`, `meta`, `sendgrid`, `standard_webhooks`, `svix`, `twilio`, `vonage`";
+                return Err(format!(
+                    "`{name}` is not known: write one of {known}, `{{hmac: sha256, header: ..}}` or `{{signature: ed25519, header: ..}}`"
+                ));
             }
         })
     }
@@ -94,7 +97,7 @@ impl Proof {
     pub(crate) fn keys(&self) -> &'static [&'static str] {
         match self {
             Self::Twilio => &[TOKEN],
-            Self::Sendgrid | Self::Mailgun | Self::Vonage | Self::Hmac(_) => &[SECRET],
+            Self::Sendgrid | Self::Mailgun | Self::Vonage | Self::Signature(_) => &[SECRET],
             Self::Meta(_) => &[SECRET, PASSWORD],
             Self::Password => &[PASSWORD],
             Self::Callback => &[],
@@ -111,13 +114,14 @@ impl Proof {
             Self::Sendgrid => unless(sendgrid(webhook, secret).is_some(), "the signature"),
             Self::Mailgun => unless(mailgun(webhook, secret).is_some(), "the signature"),
             Self::Vonage => unless(vonage(webhook, secret).is_some(), "the signature"),
-            Self::Meta(scheme) | Self::Hmac(scheme) => scheme
+            Self::Meta(scheme) | Self::Signature(scheme) => scheme
                 .verify(webhook.signed, &[secret], now)
                 .map(|()| Trust::Provider)
                 .map_err(|error| error.to_string()),
             Self::Password => {
-                let given = webhook.password.map(str::to_owned).or_else(|| webhook.parameter("password"));
-                unless(given.is_some_and(|given| is_same(&given, secret)), "the password")
+                // A proxy may add an `Authorization` header of its own.
+                let given = [webhook.password.map(str::to_owned), webhook.parameter("password")];
+                unless(given.iter().flatten().any(|given| is_same(given, secret)), "the password")
             }
             Self::Callback => {
                 unless(webhook.reference.is_some(), "the end of the callback address").map(|_| Trust::OneMessage)
@@ -157,7 +161,10 @@ impl Account {
             Proof::Sendgrid if public_point(secret).is_none() => {
                 Err(AccountError::new(SECRET, "is no public key: write the verification key of the signed webhook"))
             }
-            Proof::Hmac(scheme) if !scheme.takes(secret) => {
+            Proof::Signature(scheme) if scheme.is_ed25519() && !scheme.takes(secret) => {
+                Err(AccountError::new(SECRET, "is not an Ed25519 public key: write its 32 bytes in base64 or hex"))
+            }
+            Proof::Signature(scheme) if !scheme.takes(secret) => {
                 Err(AccountError::new(SECRET, "is not `whsec_` and base64"))
             }
             _ => Ok(()),
@@ -197,9 +204,22 @@ fn twilio(webhook: &Webhook<'_>, token: &str) -> Option<()> {
     let mut fields: Vec<_> = form_urlencoded::parse(webhook.signed.body).collect();
     fields.sort();
     fields.dedup();
-    let signed = fields.iter().fold(webhook.signed.url.to_owned(), |signed, (name, value)| signed + name + value);
+    let form = fields.iter().fold(String::new(), |signed, (name, value)| signed + name + value);
     let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, token.as_bytes());
-    hmac::verify(&key, signed.as_bytes(), &webhook.base64("x-twilio-signature")?).ok()
+    let signature = webhook.base64("x-twilio-signature")?;
+    let signs_url = |url: &str| hmac::verify(&key, [url, &form].concat().as_bytes(), &signature).ok();
+    // Twilio signs the URL sometimes with its port and sometimes without.
+    signs_url(webhook.signed.url).or_else(|| signs_url(&with_port_toggled(webhook.signed.url)?))
+}
+
+/// The URL without its port, or with the default port of its scheme if it has none.
+fn with_port_toggled(url: &str) -> Option<String> {
+    let (scheme, rest) = url.split_once("://")?;
+    let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    Some(match authority.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()) {
+        Some((host, _)) => format!("{scheme}://{host}{path}"),
+        None => format!("{scheme}://{authority}:{}{path}", if scheme == "https" { 443 } else { 80 }),
+    })
 }
 
 fn sendgrid(webhook: &Webhook<'_>, public_key: &str) -> Option<()> {

@@ -26,7 +26,7 @@ pub use customers::{Customers, Way};
 pub use document::{SchemeDocument, SourceDocument};
 pub use line::{Draft, Gap, instant};
 pub use mapping::{ItemPlace, Left, Mapped, Unreadable};
-pub use signature::{Scheme, SignatureError, Signed, header_name};
+pub use signature::{Ed25519Document, Scheme, SignatureError, Signed, header_name};
 pub use source::{BrokerKind, Origin, Signature, Source, Start, Topic};
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Whether a request was signed by who has the secret: an HMAC over its raw bytes, and a timestamp against replays.
+//! Verifies the signature of a request: an HMAC or Ed25519 over its raw bytes, and a timestamp against replays.
 
 mod over;
 
@@ -6,8 +6,10 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
+use baton_model::span::Span;
 use baton_model::value::Value;
 use jiff::{SignedDuration, Timestamp};
+use ring::signature::{ED25519, ED25519_PUBLIC_KEY_LEN, UnparsedPublicKey};
 use ring::{digest, hmac};
 
 use crate::document::SchemeDocument;
@@ -27,7 +29,8 @@ const TIMESTAMP_NAMES: [&str; 2] = ["t=", "ts="];
 /// How a sender signs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scheme {
-    hash: Hash,
+    /// The hash of an HMAC; `None` for Ed25519, where the secret is the sender's public key.
+    hash: Option<Hash>,
     over: Vec<Piece>,
     header: String,
     prefix: String,
@@ -55,6 +58,34 @@ pub(crate) enum Encoding {
     Hex,
     /// In either alphabet.
     Base64,
+}
+
+/// An Ed25519 signature as a recipe describes it. All fields but `signature` are those of [`SchemeDocument`].
+#[derive(Debug, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Ed25519Document {
+    #[serde(rename = "signature")]
+    _algorithm: Asymmetric,
+    header: String,
+    over: Option<String>,
+    #[serde(default)]
+    prefix: String,
+    #[serde(default)]
+    encoding: Encoding,
+    timestamp: Option<String>,
+    tolerance: Option<Span>,
+}
+
+#[derive(Debug, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Asymmetric {
+    Ed25519,
+}
+
+/// What verifies a signature.
+enum Key {
+    Hmac(Box<hmac::Key>),
+    Ed25519(Vec<u8>),
 }
 
 /// What of a request may be signed.
@@ -115,7 +146,7 @@ impl Scheme {
             return Err(format!("`{name}` is not known: write one of `{names}`, or `{{hmac: sha256, header: ..}}`"));
         };
         Ok(Self {
-            hash,
+            hash: Some(hash),
             over: over::parse(over)?,
             header: header.to_owned(),
             prefix: prefix.to_owned(),
@@ -138,15 +169,22 @@ impl Scheme {
             return Err(("tolerance", "is no time on the clock: write minutes or hours, such as `5m`".to_owned()));
         }
         Ok(Self {
-            hash: *hmac,
+            hash: Some(*hmac),
             over,
             header: header_name(header).map_err(|message| ("header", message))?,
             prefix: prefix.clone(),
             encoding: *encoding,
             timestamp: timestamp.as_deref().map(header_name).transpose().map_err(|message| ("timestamp", message))?,
-            tolerance: tolerance.as_ref().map_or(TOLERANCE, baton_model::span::Span::clock),
+            tolerance: tolerance.as_ref().map_or(TOLERANCE, Span::clock),
             is_secret_encoded: false,
         })
+    }
+
+    /// An Ed25519 scheme that a recipe describes; the error names its field.
+    pub fn of_ed25519(document: Ed25519Document) -> Result<Self, (&'static str, String)> {
+        let Ed25519Document { header, over, prefix, encoding, timestamp, tolerance, .. } = document;
+        let as_hmac = SchemeDocument { hmac: Hash::Sha512, header, over, prefix, encoding, timestamp, tolerance };
+        Ok(Self { hash: None, ..Self::of(&as_hmac)? })
     }
 
     /// Whether one of the secrets has signed the request, and not long from `now`. It takes the same time wherever a signature differs.
@@ -166,10 +204,15 @@ impl Scheme {
         }
         let tags = elements(signatures).filter_map(|element| self.encoding.decode(element.strip_prefix(&self.prefix)?));
         let tags: Vec<Vec<u8>> = tags.take(SIGNATURES_MAX).collect();
-        let has_signed = |key: hmac::Key| {
-            // Signed once, whatever the number of tags; a second HMAC compares in constant time.
-            let expected = hmac::sign(&key, hmac::sign(&key, &message).as_ref());
-            tags.iter().any(|tag| hmac::verify(&key, tag, expected.as_ref()).is_ok())
+        let has_signed = |key| match key {
+            Key::Hmac(key) => {
+                // Signed once, whatever the number of tags; a second HMAC compares in constant time.
+                let expected = hmac::sign(&key, hmac::sign(&key, &message).as_ref());
+                tags.iter().any(|tag| hmac::verify(&key, tag, expected.as_ref()).is_ok())
+            }
+            Key::Ed25519(key) => {
+                tags.iter().any(|tag| UnparsedPublicKey::new(&ED25519, &key).verify(&message, tag).is_ok())
+            }
         };
         if !secrets.iter().filter_map(|secret| self.key(secret)).any(has_signed) {
             return Err(SignatureError::Wrong(self.header.clone()));
@@ -185,6 +228,11 @@ impl Scheme {
     /// Whether a secret can sign at all.
     pub fn takes(&self, secret: &str) -> bool {
         self.key(secret).is_some()
+    }
+
+    /// Whether its secret is an Ed25519 public key.
+    pub fn is_ed25519(&self) -> bool {
+        self.hash.is_none()
     }
 
     /// What tells a request from every other one and stays when it is sent again: the hash of its body, and of the headers that its sender
@@ -220,8 +268,13 @@ impl Scheme {
             .ok_or_else(|| SignatureError::NoTimestamp(name.clone()))
     }
 
-    fn key(&self, secret: &str) -> Option<hmac::Key> {
-        let algorithm = match self.hash {
+    fn key(&self, secret: &str) -> Option<Key> {
+        let Some(hash) = self.hash else {
+            let mut decoded =
+                [Encoding::Hex, Encoding::Base64].into_iter().filter_map(|form| form.decode(secret.trim()));
+            return decoded.find(|key| key.len() == ED25519_PUBLIC_KEY_LEN).map(Key::Ed25519);
+        };
+        let algorithm = match hash {
             Hash::Sha1 => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
             Hash::Sha256 => hmac::HMAC_SHA256,
             Hash::Sha384 => hmac::HMAC_SHA384,
@@ -229,7 +282,7 @@ impl Scheme {
         };
         let encoded = || Encoding::Base64.decode(secret.strip_prefix("whsec_").unwrap_or(secret));
         let bytes = if self.is_secret_encoded { encoded()? } else { secret.as_bytes().to_vec() };
-        (!bytes.is_empty()).then(|| hmac::Key::new(algorithm, &bytes))
+        (!bytes.is_empty()).then(|| Key::Hmac(Box::new(hmac::Key::new(algorithm, &bytes))))
     }
 }
 

@@ -118,7 +118,7 @@ impl Trial<'_> {
                     (json!({"alg": "ES256", "kid": "ABC123DEFG"}), &json!("DEF123GHIJ"))
                 );
                 assert_eq!(asked.headers["apns-id"].split('-').map(str::len).collect::<Vec<_>>(), [8, 4, 4, 4, 12]);
-                assert_eq!(asked.headers["apns-id"].replace('-', ""), message.id);
+                assert_eq!(asked.headers["apns-id"].split_at(8).0, &message.id[..8]);
             }
             "webpush" => {
                 let [_, claims] = pair.verified(said.strip_prefix("vapid t=").unwrap().split_once(", k=").unwrap().0);
@@ -143,7 +143,7 @@ impl Trial<'_> {
         }
     }
 
-    /// `WhatsApp` and SES have no answer that says that an address is bad.
+    /// `WhatsApp`, Slack and SES have no answer that says that an address is bad.
     async fn is_refused(&self) {
         for (case, expected, is_reached) in
             [("refused", "failed provider", true), ("bad_address", "failed unreachable", false)]
@@ -159,9 +159,12 @@ impl Trial<'_> {
         let slow = Told { after: Duration::from_millis(700), ..self.account.answer("accepted").unwrap() };
         let (message, asked) = self.send("slow", [slow]).await;
         assert_eq!((fate(&message).as_str(), asked.len()), ("accepted", 1), "{message:?}");
-        // More often than a message is attempted.
-        let (message, asked) = self.send("throttled", vec![self.account.answer("throttled").unwrap(); 2]).await;
-        assert_eq!((fate(&message).as_str(), asked.len()), ("accepted", 3), "{message:?}");
+        // Throttling costs no attempt, so it may happen as often as a message has attempts.
+        for (case, times) in [("throttled", 2), ("postponed", 1)] {
+            let Some(answer) = self.account.answer(case) else { continue };
+            let (message, asked) = self.send(case, vec![answer; times]).await;
+            assert_eq!((fate(&message).as_str(), asked.len()), ("accepted", times + 1), "{message:?}");
+        }
     }
 
     async fn leaves_doubt(&self) {

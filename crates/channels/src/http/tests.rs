@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_ports::channel::{Email, Rendered};
+use baton_ports::channel::{Email, Note, Rendered};
 use baton_recipe::Recipe;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -142,4 +142,76 @@ fn a_message_has_the_variables_that_recipes_can_name() {
         let message = variables::of(&delivery, &account, Some(reference)).unwrap();
         assert!(message.len() > 10 && message.keys().all(|name| known.contains(&name.as_str())), "{message:?}");
     }
+}
+
+fn built_in(name: &str, keys: &[&str]) -> Account {
+    let (_, text) = baton_recipe::built_in().into_iter().find(|(known, _)| *known == name).unwrap();
+    let given = keys.iter().map(|key| (*key, "Shop <Hello@shop.example>")).collect();
+    Account::new(Recipe::read(name, text).unwrap(), &given).unwrap()
+}
+
+fn note(change: impl FnOnce(&mut Note)) -> Delivery {
+    let mut delivery = testing::note(1, 1);
+    let Rendered::Note(note) = &mut delivery.message else { panic!("it is a note") };
+    change(note);
+    delivery
+}
+
+#[test]
+fn a_national_number_is_not_sent_where_it_would_be_read_as_international() {
+    for (account, national) in [
+        (built_in("vonage", &["api_key", "api_secret", "from"]), None),
+        (built_in("infobip", &["api_key", "from"]), None),
+        (built_in("whatsapp", &["phone_number_id", "token"]), None),
+        (built_in("twilio", &["account", "token", "from"]), Some("2025550123")),
+    ] {
+        let to = |written: &str| variables::of(&note(|note| note.to = written.to_owned()), &account, None);
+        assert_eq!(to("001 202 555 0123").unwrap().get("to").unwrap().as_str(), Some("+12025550123"));
+        match to("(202) 555-0123") {
+            Ok(message) => assert_eq!(message.get("to").unwrap().as_str(), national),
+            Err(Outcome::FailedForGood { reason }) => assert!(national.is_none() && reason.contains("default_country")),
+            Err(other) => panic!("{other:?}"),
+        }
+    }
+}
+
+#[test]
+fn reserved_keys_are_left_out_of_the_data() {
+    let fcm = built_in("fcm", &["project", "service_account"]);
+    let sent = |names: &[&str]| {
+        let delivery = note(|note| note.data = names.iter().map(|name| ((*name).to_owned(), "1".into())).collect());
+        let body = fcm.request(&variables::of(&delivery, &fcm, None).unwrap()).unwrap().body;
+        serde_json::from_str::<serde_json::Value>(&body).unwrap()["message"]["data"].to_string()
+    };
+    assert_eq!(sent(&["from", "from_city", "message_type", "google.a", "gcm_b"]), r#"{"from_city":"1"}"#);
+    assert_eq!(sent(&["from"]), "null");
+}
+
+#[test]
+fn a_mail_has_a_valid_uuid_its_text_as_html_and_the_origin_of_its_sender() {
+    let account = built_in("resend", &["api_key", "from"]);
+    let of = |send, from: Option<&str>, name: &str| {
+        let mut delivery = testing::email(send, 1);
+        let Rendered::Email(email) = &mut delivery.message else { panic!("it is a mail") };
+        (email.from, email.text) = (from.map(str::to_owned), Some("<a> & b\r\nc".to_owned()));
+        variables::of(&delivery, &account, None).unwrap().get(name).unwrap().clone()
+    };
+    assert_eq!(of(0, None, "uuid").as_str(), Some("00000000-0000-4000-8000-000000000000"));
+    assert_eq!(of(u128::MAX, None, "uuid").as_str(), Some("ffffffff-ffff-4fff-bfff-ffffffffffff"));
+    assert_eq!(of(1, None, "text_as_html").as_str(), Some("<html><body>&lt;a&gt; &amp; b<br>\nc</body></html>"));
+    for (from, expected) in
+        [(None, true), (Some("News <hello@shop.example>"), true), (Some("news@shop.example"), false)]
+    {
+        assert_eq!(of(1, from, "from_is_default"), expected.into(), "{from:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_host_that_is_down_does_not_count_against_the_other_hosts() {
+    let (origin, ended) = server(&[]).await;
+    ended.await.unwrap();
+    let mut provider = provider("sms", &format!("{{post: '{origin}'}}"), &[]).unwrap();
+    provider.hosts = Some(vec![origin]);
+    let outcome = provider.deliver(testing::note(1, 1)).await;
+    assert!(matches!(outcome, Outcome::Postponed { .. }), "{outcome:?}");
 }

@@ -14,8 +14,9 @@ use baton_source::Scheme;
 use super::Compiler;
 use crate::document::{EventDocument, OutcomesDocument, RepliesDocument};
 use crate::expression::Expression;
-use crate::news::{Each, EventLine, Outcomes, Replies};
+use crate::news::{Each, EventLine, Outcomes};
 use crate::recipe::Key;
+use crate::reply::Replies;
 use crate::variables::{OF_KEYWORDS, OF_WEBHOOKS};
 use crate::verify::{Proof, TOKEN};
 
@@ -86,10 +87,8 @@ impl Compiler<'_> {
                 );
             }
         };
-        let (each, from) = (
-            self.each(document.each.as_deref(), &path),
-            self.expression(&document.from, &path.field("from"), &OF_WEBHOOKS),
-        );
+        let each = document.each.as_deref().and_then(|each| self.each(Some(each), &path));
+        let from = self.expression(&document.from, &path.field("from"), &OF_WEBHOOKS);
         Some(Replies {
             when: self.optional(document.when.as_ref(), &path.field("when")),
             id: self.optional(document.id.as_ref(), &path.field("id")),
@@ -100,8 +99,10 @@ impl Compiler<'_> {
                 .confirmed
                 .as_ref()
                 .and_then(|source| self.expression(source, &path.field("confirmed"), &OF_KEYWORDS)),
+            keyword: self.optional(document.keyword.as_ref(), &path.field("keyword")),
+            automatic: self.optional(document.automatic.as_ref(), &path.field("automatic")),
             kind,
-            each: each?,
+            each,
             from: from?,
         })
     }
@@ -129,6 +130,10 @@ fn proof(node: &Node) -> Result<Proof, String> {
     if let Some(name) = node.as_str() {
         return Proof::named(name);
     }
-    let document = read(node).map_err(|error| error.message)?;
-    Scheme::of(&document).map(Proof::Hmac).map_err(|(field, message)| format!("`{field}` {message}"))
+    let scheme = if node.get("signature").is_some() {
+        Scheme::of_ed25519(read(node).map_err(|error| error.message)?)
+    } else {
+        Scheme::of(&read(node).map_err(|error| error.message)?)
+    };
+    scheme.map(Proof::Signature).map_err(|(field, message)| format!("`{field}` {message}"))
 }

@@ -1,15 +1,18 @@
 //! Signatures against the examples that providers publish, and the items of a webhook.
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::send::MessageStatus;
 use baton_source::Signed;
 use jiff::Timestamp;
+use ring::hmac;
+use ring::signature::{Ed25519KeyPair, KeyPair};
 
 use super::{ANSWERS, HEAD, account};
 use crate::{Disbelief, Named, News, Webhook};
 
 const URL: &str = "https://example.com/myapp.php?foo=1&bar=2";
 
-fn news(
+pub(super) fn news(
     outcomes: &str,
     given: &[(&str, &str)],
     (headers, body): (&[(&str, &str)], &str),
@@ -70,6 +73,41 @@ fn published_signatures_hold_and_not_for_another_body() {
         &headers,
         r#"{"event_type":"ping","data":{"success":true}}"#,
     );
+}
+
+#[test]
+fn an_ed25519_signature_holds_for_its_key_body_and_time() {
+    let outcomes = "{verify: {signature: ed25519, over: '{timestamp}|{body}', header: X-Sig, timestamp: X-Time, encoding: base64}}";
+    let pair = |seed| Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap();
+    let key = BASE64_STANDARD.encode(pair(1).public_key());
+    let is_believed = |seed, time: &str, body| {
+        let signature = BASE64_STANDARD.encode(pair(seed).sign(format!("{time}|a=1").as_bytes()));
+        news(outcomes, &[("webhook_secret", &key)], (&[("x-sig", &signature), ("x-time", time)], body), None).is_ok()
+    };
+    assert!(is_believed(1, "1731705121", "a=1"));
+    assert!(!is_believed(2, "1731705121", "a=1"), "another key");
+    assert!(!is_believed(1, "1731705121", "a=2"), "another body");
+    assert!(!is_believed(1, "1731700000", "a=1"), "a replay");
+}
+
+#[test]
+fn twilio_may_sign_the_url_with_or_without_its_port() {
+    let account = account(
+        &format!("{HEAD}{ANSWERS}request: {{post: 'https://a.example'}}\noutcomes: {{verify: twilio}}"),
+        &[("token", "12345")],
+    );
+    let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, b"12345");
+    for (url, signed, is_believed) in [
+        ("https://a.example:8443/p?q=1:2", "https://a.example/p?q=1:2", true),
+        ("https://a.example/p", "https://a.example:443/p", true),
+        ("http://[::1]/p", "http://[::1]:80/p", true),
+        ("https://a.example/p", "https://a.example:8443/p", false),
+    ] {
+        let signature = BASE64_STANDARD.encode(hmac::sign(&key, signed.as_bytes()));
+        let headers = [("x-twilio-signature".to_owned(), signature)].into();
+        let webhook = Webhook { signed: Signed { url, headers: &headers, body: b"" }, reference: None, password: None };
+        assert_eq!(account.news(&webhook, Timestamp::UNIX_EPOCH).is_ok(), is_believed, "{url}, signed as {signed}");
+    }
 }
 
 const OUTCOMES: &str = "
