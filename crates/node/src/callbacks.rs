@@ -48,7 +48,7 @@ impl Callbacks for ProviderCallbacks {
             let provider = callback.provider.clone();
             let known = self.gateway.providers.accounts.get(&provider).ok_or(WebhookError::NoSource)?;
             let count = |result, count| self.gateway.metrics.recipes.count(&provider, result, count);
-            let News { reports, replies, ignored, subscribe_url } =
+            let News { reports, replies, ignored, without_sender, subscribe_url } =
                 match self.read(known, callback).await.inspect_err(|_| count("refused", 1))? {
                     Told::Challenge(body) => return Ok(Receipt { content_type: "text/plain".to_owned(), body }),
                     Told::News(news) => news,
@@ -58,6 +58,13 @@ impl Callbacks for ProviderCallbacks {
                     provider,
                     url = one_line(&url, 2_000),
                     "a provider sends reports once somebody opens this link"
+                );
+            }
+            if without_sender > 0 {
+                tracing::warn!(
+                    provider,
+                    without_sender,
+                    "replies without a sender address were dropped, and may be opt-outs"
                 );
             }
             let not_yet = |error: OwnCallError| WebhookError::NotYet(error.reason);
