@@ -1,4 +1,4 @@
-//! The recipe of the manual, for a provider that the binary does not know; and `baton provider test`.
+//! The recipe of the manual, for a provider that the binary does not know; `baton provider test` and `try`; and how a webhook may be encoded.
 
 use std::sync::{Arc, Mutex};
 
@@ -7,7 +7,7 @@ use tests::caller::Caller;
 use tests::stand_in::StandIn;
 
 use super::account::{Account, body, told};
-use super::stage::{Stage, fate};
+use super::stage::{PUBLIC, Stage, fate};
 use super::webhook::Webhook;
 
 const MANUAL: &str = include_str!("../../../docs/recipes.md");
@@ -52,7 +52,8 @@ async fn the_recipe_of_the_manual_sends_and_takes_reports() {
     );
     let events =
         json!([{"event": "sent", "time": 1_433_333_949, "Message_GUID": "1ab23cd4", "Payload": sent["EventPayload"]}]);
-    let words = ["--user", "baton:open sesame", "--json", &events.to_string()].map(str::to_owned).into();
+    let words =
+        ["--header", "Authorization: Bearer open sesame", "--json", &events.to_string()].map(str::to_owned).into();
     Webhook { path: "/providers/mailjet".to_owned(), words }.tell(&stage).await;
     assert!(stage.newest("ada").await.deliver_time.is_some());
 }
@@ -92,4 +93,74 @@ async fn a_test_shows_request_and_answer_without_secrets() {
         json!({"name": "order_shipped", "language": {"code": "de"}, "components": components})
     );
     assert!(test("twilio --to 1").await.unwrap_err().contains("write `resend`, `telegram` or `whatsapp`"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_test_sends_what_a_node_would_and_refuses_the_endpoint_of_a_node() {
+    let accounts = [Account::of("postmark").await, Account::of("twilio").await];
+    let ([postmark, twilio], file) = (&accounts, tempfile::NamedTempFile::new().unwrap());
+    let tables: String = accounts.iter().map(Account::settings).collect();
+    std::fs::write(&file, format!("public.url = '{PUBLIC}'\n{tables}")).unwrap();
+    let test = async |words: &str| {
+        Caller::default().tries(&format!("provider test {words} --config {}", file.path().display())).await
+    };
+
+    test("postmark --to ada@example.org --category marketing").await.unwrap();
+    let sent = body(&postmark.asked()[0]);
+    assert_eq!(sent["MessageStream"], "broadcast");
+    assert_eq!(sent["Headers"][0]["Value"], format!("<{PUBLIC}/unsubscribe/test>"));
+    assert!(sent["Metadata"]["baton"].is_string(), "{sent}");
+    let said = test("twilio --to +15550100").await.unwrap();
+    assert!(said.contains("StatusCallback=https%3A%2F%2Fnews.shop.example%2Fproviders%2Ftwilio%2F"), "{said}");
+
+    let said = test(&format!("twilio --to +15550100 --endpoint {}", twilio.server.origin())).await.unwrap_err();
+    assert!(said.contains("delivery.providers.twilio.endpoint"), "{said}");
+    assert_eq!(twilio.asked().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_payload_is_tried_and_a_recipe_is_checked_without_a_node() {
+    let folder = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| {
+        std::fs::write(folder.path().join(name), text).unwrap();
+        folder.path().join(name).display().to_string()
+    };
+    let run = async |words: String| Caller::default().tries(&words).await;
+
+    let stop = write("stop", "SmsStatus=received&From=%2B15550100&Body=enough&OptOutType=STOP\n");
+    let said = run(format!("provider try twilio {stop}")).await.unwrap();
+    assert!(said.starts_with("reply: ") && said.contains(r#""keyword":"stop""#), "{said}");
+    let said = run(format!("provider try twilio {}", write("report", "MessageStatus=delivered"))).await.unwrap();
+    assert!(said.contains(r#""is":"delivered""#), "{said}");
+
+    let manual = MANUAL.split_once("```yaml\n").unwrap().1.split_once("```").unwrap().0;
+    let recipe = write("own.yaml", &manual.replace("{{ ref }}", "{{ id }}"));
+    let keys = "api_key = 'a'\nsecret_key = 'b'\nfrom = 'hello@shop.example'";
+    let config = write("baton.toml", &format!("[delivery.providers.own]\ntype = 'http'\nrecipe = '{recipe}'\n{keys}"));
+    let said = run(format!("config check --config {config}")).await.unwrap();
+    assert!(said.contains("delivery.providers.own.recipe") && said.contains("can match no message"), "{said}");
+    let said = run(format!("provider try own {stop} --config {config}")).await.unwrap_err();
+    assert!(said.contains("reports: 0, replies: 0, ignored: 1"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reply_may_have_a_large_attachment_and_another_encoding() {
+    let accounts = [Account::of("sendgrid").await];
+    let (stage, folder) = (Stage::start(1, &accounts, "").await, tempfile::tempdir().unwrap());
+    stage.meet("ada", &accounts[0], &json!({})).await;
+    let (text, photo) = (folder.path().join("text"), folder.path().join("photo.jpg"));
+    std::fs::write(&text, b"Gr\xfc\xdfe").unwrap();
+    std::fs::write(&photo, vec![b'x'; 5 << 20]).unwrap();
+    let fields = [
+        "envelope={}".to_owned(),
+        "from=ada@example.org".to_owned(),
+        format!("text=<{}", text.display()),
+        format!("attachment1=@{}", photo.display()),
+        r#"charsets={"text":"windows-1252"}"#.to_owned(),
+    ];
+    let parts = fields.into_iter().flat_map(|field| ["--form".to_owned(), field]);
+    // The token of a proxy does not hide the password.
+    let words = parts.chain(["--oauth2-bearer", "of-a-proxy"].map(str::to_owned)).collect();
+    Webhook { path: "/providers/sendgrid?password=hook-password".to_owned(), words }.tell(&stage).await;
+    assert_eq!(stage.replies("ada").await[0]["text"], "Grüße");
 }

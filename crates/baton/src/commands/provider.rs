@@ -1,9 +1,12 @@
 //! `baton provider`
 
+mod payload;
+
 use std::path::PathBuf;
 
 use baton_ctl::{Answer, Exit, Failure};
 use baton_model::printable::one_line;
+use baton_model::send::Category;
 use baton_node::config::LoadedConfig;
 use baton_node::{Trial, Tried};
 use baton_ports::channel::{HeldTemplate, Outcome};
@@ -17,6 +20,8 @@ use super::config::refused;
 pub(crate) enum ProviderVerb {
     /// Send one message by a provider, and show request and answer without secrets
     Test(Box<TestProvider>),
+    /// Show which reports and replies a recipe reads from a webhook payload; nothing is sent, verified or stored
+    Try(payload::TryPayload),
     /// Print a recipe that the binary has, to read it or to begin your own with it
     Recipe {
         /// Which
@@ -39,6 +44,9 @@ pub(crate) struct TestProvider {
     /// The text
     #[arg(long, default_value = "This is a test of Baton.")]
     text: String,
+    /// The category of the message; some recipes send marketing messages on another stream
+    #[arg(long, default_value = "transactional", value_parser = ["transactional", "service", "marketing"])]
+    category: String,
     /// A template that the provider holds, in place of the text
     #[arg(long, value_name = "NAME")]
     held: Option<String>,
@@ -57,6 +65,7 @@ impl ProviderVerb {
     pub(crate) async fn run(self) -> Result<Answer, Failure> {
         match self {
             Self::Test(test) => test.run().await,
+            Self::Try(payload) => payload.run(),
             Self::Recipe { name } => {
                 let text = built_in()
                     .into_iter()
@@ -70,7 +79,8 @@ impl ProviderVerb {
 
 impl TestProvider {
     async fn run(self) -> Result<Answer, Failure> {
-        let Self { name, to, subject, text, held, language, parameters, config } = self;
+        let Self { name, to, subject, text, category, held, language, parameters, config } = self;
+        refuse_endpoint_flag(&name)?;
         let loaded = LoadedConfig::load(config.as_deref(), &[]).map_err(|error| refused(&error))?;
         let trial = Trial {
             provider: name,
@@ -78,9 +88,13 @@ impl TestProvider {
             subject,
             text,
             held: held.map(|name| HeldTemplate { name, language, parameters }),
+            category: match category.as_str() {
+                "marketing" => Category::Marketing,
+                "service" => Category::Service,
+                _ => Category::Transactional,
+            },
         };
-        let Tried { exchange, own_tracking } =
-            trial.run(&loaded.config.delivery).await.map_err(|error| refused(&error))?;
+        let Tried { exchange, own_tracking } = trial.run(&loaded.config).await.map_err(|error| refused(&error))?;
         let (said, exit) = match &exchange.outcome {
             Outcome::Accepted { provider_message_id } => {
                 (provider_message_id.as_deref().unwrap_or_default(), Exit::Done)
@@ -105,4 +119,14 @@ impl TestProvider {
         answer.exit = exit;
         Ok(answer)
     }
+}
+
+/// `--endpoint` names a node. Ignoring it would send a real message for a user who meant a mock of the provider. The arguments are
+/// searched directly because the parsed value may also come from `BATON_ENDPOINT`, which is harmless here.
+fn refuse_endpoint_flag(provider: &str) -> Result<(), Failure> {
+    if std::env::args_os().any(|word| word.to_string_lossy().split('=').next() == Some("--endpoint")) {
+        let advice = format!("to send to a mock, set `delivery.providers.{provider}.endpoint` in the configuration");
+        return Err(Failure::usage("`--endpoint` names a Baton node, which this command does not use", advice));
+    }
+    Ok(())
 }

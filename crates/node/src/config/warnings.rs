@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::error::{ConfigError, meant};
 use super::written::Written;
 use super::{Config, ProviderConfig, ProviderKind, address};
+use crate::providers::RecipeAccount;
 
 /// The warnings, each with its place and key.
 pub(super) fn of(config: &Config, written: &Written) -> Vec<ConfigError> {
@@ -65,10 +66,11 @@ fn without_effect(key: &str, provider: &ProviderConfig) -> Vec<ConfigError> {
             };
             never_asked.map(warning).collect()
         }
-        ProviderKind::File { .. }
-        | ProviderKind::Webhook { .. }
-        | ProviderKind::Smtp { .. }
-        | ProviderKind::Http(_) => Vec::new(),
+        ProviderKind::Http(config) => {
+            let warnings = RecipeAccount::warnings(config).into_iter();
+            warnings.map(|warning| ConfigError::new(format!("{key}.recipe"), warning)).collect()
+        }
+        ProviderKind::File { .. } | ProviderKind::Webhook { .. } | ProviderKind::Smtp { .. } => Vec::new(),
     }
 }
 

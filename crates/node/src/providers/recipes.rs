@@ -50,6 +50,11 @@ impl RecipeAccount {
         Ok((Self { account, config: config.clone() }, provider.map_err(wrong_key)?))
     }
 
+    /// What can have no effect in the recipe of a provider. A recipe that cannot be read is an error elsewhere.
+    pub(crate) fn warnings(config: &RecipeConfig) -> Vec<&'static str> {
+        recipe(&config.recipe).map(|recipe| recipe.warnings()).unwrap_or_default()
+    }
+
     /// What answers a keyword; nothing if the operator has written an empty text.
     pub(crate) fn confirmation(&self, keyword: Keyword) -> Option<&str> {
         let (own, default) = match keyword {
@@ -65,7 +70,7 @@ impl RecipeAccount {
 }
 
 /// The recipe of that name, or in that file.
-fn recipe(written: &str) -> Result<Recipe, String> {
+pub(super) fn recipe(written: &str) -> Result<Recipe, String> {
     let text = match built_in().into_iter().find(|(name, _)| name.eq_ignore_ascii_case(written)) {
         Some((_, text)) => text.to_owned(),
         None if written.contains(['/', '.']) => {

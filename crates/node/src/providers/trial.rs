@@ -1,17 +1,24 @@
 //! One message by one provider of a configuration, without a node.
 
+use std::sync::Arc;
+
 use baton_channels::http::Exchange;
+use baton_http::{LINKS, PROVIDERS, TEST};
 use baton_model::catalogue::ChannelKind;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::send::Category;
+use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
+use baton_ports::callbacks::References;
 use baton_ports::channel::{Delivery, Email, HeldTemplate, Note, Rendered};
 use baton_ports::clock::Clock;
 use baton_ports::courier::Courier;
+use baton_recipe::Recipe;
 
-use super::{ProviderError, Providers, Way};
+use super::recipes::recipe;
+use super::{ProviderError, Providers, Way, wrong};
 use crate::clock::WallClock;
-use crate::config::{DeliveryConfig, ProviderKind};
+use crate::config::{Config, DeliveryConfig, ProviderKind};
 
 /// A message to try a provider with.
 #[derive(Debug, Clone)]
@@ -26,6 +33,8 @@ pub struct Trial {
     pub text: String,
     /// What goes out in its place.
     pub held: Option<HeldTemplate>,
+    /// Some recipes send marketing messages differently.
+    pub category: Category,
 }
 
 /// What came of it.
@@ -37,15 +46,41 @@ pub struct Tried {
     pub own_tracking: Option<String>,
 }
 
+/// Stands in for the references of a cluster, whose key is not available without a node. A cluster ignores reports that name it.
+struct TestReferences {
+    public_url: Option<String>,
+}
+
+impl References for TestReferences {
+    fn reference(&self, _: &CustomerId, send: SendId) -> Option<String> {
+        Some(format!("provider-test_{send}"))
+    }
+
+    fn callback(&self, provider: &str, reference: &str) -> Option<String> {
+        self.public_url.as_ref().map(|url| format!("{url}{PROVIDERS}{provider}/{reference}"))
+    }
+}
+
 impl Trial {
+    /// The recipe of the provider with that name. If none is configured, the name is that of a built-in recipe or the path of a file.
+    pub fn recipe(config: &Config, name: &str) -> Result<Recipe, ProviderError> {
+        let written = match config.delivery.providers.get(name).map(|provider| &provider.kind) {
+            Some(ProviderKind::Http(provider)) => &provider.recipe,
+            Some(_) => return Err(wrong(name, "type", "is not `http`, so the provider has no recipe")),
+            None => name,
+        };
+        recipe(written).map_err(|reason| wrong(name, "recipe", reason))
+    }
+
     /// Makes one attempt. No other provider of the configuration is looked at.
-    pub async fn run(self, config: &DeliveryConfig) -> Result<Tried, ProviderError> {
+    pub async fn run(self, config: &Config) -> Result<Tried, ProviderError> {
+        let (public_url, config) = (config.public.url.clone(), &config.delivery);
         let Some(configured) = config.providers.get(&self.provider) else {
             let known: Vec<&str> = config.providers.keys().map(String::as_str).collect();
             return Err(ProviderError::Absent { name: self.provider, known: baton_journey::nearest::one_of(&known) });
         };
         let names = [self.provider.clone()];
-        let providers = Providers::of(&DeliveryConfig {
+        let mut providers = Providers::of(&DeliveryConfig {
             providers: [(self.provider.clone(), configured.clone())].into(),
             ..DeliveryConfig::default()
         })?;
@@ -53,13 +88,13 @@ impl Trial {
         let own_tracking = recipe.and_then(|recipe| recipe.own_tracking.clone());
         let is_mail = matches!(configured.kind, ProviderKind::Smtp { .. })
             || recipe.is_some_and(|recipe| recipe.channel == ChannelKind::Email);
-        let Self { to, subject, text, held, .. } = self;
+        let Self { to, subject, text, held, category, .. } = self;
         let message = if is_mail {
             Rendered::Email(Email {
                 from: None,
                 reply_to: None,
                 to,
-                unsubscribe: None,
+                unsubscribe: public_url.as_ref().map(|url| format!("{url}{LINKS}{TEST}")),
                 subject,
                 text: Some(text),
                 html: None,
@@ -67,9 +102,10 @@ impl Trial {
         } else {
             Rendered::Note(Note { to, title: Some(subject), body: text, data: Fields::new(), held })
         };
-        let clock = std::sync::Arc::new(WallClock::default());
-        let delivery = of_nobody(message, &*clock);
-        if let Some((Way::Http(provider), ..)) = providers.ways.first() {
+        let clock = Arc::new(WallClock::default());
+        let delivery = Delivery { category, ..of_nobody(message, &*clock) };
+        if let Some((Way::Http(provider), ..)) = providers.ways.pop_if(|(way, ..)| matches!(way, Way::Http(_))) {
+            let provider = provider.with_references(Some(Arc::new(TestReferences { public_url })));
             return Ok(Tried { exchange: provider.exchange(&delivery).await, own_tracking });
         }
         let outcome =

@@ -1,0 +1,80 @@
+//! `baton provider try`
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use baton_ctl::{Answer, Exit, Failure};
+use baton_node::Trial;
+use baton_node::config::LoadedConfig;
+use baton_recipe::{Keyword, Named, News, Reply, Report};
+use serde_json::{Value, json};
+
+use crate::commands::config::refused;
+
+/// A webhook payload to try a recipe with. No node has to run.
+#[derive(Debug, clap::Args)]
+pub(crate) struct TryPayload {
+    /// A provider of the configuration, a built-in recipe, or the path of a recipe
+    name: String,
+    /// A file with the body of the request: JSON, or a URL-encoded form
+    payload: PathBuf,
+    /// A header of the request; may be repeated
+    #[arg(short = 'H', long = "header", value_name = "NAME: VALUE", value_parser = header)]
+    headers: Vec<(String, String)>,
+    /// A TOML file; `BATON__SECTION__KEY` in the environment wins over it
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+}
+
+impl TryPayload {
+    pub(super) fn run(self) -> Result<Answer, Failure> {
+        let loaded = LoadedConfig::load(self.config.as_deref(), &[]).map_err(|error| refused(&error))?;
+        let recipe = Trial::recipe(&loaded.config, &self.name).map_err(|error| refused(&error))?;
+        let body = std::fs::read(&self.payload).map_err(|error| Failure::file(&self.payload, &error))?;
+        // JSON is recognised under this media type too.
+        let form = ("content-type".to_owned(), "application/x-www-form-urlencoded".to_owned());
+        let headers: BTreeMap<_, _> = [form].into_iter().chain(self.headers).collect();
+        let news = recipe.unverified_news(&headers, body.trim_ascii_end());
+        let News { reports, replies, ignored, without_sender, subscribe_url } =
+            news.map_err(|error| Failure::new(Exit::Refused, error.to_string(), ""))?;
+        let reports: Vec<Value> = reports.iter().map(report).collect();
+        let replies: Vec<Value> = replies.iter().map(reply).collect();
+        let warnings = recipe.warnings();
+
+        let mut lines: Vec<String> = reports.iter().map(|report| format!("report: {report}")).collect();
+        lines.extend(replies.iter().map(|reply| format!("reply: {reply}")));
+        lines.extend(subscribe_url.iter().map(|url| format!("subscribe_url: {url}")));
+        let exit = if lines.is_empty() { Exit::Refused } else { Exit::Done };
+        lines.extend(warnings.iter().map(|warning| format!("warning: the recipe {warning}")));
+        lines.push(format!(
+            "reports: {}, replies: {}, ignored: {ignored}, replies without a sender: {without_sender}",
+            reports.len(),
+            replies.len()
+        ));
+        let value = json!({
+            "reports": reports, "replies": replies, "ignored": ignored, "without_sender": without_sender,
+            "subscribe_url": subscribe_url, "warnings": warnings,
+        });
+        Ok(Answer { exit, ..Answer::new(value, lines.join("\n")) })
+    }
+}
+
+fn header(written: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = written.split_once(':').ok_or("expected `NAME: VALUE`")?;
+    Ok((name.trim().to_ascii_lowercase(), value.trim().to_owned()))
+}
+
+fn report(Report { message, status, at, detail }: &Report) -> Value {
+    let (key, name) = match message {
+        Named::Reference(reference) => ("ref", reference),
+        Named::Id(id) => ("id", id),
+    };
+    json!({"is": status.name(), key: name, "at": at.map(|at| at.to_string()), "detail": detail})
+}
+
+fn reply(reply: &Reply) -> Value {
+    json!({
+        "from": reply.from.as_str(), "text": reply.text, "subject": reply.subject, "at": reply.at.map(|at| at.to_string()),
+        "keyword": reply.keyword.map(Keyword::name), "confirmed": reply.is_confirmed, "automatic": reply.is_automatic,
+    })
+}
