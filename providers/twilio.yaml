@@ -17,8 +17,8 @@ answers:
   - {when: "body.code in [21211, 21614] && to.startsWith('+')", address_is_bad: body.message}
   - {when: body.code == 21610, opted_out: body.message}
   - {when: "status in [401, 403, 404] || body.code in [20005, 21212, 21603, 21609, 21660, 21661, 21701]", our_fault: body.message}
-  # For a short code or a name, these two may depend on the recipient's country.
-  - {when: "body.code in [21606, 21659] && from.matches('^[+]|^[0-9]{10}')", our_fault: body.message}
+  # For a short code or a name, this may depend on the recipient's country. 21606 does for any sender, so it is only a refusal.
+  - {when: "body.code == 21659 && from.matches('^[+]|^[0-9]{10}')", our_fault: body.message}
   - {when: status == 429 || body.code == 21611, throttled: true}
   - {when: status == 400 && has(body.code), refused: body.message}
   - {when: status >= 500, unknown: true}

@@ -10,7 +10,7 @@ use std::{env, fs};
 const PROTO_ROOT: &str = "../../proto";
 
 /// Every file of the contract, from its root.
-const PROTO_FILES: [&str; 15] = [
+const PROTO_FILES: [&str; 16] = [
     "baton/v1/event.proto",
     "baton/v1/decision.proto",
     "baton/v1/definition.proto",
@@ -22,6 +22,7 @@ const PROTO_FILES: [&str; 15] = [
     "baton/v1/source.proto",
     "baton/v1/catalog.proto",
     "baton/v1/inbox.proto",
+    "baton/v1/suppression.proto",
     "baton/admin/v1/access.proto",
     "baton/admin/v1/backup.proto",
     "baton/admin/v1/cluster.proto",

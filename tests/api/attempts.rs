@@ -128,17 +128,11 @@ async fn a_message_that_did_not_arrive_says_why_in_the_list() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_nobody_could_be_asked_the_list_says_why_and_how_often() {
+async fn where_nobody_could_be_asked_the_list_says_why() {
     let node = start(&Relay::start().await, "retry_wait_ms = 10").await;
-    let waits = message(&node, "Pinged", "attempting").await;
+    let waits = message(&node, "Pinged", "released").await;
     let why = "channel `app` has no provider on this node";
     assert_eq!(told(&waits), [("", "not_asked", why)]);
-    let request = pb::ListMessagesRequest { channel: "app".to_owned(), ..Default::default() };
-    let often = async || {
-        let again = list(&node, &request).await.messages.remove(0);
-        (again.attempts[0].times > 2).then_some(again)
-    };
-    assert_eq!(eventually("nobody can be asked again", often).await.attempts.len(), 1);
     assert!(printed(&node, &["message", "list"]).await.contains(&format!("nobody was asked: {why}")));
 }
 

@@ -96,6 +96,7 @@ async fn failed_messages_are_retried_once_with_the_published_template() {
     let page = format!("http://{}/console/message?customer=ana&id={first}", node.http());
     assert!(curl(&[&page], b"").await.body.contains("action=\"/console/retry\""));
     assert_eq!(run(&node, "message retry").await.0, 2, "a filter is required");
+    assert_eq!(run(&node, "message retry --customer=").await.0, 2, "an empty one is none");
     let retry = async |node: &Node, filter: &str| {
         let done = json(node, &format!("message retry {filter}")).await;
         json!([done["retried"], done["already_retried"]])

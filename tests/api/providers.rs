@@ -1,6 +1,7 @@
 //! Providers with a recipe, each played by a server on this machine that answers as the provider's documentation prints it.
 
 mod account;
+mod admission;
 mod catalogs;
 mod credentials;
 mod inbox;
@@ -11,5 +12,7 @@ mod quoted_links;
 mod replies;
 mod stage;
 mod suite;
+mod suppression;
+mod suppression_files;
 mod tracking;
 mod webhook;

@@ -7,11 +7,12 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 use tempfile::TempDir;
+use tests::curl::public_address;
 
-use crate::harness::{Node, eventually};
+use crate::harness::{Node, eventually, get};
 
 /// The formats of which there is a data folder. A release that writes another one adds its own.
-const FORMATS: [u32; 1] = [3];
+const FORMATS: [u32; 2] = [3, 7];
 
 fn unpacked(format: u32) -> TempDir {
     let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("api/released/format-{format}.tar.gz"));
@@ -93,6 +94,18 @@ async fn check_figures(node: &Node, answers: &Value) {
     assert!(sum("waiting") > 0 && sum("asking") == approvals, "{stats}");
 }
 
+/// Bounces and STOP replies come to be in the suppression list, and an old unsubscribe link still opens its page.
+async fn check_opt_outs(node: &Node, opt_outs: &Value) {
+    let Some(link) = opt_outs["link"].as_str() else { return };
+    let bounced = opt_outs["barred"].as_array().unwrap().iter();
+    for address in bounced.chain([&opt_outs["stopped"]]).map(|address| address.as_str().unwrap()) {
+        let listed = async || String::from_utf8(node.command(&["suppression", "list", address]).await.stdout).unwrap();
+        eventually(address, async || listed().await.contains(address).then_some(())).await;
+    }
+    let (public, path) = (public_address(&node.sink().with_file_name("node.log")), link.find("/unsubscribe").unwrap());
+    assert_eq!(get(public, &link[path..]).await.unwrap().status, 200);
+}
+
 /// The node says what the released one said.
 async fn check_answers(node: &Node, answers: &Value) {
     let ask = async |words: &[&str]| -> Value {
@@ -104,7 +117,10 @@ async fn check_answers(node: &Node, answers: &Value) {
     assert!(customers.len() >= 60, "only {} customers", customers.len());
     let mut attempts = 0;
     for (id, known) in customers {
-        assert_eq!(ask(&["customer", "get", id]).await, known["get"], "{id}");
+        let mut customer = ask(&["customer", "get", id]).await;
+        // Releases before format 8 did not list them.
+        customer.as_object_mut().unwrap().remove("devices");
+        assert_eq!(customer, known["get"], "{id}");
         let timeline = ask(&["customer", "timeline", id]).await;
         assert!(includes(&timeline, &known["timeline"]), "{id}: {timeline}\ninstead of\n{}", known["timeline"]);
         let messages = ask(&["message", "list", "--customer", id]).await;
@@ -113,6 +129,7 @@ async fn check_answers(node: &Node, answers: &Value) {
     }
     check_addresses(node, customers).await;
     check_figures(node, answers).await;
+    check_opt_outs(node, &answers["opt_outs"]).await;
     assert!(attempts >= 40, "only {attempts} attempts are known");
     assert_eq!(ask(&["approval", "list"]).await, answers["approvals"]);
     assert_eq!(ask(&["list"]).await, answers["documents"]);

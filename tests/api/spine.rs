@@ -136,6 +136,7 @@ async fn a_node_describes_itself_and_says_how_it_is() {
                 "baton.v1.JourneyService",
                 "baton.v1.MessageService",
                 "baton.v1.SourceService",
+                "baton.v1.SuppressionService",
                 "grpc.health.v1.Health",
                 "grpc.reflection.v1.ServerReflection",
             ]

@@ -154,14 +154,12 @@ async fn one_click_unsubscribes_and_looking_or_guessing_does_not() {
     for _ in 0..2 {
         let page = post(at, link, "shown=offers&shown=news&topic=offers&topic=news&wish=ticked").await;
         assert!(page.status == 200 && page.body.contains("Your choices are saved"), "{}", page.body);
-        assert_eq!(
-            stated(&node).await,
-            ["news", "offers"].map(|topic| format!("{topic} subscribed by preference page"))
-        );
+        let subscribed = ["news", "offers"].map(|topic| format!("{topic} subscribed by preference page"));
+        assert!(stated(&node).await.ends_with(&subscribed));
         assert_eq!(post(at, link, "wish=all").await.status, 200);
         assert_eq!(
             stated(&node).await,
-            ["news", "offers"].map(|topic| format!("{topic} unsubscribed by preference page"))
+            ["*", "news", "offers"].map(|topic| format!("{topic} unsubscribed by preference page"))
         );
     }
 

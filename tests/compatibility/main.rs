@@ -11,6 +11,7 @@ mod golden;
 mod outbox;
 mod providers;
 mod sources;
+mod suppression_list;
 
 use baton_customer::{
     Asked, AttemptOutcome, Customer, Decision, Enrolments, HistoryRow, Input, SectionSet, Seen, Stored, StoredSections,
@@ -127,7 +128,7 @@ fn unsigned_values_are_written_and_read_as_ever() {
         rows.iter().filter(|row| !known_rows.contains(row)).map(text).collect()
     };
     assert_eq!(written(Format::FIGURES), [""; 0], "nodes of format 7 get the layout that they read");
-    let written = written(Unsigned::FORMAT);
+    let written = written(Format::UNSIGNED_VALUES);
     assert_eq!(written, golden("profile-3.txt", &written));
     let folder = tempfile::tempdir().unwrap();
     let loaded = records::load_customer(stored(&folder, "profile-3.txt").as_ref(), known.id()).unwrap().unwrap();

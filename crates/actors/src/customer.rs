@@ -5,12 +5,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{Actor, ActorContext, ActorFutureExt, Addr, AsyncContext, Context, Handler, Message, WrapFuture};
-use baton_customer::{Answer, Command, Customer, Decision, IngestAnswer};
+use baton_customer::{Answer, Command, Customer, Decision, IngestAnswer, PermitAnswer};
 use baton_model::decision::Verdict;
+use baton_model::ids::SendId;
 use baton_model::redaction::without_values;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows;
 use baton_storage::records::{self, CustomerRows};
+use jiff::Timestamp;
 use tokio::sync::oneshot;
 
 use crate::memory::Footprint;
@@ -52,6 +54,8 @@ pub(crate) struct Decide {
     pub(crate) number: CommandNumber,
     /// The command.
     pub(crate) command: Command,
+    /// The instant to decide at, if the customer is behind; else now.
+    pub(crate) at: Option<Timestamp>,
     /// Nothing else of the customer is in flight: what was decided before is on disk.
     pub(crate) alone: bool,
 }
@@ -102,10 +106,11 @@ impl CustomerActor {
         context: &ShardContext,
         customer: &mut Customer,
         command: Command,
+        at: Option<Timestamp>,
     ) -> Result<(Decision, Written), String> {
         let started = context.machine_now();
         let decide = || {
-            context.decide(|environment| {
+            context.decide(at, |environment| {
                 let before = context.counts.get().then(|| customer.before());
                 let decision = customer.apply(command, environment);
                 let mut written = Written::of(customer, &decision, environment.settings.format);
@@ -148,7 +153,7 @@ impl Handler<Decide> for CustomerActor {
     type Result = ();
 
     fn handle(&mut self, decide: Decide, ctx: &mut Context<Self>) {
-        let Decide { number, command, alone } = decide;
+        let Decide { number, command, at, alone } = decide;
         let State::Ready(customer) = &mut self.state else {
             // The state is not to be trusted: the shard replaces this actor once nothing is in flight in it.
             self.give_back(number, Failure::NotDecided);
@@ -157,16 +162,23 @@ impl Handler<Decide> for CustomerActor {
         if alone {
             customer.evict_older_events();
         }
+        if let Command::Permit { send, .. } = command
+            && let Some(answer) = before_permit(&self.context, customer, send)
+        {
+            return self.context.enqueue(Decided::unwritten(number, self.id.clone(), answer));
+        }
         let kept = command.clone();
-        match Self::decide(&self.context, customer, command) {
+        match Self::decide(&self.context, customer, command, at) {
             Ok((decision, _)) if decision.answer == Answer::EventsNeeded => {
-                self.read_events(Decide { number, command: kept, alone: false }, ctx);
+                self.read_events(Decide { number, command: kept, at, alone: false }, ctx);
             }
             Ok((decision, mut written)) => {
                 written.writes.extend(provider_ids::row(&self.context, &self.id, &kept));
-                let awaited = !matches!(kept, Command::Settle { .. });
+                let awaited = !matches!(kept, Command::Settle { send, .. } if !self.context.admissions.is_spent(send));
                 let mut decided = self.decided(number, decision, written, awaited);
-                self.permit_ahead(&mut decided);
+                if at.is_none() {
+                    self.permit_ahead(&mut decided);
+                }
                 self.context.enqueue(decided);
             }
             Err(reason) => {
@@ -209,8 +221,8 @@ impl CustomerActor {
         }));
     }
 
-    /// Permits the sends that were just released, as far as their attempts may begin at once: release and permit are then one
-    /// batch instead of two.
+    /// Permits the sends that were just released, as far as providers admit them at once: release and permit are then one batch
+    /// instead of two.
     fn permit_ahead(&mut self, decided: &mut Decided) {
         let State::Ready(customer) = &mut self.state else { return };
         let released = |change: &QueueChange| match change {
@@ -219,10 +231,18 @@ impl CustomerActor {
         };
         let released: Vec<_> = decided.outbox.iter().filter_map(released).collect();
         for (send, queue) in released {
-            if !self.context.begin_attempt(send, queue) {
+            let context = &self.context;
+            let Some(plan) = context.decide(None, |environment| customer.plan(send, environment)) else { continue };
+            if plan.lacks_items || !context.begin_attempt(send, queue) {
+                context.admissions.wait(send, plan);
                 continue;
             }
-            match Self::decide(&self.context, customer, Command::Permit { send, epoch: self.context.epoch }) {
+            if !context.admissions.admit(send, plan.clone(), &*context.ports.courier, context.machine_now()) {
+                context.give_up_attempt(send);
+                context.admissions.wait(send, plan);
+                continue;
+            }
+            match Self::decide(&self.context, customer, Command::Permit { send, epoch: self.context.epoch }, None) {
                 // The shard asks again, and then they are read.
                 Ok((decision, _)) if decision.answer == Answer::EventsNeeded => self.context.give_up_attempt(send),
                 Ok((decision, written)) => decided.permit(send, decision, written),
@@ -267,6 +287,23 @@ impl Handler<Evict> for CustomerActor {
         }
         ctx.stop();
     }
+}
+
+/// The answer in place of a permit, for which nothing is written: the send is to wait for admission, or its items are to be read first.
+fn before_permit(context: &ShardContext, customer: &mut Customer, send: SendId) -> Option<Answer> {
+    let plan = context.decide(None, |environment| customer.plan(send, environment))?;
+    let lacks_items = plan.lacks_items;
+    if context.admits_first.get()
+        && !context.admissions.admit(send, plan, &*context.ports.courier, context.machine_now())
+    {
+        return Some(Answer::Done);
+    }
+    // Items are read only when it is the send's turn, so that prices are current; but no slot is held meanwhile. Should this fail, the
+    // permit fails alike, and is set aside.
+    let request = AssertUnwindSafe(|| context.decide(None, |environment| customer.item_request(send, environment)));
+    let request = lacks_items.then(|| catch_unwind(request).ok()).flatten().flatten()?;
+    context.admissions.forget(send);
+    Some(Answer::Permit(PermitAnswer::Given(Box::new(request))))
 }
 
 /// The bounds of the customer that refused something in a decision.

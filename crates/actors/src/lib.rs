@@ -27,7 +27,7 @@ pub use arbiters::{Arbiters, StartArbitersError};
 pub use config::ActorsConfig;
 pub use handle::{CommandError, Rest, ShardHandle, ShardStatus};
 pub use memory::CustomerMemory;
-pub use ports::{Bound, Observer, ShardPorts};
+pub use ports::{Bound, Observer, ShardPorts, Waiting};
 pub use shard::rendering;
 
 #[cfg(test)]

@@ -1,6 +1,5 @@
 //! What a shard's actors need from their node.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
@@ -8,11 +7,12 @@ use baton_customer::Settings;
 use baton_journey::library::Library;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_model::reason::ReasonCode;
+use baton_model::send::Category;
 use baton_model::text_id::ChannelId;
 use baton_ports::attempts::OtherReplicas;
 use baton_ports::channel::Renderer;
 use baton_ports::clock::Clock;
-use baton_ports::courier::Courier;
+use baton_ports::courier::{Courier, Obstacle};
 use baton_ports::items::Items;
 use baton_ports::preferences::UnsubscribeLinks;
 use baton_ports::replica::Replica;
@@ -81,6 +81,21 @@ impl Bound {
     }
 }
 
+/// Sends of one shard that wait for the same reason.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Waiting {
+    /// For whom, and why. The reason is empty if each waits for its own next attempt.
+    pub obstacle: Obstacle,
+    /// Their channel, if they wait for admission.
+    pub channel: Option<ChannelId>,
+    /// Their category.
+    pub category: Category,
+    /// How many of them are in memory.
+    pub sends: usize,
+    /// For how long the first has waited on this node.
+    pub oldest: Duration,
+}
+
 /// Told what happens in a shard, for metrics. Every call must return at once.
 pub trait Observer: Send + Sync {
     /// One decision was made.
@@ -99,8 +114,8 @@ pub trait Observer: Send + Sync {
     fn timers_due(&self, due: usize);
     /// How many sends wait, and since when the oldest does.
     fn outbox(&self, depth: usize, oldest: Duration);
-    /// How many sends were tried in vain and wait, by the provider that they wait for.
-    fn waiting(&self, by_provider: BTreeMap<String, usize>);
+    /// What waits for providers, in place of what was told before.
+    fn waiting(&self, waiting: Vec<Waiting>);
     /// A bound refused something.
     fn refused(&self, bound: Bound);
     /// An attempt on a channel ended so, after that long.

@@ -44,6 +44,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::gateway::{Position, RetryReason};
 use baton_ports::replica::ApplyListener;
 use baton_shard::entry::RowWrite;
+use jiff::Timestamp;
 use tokio::sync::{oneshot, watch};
 
 use crate::config::ActorsConfig;
@@ -164,7 +165,9 @@ impl ShardActor {
         self.leading().filter(|_| !self.transfers.is_in_progress())
     }
 
-    /// Sends a command to a customer, and starts its actor if there is none. `reply` is always called, once.
+    /// Sends a command to a customer. `reply` is always called, once.
+    ///
+    /// While stored events wait for a customer, their time stands still: no timer fires and no message goes out before those events.
     fn send(
         &mut self,
         context: &Rc<ShardContext>,
@@ -173,9 +176,25 @@ impl ShardActor {
         reply: Reply,
         ctx: &mut Context<Self>,
     ) {
+        match (self.backlogs.in_the_way(id), &command) {
+            (Some(reason), Command::Wake | Command::Permit { .. }) => reply(self, ctx, Fate::Retry(reason)),
+            // A decision is never earlier than the one before it.
+            (behind, _) => self.send_at(context, id, (command, behind.map(|_| Timestamp::UNIX_EPOCH)), reply, ctx),
+        }
+    }
+
+    /// Has a customer decide as of that instant, or now, and starts its actor if there is none.
+    fn send_at(
+        &mut self,
+        context: &Rc<ShardContext>,
+        id: &CustomerId,
+        (command, at): (Command, Option<Timestamp>),
+        reply: Reply,
+        ctx: &mut Context<Self>,
+    ) {
         let active = self.customers.get_or_start(id, context, &self.config);
         let number = self.in_flight.begin(reply, Some(active.busy.begin()));
-        let decide = Decide { number, command, alone: active.busy.get() == 1 };
+        let decide = Decide { number, command, at, alone: active.busy.get() == 1 };
         // While what a faulted actor has decided is on its way, nobody may follow: it would bar its replacement.
         let refused = active.is_faulted() || active.address.try_send(decide).is_err();
         if refused {
@@ -262,6 +281,7 @@ impl Handler<Adopt> for ShardActor {
             context.library.replace(newest);
             if context.version() != before {
                 self.backlogs.lift_all();
+                self.deliveries.outbox.leave_lanes();
                 self.lift_all(&context, ctx);
             }
         }

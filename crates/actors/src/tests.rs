@@ -1,6 +1,7 @@
 //! Whole shards: real actors, core, gate and rows, over a replica, a clock and a courier that do what a test says.
 
 mod address_index;
+mod admission;
 mod adoption;
 mod attempts;
 mod backlog;

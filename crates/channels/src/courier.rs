@@ -1,33 +1,25 @@
 //! The courier of a node: its providers behind their gates, and which of them serve a channel.
 //!
-//! It waits a moment for a provider that is busy or throttled, because a permit gets stale; after that, and when every
-//! circuit is open, the attempt ends without anybody having been asked. While a transactional message waits, the next slot and the next
-//! token of its providers are its.
+//! Sends wait for a provider in two lines, first come, first served. While a transactional message waits, the next slot and the next
+//! token of its providers are reserved for it.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
-use baton_model::printable::one_line;
-use baton_model::send::Category;
+use baton_model::queue::Route;
 use baton_model::text_id::ChannelId;
-use baton_ports::channel::{Delivery, Outcome, Provider};
-use baton_ports::clock::{Clock, MachineTime};
-use baton_ports::courier::{Attempted, Courier};
-use futures::future::BoxFuture;
+use baton_ports::channel::{Delivery, Provider};
+use baton_ports::clock::Clock;
+use baton_ports::courier::{Attempted, BRIEFLY, Obstacle};
 use tokio::sync::{Notify, Semaphore};
-use tokio::time::{Instant, sleep, timeout};
 
 use crate::Secret;
-use crate::delivery::{Failing, GateConfig, Gates, Permit, Rate, Wait};
+use crate::delivery::{Failing, GateConfig, Gates, Rate};
+pub use admission::Slot;
 use said::Secrets;
 
+mod admission;
 pub(crate) mod said;
-
-/// How long an attempt waits for a slot or a token. Longer, and what its permit checked may no longer hold.
-const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// A provider and its limits.
 pub struct ProviderConfig {
@@ -66,9 +58,9 @@ struct Served {
     provider: Arc<dyn Provider>,
     secrets: Secrets,
     rate_of_cluster: Option<Rate>,
-    /// How many transactional messages wait for it.
-    urgent: AtomicU32,
-    /// The others wait in this line, and only the first watches the gates: else each attempt that ends would wake thousands.
+    /// Transactional messages wait in this line. Only the first of a line watches the gates, so an attempt that ends wakes two at most.
+    urgent: Semaphore,
+    /// The others wait in this one.
     line: Semaphore,
 }
 
@@ -78,10 +70,10 @@ impl ProviderCourier {
         providers: impl IntoIterator<Item = ProviderConfig>,
         channels: &BTreeMap<ChannelId, Vec<String>>,
         clock: Arc<dyn Clock>,
-    ) -> Result<Self, UnknownProvider> {
+    ) -> Result<Arc<Self>, UnknownProvider> {
         let served = |ProviderConfig { provider, gate, is_rate_shared, secrets }| {
             let (secrets, rate_of_cluster) = (Secrets::new(&secrets), is_rate_shared.then_some(gate.rate));
-            (Served { provider, secrets, rate_of_cluster, urgent: AtomicU32::new(0), line: Semaphore::new(1) }, gate)
+            (Served { provider, secrets, rate_of_cluster, urgent: Semaphore::new(1), line: Semaphore::new(1) }, gate)
         };
         let (providers, gates): (Vec<_>, Vec<_>) = providers.into_iter().map(served).unzip();
         let names = providers.iter().enumerate().map(|(place, served)| (served.provider.name().to_owned(), place));
@@ -93,7 +85,7 @@ impl ProviderCourier {
             by_channel.insert(channel.clone(), order);
         }
         let gates = Mutex::new(Gates::new(gates));
-        Ok(Self { providers, by_name, by_channel, gates, ended: Notify::new(), clock })
+        Ok(Arc::new(Self { providers, by_name, by_channel, gates, ended: Notify::new(), clock }))
     }
 
     /// Gives this node so many parts of the rates that hold for the cluster.
@@ -101,7 +93,7 @@ impl ProviderCourier {
         let mut gates = self.gates();
         for (place, served) in self.providers.iter().enumerate() {
             if let Some(rate) = served.rate_of_cluster {
-                gates.set_rate(place, rate.share(parts, of));
+                gates.of(place).set_rate(rate.share(parts, of));
             }
         }
     }
@@ -118,6 +110,13 @@ impl ProviderCourier {
         let gates = self.gates();
         let all = self.providers.iter().zip(gates.all());
         all.filter_map(|(served, gate)| Some((served.provider.name().to_owned(), gate.failing()?.clone()))).collect()
+    }
+
+    /// The providers that have refused many messages since they last accepted one, with the number of those.
+    pub fn refusing(&self) -> Vec<(String, (Failing, u32))> {
+        let gates = self.gates();
+        let all = self.providers.iter().zip(gates.all());
+        all.filter_map(|(served, gate)| Some((served.provider.name().to_owned(), gate.refusing()?.clone()))).collect()
     }
 
     /// The providers that ask services, and how many calls each has refused for their host or address.
@@ -149,84 +148,48 @@ impl ProviderCourier {
         order(&self.by_name, names).map_err(|name| format!("there is no provider `{name}`"))
     }
 
-    async fn make(&self, channel: &ChannelId, names: &[String], delivery: Delivery) -> Attempted {
-        // Not the message's fault: an operator configures what is missing, and it goes out.
-        let mut order = match self.order(channel, names) {
+    /// The places of the providers that can deliver on a route; none if none of its providers serves the device. The error is what an
+    /// operator has yet to configure.
+    fn serving(&self, route: &Route) -> Result<Vec<usize>, String> {
+        let mut order =
+            self.order(&route.channel, &route.providers).map_err(|reason| format!("{reason} on this node"))?;
+        if let Some(platform) = &route.platform {
+            order.retain(|place| self.providers[*place].provider.serves(platform));
+        }
+        Ok(order)
+    }
+
+    /// Makes one attempt at a message that is in no outbox, if a provider is free soon.
+    pub async fn attempt(self: &Arc<Self>, channel: &ChannelId, providers: &[String], delivery: Delivery) -> Attempted {
+        let route = Route { category: delivery.category, ..Route::urgent(channel.clone(), providers.to_vec()) };
+        let Some(mut slot) = self.admit(&route, 1, BRIEFLY).await.pop() else { return self.obstacle(&route).into() };
+        slot.pace().await;
+        slot.deliver(delivery).await
+    }
+
+    /// Why sends on a route wait.
+    pub fn obstacle(&self, route: &Route) -> Obstacle {
+        let order = match self.serving(route) {
             Ok(order) => order,
-            Err(reason) => return not_asked(format!("{reason} on this node"), None),
+            Err(reason) => return Obstacle { provider: None, reason },
         };
-        if let Some(device) = &delivery.device {
-            order.retain(|place| self.providers[*place].provider.serves(&device.kind));
-            if order.is_empty() {
-                let reason =
-                    format!("no provider of `{channel}` serves devices of type `{}`: see its `platforms`", device.kind);
-                return Attempted {
-                    provider: None,
-                    outcome: Outcome::FailedForGood { reason: one_line(&reason, 200) },
+        let (gates, name) = (self.gates(), |place: &usize| self.providers[*place].provider.name());
+        let working = order.iter().find(|place| !gates.all()[**place].is_broken());
+        let reason = match working {
+            Some(place) if gates.all()[*place].is_busy() => "every slot of the provider is taken".to_owned(),
+            Some(_) => "the provider's rate is used up".to_owned(),
+            None => {
+                let is_paused =
+                    |place: &usize| gates.all()[*place].failing().is_some_and(|failing| failing.is_our_fault);
+                let why = if order.iter().any(is_paused) {
+                    "paused until its account is mended"
+                } else {
+                    "rests after failures in a row"
                 };
+                format!("{why}: {}", order.iter().map(name).collect::<Vec<_>>().join(", "))
             }
-        }
-        match self.enter(&order, delivery.category).await {
-            Ok(entered) => {
-                let Served { provider, secrets, .. } = &self.providers[entered.permit.provider];
-                let outcome = secrets.clean(provider.deliver(delivery).await);
-                entered.settle(&outcome);
-                Attempted { provider: Some(provider.name().to_owned()), outcome }
-            }
-            Err(held) => held,
-        }
-    }
-
-    /// Waits for a permit, within [`WAIT_MAX`].
-    async fn enter(&self, order: &[usize], category: Category) -> Result<Entered<'_>, Attempted> {
-        let (deadline, is_urgent) = (Instant::now() + WAIT_MAX, category == Category::Transactional);
-        let mut precedence = None;
-        // Who is not first in time asks once, to learn why.
-        let _first = match order.first().filter(|_| !is_urgent) {
-            Some(place) => timeout(WAIT_MAX, self.providers[*place].line.acquire()).await.ok(),
-            None => None,
         };
-        loop {
-            // Armed before the gates are asked, so that no end of an attempt is missed between the two.
-            let mut ended = pin!(self.ended.notified());
-            ended.as_mut().enable();
-            let now = self.clock.machine_now();
-            let yields =
-                !is_urgent && order.iter().any(|place| self.providers[*place].urgent.load(Ordering::SeqCst) > 0);
-            let entered = if yields { Err(Wait::Busy) } else { self.gates().enter(order, now) };
-            let wait = match entered {
-                Ok(permit) => return Ok(Entered { courier: self, permit, is_settled: false }),
-                Err(wait) => wait,
-            };
-            if is_urgent {
-                precedence.get_or_insert_with(|| Precedence::new(self, order));
-            }
-            let left = deadline.saturating_duration_since(Instant::now());
-            match wait {
-                Wait::Busy if timeout(left, ended).await.is_ok() => {}
-                Wait::Throttled(until) if until.since(now) <= left => sleep(until.since(now)).await,
-                wait => return Err(self.held(order, wait, now)),
-            }
-        }
-    }
-
-    /// The end of an attempt that was never made.
-    fn held(&self, order: &[usize], wait: Wait, now: MachineTime) -> Attempted {
-        match wait {
-            Wait::Busy => not_asked("every slot of the provider is taken".to_owned(), None),
-            Wait::Throttled(until) => not_asked("the provider's rate is used up".to_owned(), Some(until.since(now))),
-            Wait::AllBroken(until) => {
-                let names: Vec<&str> = order.iter().map(|place| self.providers[*place].provider.name()).collect();
-                let is_paused = order
-                    .iter()
-                    .any(|place| self.gates().all()[*place].failing().is_some_and(|failing| failing.is_our_fault));
-                let why =
-                    if is_paused { "paused until its account is mended" } else { "rests after failures in a row" };
-                let reason = format!("{why}: {}", names.join(", "));
-                let provider = names.first().map(|name| (*name).to_owned());
-                Attempted { provider, ..not_asked(reason, Some(until.since(now))) }
-            }
-        }
+        Obstacle { provider: working.or(order.first()).map(|place| name(place).to_owned()), reason }
     }
 
     /// No update leaves the gates half written, so a panic elsewhere does not spoil them.
@@ -235,71 +198,9 @@ impl ProviderCourier {
     }
 }
 
-impl Courier for ProviderCourier {
-    fn attempt<'a>(
-        &'a self,
-        channel: &'a ChannelId,
-        providers: &'a [String],
-        delivery: Delivery,
-    ) -> BoxFuture<'a, Attempted> {
-        Box::pin(self.make(channel, providers, delivery))
-    }
-}
-
 /// The places of these providers, or the name that is not there.
 fn order(by_name: &BTreeMap<String, usize>, names: &[String]) -> Result<Vec<usize>, String> {
     names.iter().map(|name| by_name.get(name).copied().ok_or_else(|| name.clone())).collect()
-}
-
-fn not_asked(reason: String, after: Option<Duration>) -> Attempted {
-    Attempted { provider: None, outcome: Outcome::NotAsked { reason, after } }
-}
-
-/// A transactional message that waits: nothing else enters at its providers meanwhile.
-struct Precedence<'a> {
-    courier: &'a ProviderCourier,
-    order: &'a [usize],
-}
-
-impl<'a> Precedence<'a> {
-    fn new(courier: &'a ProviderCourier, order: &'a [usize]) -> Self {
-        for place in order {
-            courier.providers[*place].urgent.fetch_add(1, Ordering::SeqCst);
-        }
-        Self { courier, order }
-    }
-}
-
-impl Drop for Precedence<'_> {
-    fn drop(&mut self) {
-        for place in self.order {
-            self.courier.providers[*place].urgent.fetch_sub(1, Ordering::SeqCst);
-        }
-        self.courier.ended.notify_waiters();
-    }
-}
-
-/// An attempt in flight. Dropped before it is settled, it gives its slot back.
-struct Entered<'a> {
-    courier: &'a ProviderCourier,
-    permit: Permit,
-    is_settled: bool,
-}
-
-impl Entered<'_> {
-    fn settle(mut self, outcome: &Outcome) {
-        self.is_settled = true;
-        self.courier.gates().settle(self.permit, outcome, self.courier.clock.machine_now());
-    }
-}
-
-impl Drop for Entered<'_> {
-    fn drop(&mut self) {
-        if !self.is_settled {
-            self.courier.gates().abandon(self.permit);
-        }
-        self.courier.ended.notify_waiters();
-    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! [`Gate`]; [`Gates`] asks them in an order of preference:
 //!
 //! ```text
-//! order ─▶ gate 1: breaker ─▶ slots ─▶ rate ─▶ permit ─▶ (attempt) ─▶ settle
+//! order ─▶ gate 1: breaker ─▶ slots ─▶ rate ─▶ permit ─▶ (attempt) ─▶ leave
 //!     └──▶ gate 2, only while the breaker of gate 1 is open
 //! ```
 

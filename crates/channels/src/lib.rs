@@ -21,5 +21,5 @@ pub mod smtp;
 mod testing;
 pub mod webhook;
 
-pub use courier::{ProviderConfig, ProviderCourier, UnknownProvider};
+pub use courier::{ProviderConfig, ProviderCourier, Slot, UnknownProvider};
 pub use secret::Secret;

@@ -13,6 +13,7 @@ use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
 use baton_wire::pb::v1::source_service_client::SourceServiceClient;
+use baton_wire::pb::v1::suppression_service_client::SuppressionServiceClient;
 
 use crate::channel::Channel;
 
@@ -55,6 +56,11 @@ impl Node {
     /// Knows what journeys ask people.
     pub fn approvals(&self) -> ApprovalServiceClient<Channel> {
         ApprovalServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    /// Has the suppression list.
+    pub fn suppressions(&self) -> SuppressionServiceClient<Channel> {
+        SuppressionServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
     /// Has the items of catalogs.

@@ -40,8 +40,12 @@ impl SnapshotData {
 
     /// Some of the rows of a view, read as the stream is pulled.
     pub fn of_ranges(view: &dyn Records, ranges: impl IntoIterator<Item = KeyRange>) -> Self {
-        let ranges: Vec<Rows> = ranges.into_iter().map(|range| view.range(range)).collect();
-        let rows = Box::new(ranges.into_iter().flatten());
+        Self::of_rows(ranges.into_iter().map(|range| view.range(range)).collect())
+    }
+
+    /// Those rows, one run after the other.
+    pub fn of_rows(runs: Vec<Rows>) -> Self {
+        let rows = Box::new(runs.into_iter().flatten());
         Self::from_chunks(Cutter { rows, held: None, number: 0, ended: false })
     }
 

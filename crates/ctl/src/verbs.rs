@@ -22,6 +22,7 @@ mod paging;
 mod restore;
 mod segment;
 mod source;
+mod suppression;
 mod template;
 mod validate;
 
@@ -51,6 +52,9 @@ pub enum Verb {
     /// Ask about messages, and report what became of one
     #[command(subcommand)]
     Message(message::MessageVerb),
+    /// List, add, lift, import and export opt-outs, bounces and complaints by address
+    #[command(subcommand)]
+    Suppression(suppression::SuppressionVerb),
     /// Ask what journeys do, and would do
     #[command(subcommand)]
     Journey(journey::JourneyVerb),
@@ -117,6 +121,7 @@ impl Verb {
                 Self::Customer(verb) => verb.run(&connect().await?).await,
                 Self::Segment(verb) => verb.run(&connect().await?).await,
                 Self::Message(verb) => verb.run(&connect().await?).await,
+                Self::Suppression(verb) => verb.run(&connect().await?).await,
                 Self::Journey(verb) => verb.run(&connect().await?).await,
                 Self::Template(verb) => verb.run(&connect().await?).await,
                 Self::Catalog(verb) => verb.run(&connect().await?).await,

@@ -7,6 +7,7 @@ use baton_governance::Attempt;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
 use baton_model::language::Language;
 use baton_model::profile::Device;
+use baton_model::queue::Route;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::redaction::Masked;
 use baton_model::send::Category;
@@ -78,6 +79,17 @@ pub enum PermitAnswer {
     Gone,
 }
 
+/// What a sender must know about a send before it asks for a permit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Plan {
+    /// Who can deliver it.
+    pub route: Route,
+    /// After this instant it gets no permit.
+    pub deadline: Timestamp,
+    /// Its catalog items must be read first.
+    pub lacks_items: bool,
+}
+
 /// A permit for one attempt, with all that is needed to render and deliver.
 #[derive(Clone, PartialEq)]
 pub struct Permitted {
@@ -109,6 +121,10 @@ pub struct Permitted {
     pub role: Option<String>,
     /// The topic it belongs to; the customer can unsubscribe from it.
     pub topic: Option<TopicId>,
+    /// When the customer subscribed to that topic, if they did so themselves.
+    pub subscribed_at: Option<Timestamp>,
+    /// What completes the address, if it is a national phone number.
+    pub country_traits: Fields,
     /// The providers to try, in order; empty means the channel's.
     pub providers: Vec<String>,
     /// The customer's traits.

@@ -21,8 +21,9 @@ use crate::{Answer, Command};
 
 /// Carries a command out; due timers come first.
 pub(crate) fn run(turn: &mut Turn<'_>, command: Command) -> Result<Answer, GivenUp> {
-    // Neither decides about anything, so that they go well where decisions fail.
-    let only_notes = matches!(command, Command::SetAside { .. } | Command::NoteOutcome { .. });
+    // These decide nothing, so they succeed where decisions fail. A report about a parked customer is only noted, too.
+    let only_notes = matches!(command, Command::SetAside { .. } | Command::NoteOutcome { .. })
+        || (matches!(command, Command::Report { .. }) && turn.is_parked());
     if turn.is_parked() && !only_notes && !matches!(command, Command::Resume { .. }) {
         return Err(while_parked(turn, &command));
     }

@@ -55,6 +55,8 @@ pub struct Settings {
     pub lifted_holds: Vec<Lifted>,
     /// The providers that cannot tell a repeated attempt from a second message.
     pub unkeyed: Unkeyed,
+    /// The country of national phone numbers whose customer has none.
+    pub default_country: Option<String>,
     /// What all nodes read of the rows that are written.
     pub format: Format,
     /// Every rule is evaluated with every input, whatever changed. It makes no difference to what is decided, which is what tests compare.
@@ -77,6 +79,7 @@ impl Default for Settings {
             channel_holds: BTreeMap::new(),
             lifted_holds: Vec::new(),
             unkeyed: Unkeyed::default(),
+            default_country: None,
             format: Format::NEWEST,
             asks_everybody: false,
         }

@@ -33,7 +33,7 @@ mod turn;
 mod unsigned;
 mod warnings;
 
-pub use answer::{Answer, HttpCall, IngestAnswer, PermitAnswer, Permitted, Rejection};
+pub use answer::{Answer, HttpCall, IngestAnswer, PermitAnswer, Permitted, Plan, Rejection};
 pub use baton_governance::{Asked, Attempt, AttemptOutcome, Carried, OutboxChange, was_attempted};
 pub use command::{Choice, Command};
 pub use customer::Customer;
@@ -47,7 +47,7 @@ pub use event_log::on_disk::EventsOnDisk;
 pub use event_log::seen::Seen;
 pub use failures::{Failure, Failures, Parked};
 pub use history_row::{HistoryRow, Input};
-pub use profile::device::registered_device;
+pub use profile::device::{REMOVED as DEVICE_REMOVED, registered_device};
 pub use state::enrolment::{Departure, Enrolment, Position};
 pub use state::enrolments::{Enrolments, Exposure, OpenGoal, RunKey, Runs};
 pub use state::experiments::{Assignment, Experiments, Trial, TrialGoal};

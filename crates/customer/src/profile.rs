@@ -86,6 +86,7 @@ pub(crate) fn reserved(event: &Event) -> Option<Statement> {
         subscription::CHANGED => subscription::change,
         ticket::OPENED | ticket::REOPENED => ticket::open,
         ticket::RESOLVED => ticket::resolve,
+        baton_model::suppression::LIFTED => addresses::lift,
         _ => return None,
     };
     (event.kind == EventKind::Track).then_some(statement)

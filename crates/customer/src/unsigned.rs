@@ -11,8 +11,9 @@ use baton_journey::journey::JOURNEY_STARTED;
 use baton_journey::step::statement::LISTS;
 use baton_model::catalogue::{Catalogue, Channel, ChannelKind};
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
+use baton_model::format::Format;
 use baton_model::inbox;
-use baton_model::profile::{Profile, Unsigned};
+use baton_model::profile::Profile;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{ChannelId, MessageId};
 use baton_model::value::{Fields, Value};
@@ -96,7 +97,7 @@ pub(crate) fn profile_after(turn: &Turn<'_>, event: &mut Event, moment: Moment) 
 
 /// Marks the values that differ from `before` as unsigned. Returns whether every address is still the same.
 pub(crate) fn mark_and_compare(turn: &Turn<'_>, before: &Profile, after: &mut Profile) -> bool {
-    if turn.environment.settings.format >= Unsigned::FORMAT {
+    if turn.environment.settings.format >= Format::UNSIGNED_VALUES {
         after.mark_unsigned_since(before);
     }
     same_addresses(before, after, &turn.current.catalogue)
@@ -106,6 +107,15 @@ fn same_addresses(before: &Profile, after: &Profile, catalogue: &Catalogue) -> b
     let mut channels = catalogue.channels.values().chain(&*BUILT_IN);
     channels.all(|channel| channel.address(before) == channel.address(after))
         && (!after.has_national_phone() || same_country(before, after))
+        && keeps_stated_country(before, after)
+}
+
+/// A country from a trusted sender completes a national phone number that arrives later.
+fn keeps_stated_country(before: &Profile, after: &Profile) -> bool {
+    COUNTRY_TRAITS.iter().filter(|(name, _)| *name != "locale").all(|(name, path)| {
+        let [old, new] = [before, after].map(|profile| profile.trusted_trait(name)?.at(path.iter().copied()));
+        old.is_none() || old == new
+    })
 }
 
 fn same_country(before: &Profile, after: &Profile) -> bool {

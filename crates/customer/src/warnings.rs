@@ -34,6 +34,7 @@ pub fn warnings(event: &Event, catalogue: &Catalogue) -> Vec<EventWarning> {
         warnings.extend(name(event.name.as_str()));
         match event.name.as_str() {
             consent::CHANGED => warnings.extend(unpublished(&event.properties, "purpose", catalogue.purposes.keys())),
+            subscription::CHANGED if event.properties.text("topic") == Some(baton_model::profile::ALL_TOPICS) => {}
             subscription::CHANGED => warnings.extend(unpublished(&event.properties, "topic", catalogue.topics.keys())),
             device::REMOVED | device::DELETED => warnings.extend(no_token(event)),
             _ => {}

@@ -24,7 +24,7 @@ pub use cancel::{cancel, cancel_visit};
 pub use dead::{drop_dead, retry_dead};
 pub use decide::decide;
 pub(crate) use expiry::deadline as expires;
-pub use expiry::expires_at;
+pub use expiry::{expires_at, permit_deadline};
 pub use permit::{Permit, PermitAnswer, permit};
 pub use report::{Reported, report, was_attempted};
 pub use resend::{resend, retry_failed};

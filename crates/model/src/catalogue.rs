@@ -1,7 +1,8 @@
 //! What journeys may name: topics, purposes and channels, as published.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::profile::{Profile, Subscription};
 use crate::text_id::{ChannelId, PurposeId, TopicId};
@@ -100,23 +101,28 @@ impl Channel {
     pub fn address<'p>(&self, profile: &'p Profile) -> Option<Cow<'p, str>> {
         let text = match self.kind {
             ChannelKind::Email => profile.text_trait("email")?,
-            ChannelKind::Sms | ChannelKind::Whatsapp => profile.text_trait("phone")?,
+            ChannelKind::Sms | ChannelKind::Whatsapp => return text_or_number(profile.traits.get("phone")?),
             ChannelKind::Push => profile.newest_device()?.0,
-            ChannelKind::Chat => match profile.trusted_trait(self.chat_trait.as_deref()?)? {
-                Value::Int(number) => return Some(number.to_string().into()),
-                other => other.as_str()?,
-            },
+            ChannelKind::Chat => return text_or_number(profile.trusted_trait(self.chat_trait.as_deref()?)?),
             ChannelKind::Inbox | ChannelKind::Webhook => return Some("".into()),
         };
         (!text.trim().is_empty()).then_some(text.into())
     }
 }
 
-/// The providers that take no idempotency key, as the nodes are configured.
+fn text_or_number(address: &Value) -> Option<Cow<'_, str>> {
+    match address {
+        Value::Int(number) => Some(number.to_string().into()),
+        other => other.as_str().filter(|text| !text.trim().is_empty()).map(Cow::from),
+    }
+}
+
+/// For how long providers recognise a repeated attempt by its idempotency key, as the nodes are configured: zero if they take no key.
+/// Providers that recognise it for ever are not listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Unkeyed {
     /// By name.
-    pub providers: BTreeSet<String>,
-    /// The channels to which the configuration gives one of them.
-    pub channels: BTreeSet<ChannelId>,
+    pub providers: BTreeMap<String, Duration>,
+    /// By channel: the shortest time among the providers that the configuration gives it.
+    pub channels: BTreeMap<ChannelId, Duration>,
 }

@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use jiff::Timestamp;
 
 use crate::text_id::{EventName, MessageId};
-use crate::time::saturating_add;
 use crate::value::{Fields, Packed, weight};
 
 /// The event that Baton adds when a provider reports a customer's reply.
@@ -98,11 +97,10 @@ impl Event {
     /// specification is deeper than 5.
     pub const NESTING_MAX: usize = 32;
 
-    /// The event as it is to be taken at `now` if it was received at `received_at`: the wait moves it in no way.
+    /// The event with the time at which it was received, unless it has its own.
     #[must_use]
-    pub fn after_waiting(self, received_at: Timestamp, now: Timestamp) -> Self {
-        let later = |sent_at| saturating_add(sent_at, now.duration_since(received_at));
-        let sent_at = self.timestamp.and(self.sent_at).map(later);
+    pub fn stamped(self, received_at: Timestamp) -> Self {
+        let sent_at = self.timestamp.and(self.sent_at);
         Self { timestamp: self.timestamp.or(Some(received_at)), sent_at, ..self }
     }
 

@@ -85,6 +85,8 @@ impl Format {
     pub const FAILED_RETRIES: Self = Self(8);
     /// From here on inbox keys name the API key that issued them.
     pub const ISSUED_INBOX_KEYS: Self = Self(8);
+    /// From here on profiles record which of their values came from unsigned events.
+    pub const UNSIGNED_VALUES: Self = Self(8);
 }
 
 impl fmt::Display for Format {

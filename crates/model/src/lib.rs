@@ -34,6 +34,7 @@ pub mod sends;
 pub mod small_map;
 pub mod source;
 pub mod span;
+pub mod suppression;
 pub mod text_id;
 pub mod time;
 pub mod tracking;

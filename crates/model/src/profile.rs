@@ -22,6 +22,9 @@ use crate::value::{Fields, Value, weight};
 pub use times::{Times, TraitTimes};
 pub use unsigned::Unsigned;
 
+/// The topic of a subscription statement that is about all topics, including those that are published later.
+pub const ALL_TOPICS: &str = "*";
+
 /// The profile section of a customer.
 #[derive(Clone, PartialEq, Default)]
 pub struct Profile {
@@ -177,6 +180,11 @@ impl Profile {
         self.devices.iter().max_by_key(|(_, device)| device.seen_at).map(|(token, device)| (token.as_str(), device))
     }
 
+    /// The statement that applies to a topic: its own, unless the customer unsubscribed from all topics later. Without a topic, only that.
+    pub fn subscription(&self, topic: Option<&TopicId>) -> Option<&Stated<Subscription>> {
+        applicable(self.subscriptions.iter(), topic)
+    }
+
     /// The zone name the customer states: the trait `timezone`, else the zone of the last known device.
     pub fn zone_name(&self) -> Option<&str> {
         self.text_trait("timezone").or(self.last_seen.timezone.as_deref())
@@ -190,4 +198,17 @@ impl Profile {
             self.tickets.iter().map(|(id, ticket)| id.as_str().len() + ticket.severity.len() + 12).sum();
         weight(&self.traits) + facts * 64 + devices + tickets
     }
+}
+
+/// [`Profile::subscription`], among those statements.
+pub fn applicable<'s>(
+    statements: impl IntoIterator<Item = (&'s TopicId, &'s Stated<Subscription>)>,
+    topic: Option<&TopicId>,
+) -> Option<&'s Stated<Subscription>> {
+    let applies = |(about, stated): &(&TopicId, &Stated<Subscription>)| {
+        Some(*about) == topic || (about.as_str() == ALL_TOPICS && stated.value == Subscription::Unsubscribed)
+    };
+    let newest =
+        statements.into_iter().filter(applies).max_by_key(|(about, stated)| (stated.at, Some(*about) == topic));
+    newest.map(|(_, stated)| stated)
 }

@@ -59,3 +59,26 @@ impl Queues {
         }
     }
 }
+
+/// What decides which providers can deliver a send, and how urgently.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Route {
+    /// Transactional sends are admitted first.
+    pub category: Category,
+    /// The channel.
+    pub channel: ChannelId,
+    /// The providers to try, in order; empty means those that the configuration gives the channel.
+    pub providers: Vec<String>,
+    /// The platform of the device, for a push message.
+    pub platform: Option<String>,
+    /// A provider has turned this send away before. A paused provider is probed with such a send if there is one, so that the pause adds
+    /// nothing to the history of other customers.
+    pub was_turned_away: bool,
+}
+
+impl Route {
+    /// That of a message which goes out at once: a test, a reply to a keyword, a request for an item.
+    pub fn urgent(channel: ChannelId, providers: Vec<String>) -> Self {
+        Self { category: Category::Transactional, channel, providers, platform: None, was_turned_away: false }
+    }
+}

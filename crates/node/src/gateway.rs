@@ -5,6 +5,7 @@ mod addresses;
 mod approvals;
 mod audience;
 mod backups;
+mod bad_addresses;
 mod catalogs;
 mod check;
 mod closing;
@@ -28,6 +29,7 @@ mod replicas;
 mod search;
 mod segments;
 mod sources;
+pub(crate) mod suppressions;
 mod templates;
 
 use std::sync::Arc;
@@ -50,6 +52,7 @@ use baton_telemetry::Metrics;
 use crate::access::Guard;
 use crate::clock::TestClock;
 use crate::config::Config;
+use crate::courier::NodeCourier;
 use crate::definitions::DefinitionStore;
 use crate::event_warnings::EventWarnings;
 use crate::incarnations::Incarnations;
@@ -61,6 +64,7 @@ use crate::provider_health::ProviderHealth;
 use crate::readiness::NodeReadiness;
 use crate::shards::{ServedShard, Shards};
 use crate::sources::{Means, Seen};
+use crate::suppression::SuppressionList;
 use crate::system::SystemGroup;
 use crate::vitals::Vitals;
 
@@ -96,6 +100,8 @@ pub(crate) struct Gateway {
     pub(crate) event_warnings: EventWarnings,
     /// Who delivers messages, and how that goes.
     pub(crate) providers: Arc<ProviderHealth>,
+    pub(crate) courier: NodeCourier,
+    pub(crate) list: Arc<SuppressionList>,
     /// What this node has for sources, and what it has seen of them.
     pub(crate) source_means: Arc<Means>,
     pub(crate) sources_seen: Seen,
@@ -106,7 +112,11 @@ pub(crate) struct Gateway {
 impl Gateway {
     /// The settings of decisions, as shards have them.
     fn decision_settings(&self) -> baton_customer::Settings {
-        crate::settings::decision_settings(&self.system.topology(), &self.providers.unkeyed)
+        crate::settings::decision_settings(
+            &self.system.topology(),
+            &self.providers.unkeyed,
+            self.config.delivery.default_country.as_deref(),
+        )
     }
 
     fn shard_of(&self, customer: &CustomerId) -> ShardId {

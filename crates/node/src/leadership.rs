@@ -25,6 +25,7 @@ use tokio::time::{Instant, sleep};
 use self::transfer::transfer;
 use crate::clock::agreement::Fitness;
 use crate::shards::{ATTEMPTS_END_WITHIN, ServedShard, Shards, be_heard};
+use crate::suppression::SuppressionList;
 use crate::system::SystemGroup;
 use crate::system::topology::Topology;
 
@@ -51,6 +52,7 @@ const TRY_WITHIN: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct ShardLeadership {
     pub(crate) system: Arc<SystemGroup>,
+    pub(crate) list: Arc<SuppressionList>,
     pub(crate) shards: Arc<Shards>,
     /// Who may lead, as clocks stand.
     pub(crate) clocks: watch::Receiver<Fitness>,
@@ -137,7 +139,7 @@ impl ShardLeadership {
         join_all(shards.iter().map(|served| served.handle.rest(longest))).await.into_iter().flatten().collect()
     }
 
-    /// Transfers every shard that this node leads, and the system group, as far as there are successors. One after the other: each
+    /// Transfers every shard that this node leads, the suppression list and the system group, as far as there are successors. One after the other: each
     /// shard stands still meanwhile, the shorter the fewer they are.
     async fn transfer_all(&self) {
         for served in self.shards.all() {
@@ -149,11 +151,12 @@ impl ShardLeadership {
                 }
             }
         }
-        let group = self.system.group();
-        if let Some(to) = self.soonest_successor(group)
-            && let Err(error) = group.transfer_leadership(to).await
-        {
-            tracing::debug!(%error, "leadership of the system group is not transferred");
+        for group in self.list.group().iter().chain([self.system.group()]) {
+            if let Some(to) = self.soonest_successor(group)
+                && let Err(error) = group.transfer_leadership(to).await
+            {
+                tracing::debug!(%error, group = %group.id(), "leadership of a group is not transferred");
+            }
         }
     }
 

@@ -10,13 +10,16 @@
 //! construction (Rogaway and Shrimpton, 2006) with HMAC as its only part. There is no chance in it: a message is the same at each attempt.
 //!
 //! The reference by which a provider names a send is made alike, under keys of its own: version (1), send, customer, behind a shorter tag.
-//! So are tracked links, the keys to inboxes, and the sessions of the console.
+//! So are tracked links, the keys to inboxes, the sessions of the console, and from format 8 on the links themselves, whose contents are
+//! then the send, and the customer, topic, type of channel and address with 0x00 between them.
 
 use std::sync::Arc;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_http::{LINKS, PROVIDERS, TEST};
+use baton_model::format::Format;
 use baton_model::ids::SendId;
+use baton_model::suppression::{CanonicalAddress, KINDS};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_ports::callbacks::References;
 use baton_ports::preferences::UnsubscribeLinks;
@@ -39,6 +42,9 @@ const REFERENCE_TAG: usize = 12;
 /// The bytes of the tag of everything else.
 const TAG: usize = 16;
 
+/// What links are sealed as that also name their message and its address.
+const ADDRESSED: &str = "addressed links";
+
 /// Draws a key.
 pub(crate) fn draw() -> LinkKey {
     let mut secret = vec![0; BLOCK];
@@ -57,6 +63,10 @@ pub(crate) fn fingerprint(key: &LinkKey) -> String {
 pub(crate) struct Named {
     pub(crate) customer: CustomerId,
     pub(crate) topic: TopicId,
+    /// The message that has the link; none in links from before format 8.
+    pub(crate) send: Option<SendId>,
+    /// Where it went, if the suppression list covers such addresses.
+    pub(crate) address: Option<CanonicalAddress>,
 }
 
 /// Makes links and reads them.
@@ -88,7 +98,12 @@ impl Signer {
         let text = String::from_utf8(self.open(link)?).ok()?;
         // Ids hold no control characters.
         let (customer, topic) = text.split_once('\0')?;
-        Some(Named { customer: CustomerId::new(customer).ok()?, topic: TopicId::new(topic).ok()? })
+        Some(Named {
+            customer: CustomerId::new(customer).ok()?,
+            topic: TopicId::new(topic).ok()?,
+            send: None,
+            address: None,
+        })
     }
 
     pub(crate) fn seal(&self, contents: &[u8]) -> String {
@@ -135,6 +150,19 @@ impl Links {
         self.url.as_ref().map(|url| format!("{url}{LINKS}{TEST}"))
     }
 
+    /// What a link to unsubscribe names; `None` if this cluster did not make it, or it was changed.
+    pub(crate) fn named(&self, link: &str) -> Option<Named> {
+        let Some(contents) = self.signer(ADDRESSED)?.open(link) else {
+            return Signer::new(self.system.topology().link_key.as_ref()?).read(link);
+        };
+        let (send, texts) = contents.split_first_chunk()?;
+        let mut texts = str::from_utf8(texts).ok()?.splitn(4, '\0');
+        let (customer, topic) = (texts.next()?.parse().ok()?, texts.next()?.parse().ok()?);
+        let kind = texts.next().and_then(|name| KINDS.into_iter().find(|kind| kind.name() == name));
+        let address = kind.zip(texts.next()).map(|(kind, text)| CanonicalAddress { kind, text: text.to_owned() });
+        Some(Named { customer, topic, send: Some(SendId(u128::from_be_bytes(*send))), address })
+    }
+
     /// The send that a reference names; `None` if this cluster did not make it.
     pub(crate) fn referred(&self, reference: &str) -> Option<(CustomerId, SendId)> {
         let contents = self.of_references()?.open(reference)?;
@@ -163,10 +191,22 @@ impl References for Links {
 }
 
 impl UnsubscribeLinks for Links {
-    fn link(&self, customer: &CustomerId, topic: &TopicId) -> Option<String> {
+    fn link(
+        &self,
+        customer: &CustomerId,
+        topic: &TopicId,
+        send: SendId,
+        address: Option<&CanonicalAddress>,
+    ) -> Option<String> {
         let (url, topology) = (self.url.as_ref()?, self.system.topology());
-        let signer = Signer::new(topology.link_key.as_ref()?);
-        Some(format!("{url}{LINKS}{}", signer.link(customer, topic)))
+        let link = if topology.format() >= Some(Format::SUPPRESSION_LIST) {
+            let address = address.into_iter().flat_map(|address| [address.kind.name(), &address.text]);
+            let texts: Vec<&str> = [customer.as_str(), topic.as_str()].into_iter().chain(address).collect();
+            self.signer(ADDRESSED)?.seal(&[&send.0.to_be_bytes(), texts.join("\0").as_bytes()].concat())
+        } else {
+            Signer::new(topology.link_key.as_ref()?).link(customer, topic)
+        };
+        Some(format!("{url}{LINKS}{link}"))
     }
 }
 
@@ -181,16 +221,21 @@ mod tests {
     }
 
     fn named(customer: &str, topic: &str) -> Named {
-        Named { customer: CustomerId::new(customer).unwrap(), topic: TopicId::new(topic).unwrap() }
+        Named {
+            customer: CustomerId::new(customer).unwrap(),
+            topic: TopicId::new(topic).unwrap(),
+            send: None,
+            address: None,
+        }
     }
 
     #[test]
     fn a_link_names_what_it_was_made_for_and_shows_nothing_of_it() {
         let long = ("é".repeat(128), "t".repeat(128));
         for (customer, topic) in [("ada@shop.example", "offers"), ("a/b?c&d=<é>", "a b"), (&*long.0, &*long.1)] {
-            let Named { customer, topic } = named(customer, topic);
+            let Named { customer, topic, .. } = named(customer, topic);
             let link = signer(1).link(&customer, &topic);
-            assert_eq!(signer(1).read(&link), Some(Named { customer: customer.clone(), topic: topic.clone() }));
+            assert_eq!(signer(1).read(&link), Some(named(customer.as_str(), topic.as_str())));
             assert!(link.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)), "{link}");
             assert!(link.len() < 600, "with its URL it fits into one line of a mail");
             let bytes = BASE64_URL_SAFE_NO_PAD.decode(&link).unwrap();
@@ -201,14 +246,14 @@ mod tests {
 
     #[test]
     fn links_that_are_out_stay_valid() {
-        let Named { customer, topic } = named("ada", "offers");
+        let Named { customer, topic, .. } = named("ada", "offers");
         let known = "X5U3Uv9V4wEN1E7Je3TInHDe9jB7tsv84qiH7i8IOuQPyjdliFce0ADzdA";
         assert_eq!(signer(1).link(&customer, &topic), known, "what follows version 1 is written beside it");
     }
 
     #[test]
     fn a_link_that_was_changed_cut_or_made_elsewhere_is_none() {
-        let Named { customer, topic } = named("ada", "offers");
+        let Named { customer, topic, .. } = named("ada", "offers");
         let link = signer(1).link(&customer, &topic);
         assert_eq!(signer(2).read(&link), None, "made by another cluster");
         for at in 0..link.len() {

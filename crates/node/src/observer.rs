@@ -1,6 +1,5 @@
 //! What happens in a node, as metrics.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,8 +56,8 @@ impl Observer for ShardObserver {
         self.metrics.set_apply_lag(self.shard, apply_lag(&self.group));
     }
 
-    fn waiting(&self, by_provider: BTreeMap<String, usize>) {
-        self.waiting.set(self.shard, by_provider);
+    fn waiting(&self, waiting: Vec<baton_actors::Waiting>) {
+        self.waiting.set(self.shard, waiting);
     }
 
     fn refused(&self, bound: baton_actors::Bound) {

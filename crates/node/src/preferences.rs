@@ -1,25 +1,30 @@
-//! What customers say who follow a link: the statements become events, as if a service had sent them.
+//! What customers say who follow a link. It goes to the suppression list for the address that had the link, which needs no decision, and
+//! becomes events of the customer, as if a service had sent them, which apply on all their channels.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use baton_journey::definitions::Definitions;
+use baton_model::catalogue::ChannelKind;
 use baton_model::event::{Event, EventKind};
-use baton_model::profile::{Stated, Subscription};
+use baton_model::profile::{ALL_TOPICS, Stated, Subscription, applicable};
+use baton_model::send::{Category, MessageStatus};
+use baton_model::suppression::{Action, CanonicalAddress, Cause, Record, Scope, Statement, Subject};
 use baton_model::text_id::TopicId;
 use baton_model::value::{Fields, Packed, Value};
 use baton_ports::clock::Clock;
-use baton_ports::gateway::{EventAnswer, IngestEvent, WhenParked};
+use baton_ports::gateway::{EventAnswer, IngestEvent, OutcomeReport, WhenParked};
 use baton_ports::preferences::{Choices, Preferences, PreferencesError, TopicChoice, Wish};
-use baton_rpc::OwnCalls;
+use baton_rpc::{KnownCustomer, OwnCalls};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::definitions::DefinitionStore;
-use crate::links::{Named, Signer};
-use crate::system::SystemGroup;
+use crate::gateway::suppressions::new_id;
+use crate::links::{Links, Named};
+use crate::suppression::SuppressionList;
 
 /// How long a customer waits at most. It outlives an election, and mail providers wait for so long.
 const ANSWER_MAX: Duration = Duration::from_secs(8);
@@ -36,9 +41,14 @@ const COME_BACK_AFTER: Duration = Duration::from_secs(10);
 /// How often statements are made again that seem to have changed nothing. More would only fill the customer's history.
 const ROUNDS_MAX: u32 = 3;
 
+/// The `source` of statements that a mail program made, and of those that were made on the page.
+pub(crate) const BY_LINK: &str = "unsubscribe link";
+pub(crate) const BY_PAGE: &str = "preference page";
+
 /// The pages of a node.
 pub(crate) struct CustomerPreferences {
-    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) links: Links,
+    pub(crate) list: Arc<SuppressionList>,
     pub(crate) definitions: Arc<DefinitionStore>,
     pub(crate) calls: OwnCalls,
     pub(crate) clock: Arc<dyn Clock>,
@@ -51,8 +61,8 @@ impl Preferences for CustomerPreferences {
     fn read(&self, link: String) -> BoxFuture<'_, Result<Choices, PreferencesError>> {
         let read = async move {
             let named = self.named(&link)?;
-            let stated = self.stated(&named, Instant::now() + ANSWER_MAX).await?;
-            Ok(choices(&named.topic, &stated, self.definitions.newest().current()))
+            let known = self.customer(&named, Instant::now() + ANSWER_MAX).await?;
+            Ok(choices(&named.topic, &self.in_effect(&named, &known).await?, self.definitions.newest().current()))
         };
         read.boxed()
     }
@@ -71,61 +81,191 @@ impl Preferences for CustomerPreferences {
 
 impl CustomerPreferences {
     fn named(&self, link: &str) -> Result<Named, PreferencesError> {
-        let topology = self.system.topology();
-        let signer = topology.link_key.as_ref().map(Signer::new);
-        signer.and_then(|signer| signer.read(link)).ok_or(PreferencesError::Link)
+        self.links.named(link).ok_or(PreferencesError::Link)
     }
 
-    /// What the customer has stated, as soon as a node can say so.
-    async fn stated(&self, named: &Named, end: Instant) -> Result<Statements, PreferencesError> {
+    /// What is known of the customer, as soon as a node can say so.
+    async fn customer(&self, named: &Named, end: Instant) -> Result<KnownCustomer, PreferencesError> {
         loop {
-            match self.calls.subscriptions(&named.customer, CALL_MAX).await {
-                Ok(stated) => return Ok(stated),
+            match self.calls.customer(&named.customer, CALL_MAX).await {
+                Ok(known) => return Ok(known),
                 Err(error) if Instant::now() + ASK_AGAIN_AFTER >= end => return Err(unavailable(error.reason)),
                 Err(_) => sleep(ASK_AGAIN_AFTER).await,
             }
         }
     }
 
+    /// The address that had the link. An older link does not say, and most are in mails.
+    fn address(&self, named: &Named, known: &KnownCustomer) -> Option<CanonicalAddress> {
+        let email =
+            known.traits.get("email").and_then(Value::as_str).filter(|_| named.send.is_none() && self.list.exists());
+        named
+            .address
+            .clone()
+            .or_else(|| Some(self.list.destination(ChannelKind::Email, email?, &known.traits)?.address))
+    }
+
+    /// The statement that applies to each topic, whether the customer made it or anybody else who has the address.
+    async fn in_effect(&self, named: &Named, known: &KnownCustomer) -> Result<Statements, PreferencesError> {
+        let mut record = Record::default();
+        if let Some(address) = self.address(named, known) {
+            self.list.catch_up().await.map_err(unavailable)?;
+            record = self.list.record(address).await.map_err(unavailable)?;
+            record.entries.retain(|entry| entry.cause == Cause::Unsubscribe);
+        }
+        let in_effect = |topic: &TopicId| {
+            let own = applicable(&known.subscriptions, Some(topic));
+            let subscribed_at = own.filter(|own| own.value == Subscription::Subscribed).map(|own| own.at);
+            let entry = record.forbidding(&Subject {
+                category: Category::Marketing,
+                topic: Some(topic.clone()),
+                subscribed_at,
+            });
+            let of_address =
+                entry.map(|entry| Stated { value: Subscription::Unsubscribed, at: entry.at, source: entry.by.clone() });
+            Some((topic.clone(), of_address.or(own.cloned())?))
+        };
+        Ok(self
+            .definitions
+            .newest()
+            .current()
+            .catalogue
+            .topics
+            .keys()
+            .chain([&named.topic])
+            .filter_map(in_effect)
+            .collect())
+    }
+
     /// States what is missing until nothing is.
     async fn carry_out(&self, named: &Named, wish: &Wish, end: Instant) -> Result<Choices, PreferencesError> {
+        // First, so that it holds even if the customer's shard does not answer.
+        self.tell_list(named.address.clone(), named, wish, &[]).await?;
         let (mut rounds, mut salt) = (0, String::new());
         loop {
-            let stated = self.stated(named, end).await?;
-            let library = self.definitions.newest();
-            let missing = missing(&named.topic, wish, &stated, library.current());
-            if missing.is_empty() {
-                return Ok(choices(&named.topic, &stated, library.current()));
+            let (known, library) = (self.customer(named, end).await?, self.definitions.newest());
+            let mut in_effect = self.in_effect(named, &known).await?;
+            let missing = self.missing(named, wish, &known, &in_effect);
+            if named.address.is_none() || matches!(wish, Wish::Choose(_)) {
+                self.tell_list(self.address(named, &known), named, wish, &missing).await?;
             }
-            if rounds == ROUNDS_MAX {
-                return Err(unavailable("the customer's statements do not stay"));
+            if known.is_parked {
+                salt = self.salt();
             }
-            let event = |(topic, value)| {
-                let event = statement(&topic, value, stated.get(&topic), wish, &salt);
+            let event = |(topic, value): &(TopicId, Subscription)| {
+                let event = statement(topic, *value, known.subscriptions.get(topic), wish, &salt);
                 IngestEvent { customer: named.customer.clone(), event }
             };
-            let answers =
-                self.calls.ingest(missing.into_iter().map(event).collect(), WhenParked::Retry, CALL_MAX).await;
+            let answers = self.calls.ingest(missing.iter().map(event).collect(), WhenParked::Store, CALL_MAX).await;
             if let Some(EventAnswer::Rejected { reason, .. }) =
                 answers.iter().find(|answer| matches!(answer, EventAnswer::Rejected { .. }))
             {
                 return Err(unavailable(format!("the customer's statement is rejected: {reason}")));
             }
-            if answers.contains(&EventAnswer::Duplicate) {
-                // It was made before, and taken back within the same instant, as may be while customer time stands still.
-                salt = format!(" {}", self.clock.wall_now().as_nanosecond());
+            if answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))) {
+                self.count(named, wish).await;
+                let (at, source) = (self.clock.now(), source(wish));
+                in_effect.extend(
+                    missing.into_iter().map(|(topic, value)| (topic, Stated { value, at, source: source.to_owned() })),
+                );
+                return Ok(choices(&named.topic, &in_effect, library.current()));
             }
-            if answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_) | EventAnswer::Duplicate)) {
-                rounds += 1;
-            } else {
+            if !answers.contains(&EventAnswer::Duplicate) {
                 sleep(ASK_AGAIN_AFTER).await;
+            } else if rounds == ROUNDS_MAX {
+                return Err(unavailable("the customer's statements do not stay"));
+            } else {
+                // It was made before, and taken back within the same instant, as may be while customer time stands still.
+                (rounds, salt) = (rounds + 1, self.salt());
             }
+        }
+    }
+
+    fn salt(&self) -> String {
+        format!(" {}", self.clock.wall_now().as_nanosecond())
+    }
+
+    /// What the customer has still to state. Events may be stored for a parked customer, who therefore states everything.
+    fn missing(
+        &self,
+        named: &Named,
+        wish: &Wish,
+        known: &KnownCustomer,
+        in_effect: &Statements,
+    ) -> Vec<(TopicId, Subscription)> {
+        let (library, nothing) = (self.definitions.newest(), Statements::new());
+        let stated = match wish {
+            Wish::Choose(chosen) if known.is_parked => {
+                let published =
+                    chosen.iter().filter(|(topic, _)| library.current().catalogue.topics.contains_key(*topic));
+                return published.map(|(topic, wanted)| (topic.clone(), subscription(*wanted))).collect();
+            }
+            Wish::Choose(_) => in_effect,
+            _ if known.is_parked => &nothing,
+            _ => &known.subscriptions,
+        };
+        let mut missing = missing(&named.topic, wish, stated, library.current());
+        if *wish == Wish::UnsubscribeFromAll
+            && self.list.exists()
+            && (!missing.is_empty() || applicable(stated, None).is_none())
+        {
+            missing.push((ALL_TOPICS.parse().expect("it is an id"), Subscription::Unsubscribed));
+        }
+        missing
+    }
+
+    /// Writes a wish to the suppression list; of a choice, those topics that differ.
+    async fn tell_list(
+        &self,
+        address: Option<CanonicalAddress>,
+        named: &Named,
+        wish: &Wish,
+        differing: &[(TopicId, Subscription)],
+    ) -> Result<(), PreferencesError> {
+        let Some(address) = address else { return Ok(()) };
+        let action = |(topic, value): &(TopicId, Subscription)| match value {
+            Subscription::Subscribed => Action::Lift(vec![Cause::Unsubscribe], Some(Scope::Topic(topic.clone()))),
+            Subscription::Unsubscribed => Action::Suppress(Cause::Unsubscribe, Scope::Topic(topic.clone())),
+        };
+        let actions = match wish {
+            Wish::OneClick | Wish::Unsubscribe => vec![action(&(named.topic.clone(), Subscription::Unsubscribed))],
+            Wish::UnsubscribeFromAll => vec![Action::Suppress(Cause::Unsubscribe, Scope::Marketing)],
+            Wish::Choose(_) => differing.iter().map(action).collect(),
+        };
+        let by = source(wish);
+        let statement = |action| Statement {
+            address: address.clone(),
+            action,
+            at: None,
+            id: new_id(),
+            by: by.to_owned(),
+            detail: String::new(),
+        };
+        self.list.state(actions.into_iter().map(statement).collect()).await.map(drop).map_err(unavailable)
+    }
+
+    /// Counts the unsubscribe for the message that had the link. The customer is unsubscribed whether or not that succeeds.
+    async fn count(&self, named: &Named, wish: &Wish) {
+        let leaves = if let Wish::Choose(chosen) = wish { chosen.get(&named.topic) == Some(&false) } else { true };
+        let Some(send) = named.send.filter(|_| leaves) else { return };
+        let (customer, detail) = (named.customer.clone(), source(wish).to_owned());
+        let report = OutcomeReport { customer, send, status: MessageStatus::Unsubscribed, at: None, detail };
+        if let Err(error) = self.calls.report(report).await {
+            tracing::warn!(%error, "an unsubscribe is not counted for its message");
         }
     }
 }
 
-fn unavailable(reason: impl Into<String>) -> PreferencesError {
-    PreferencesError::Unavailable { reason: reason.into(), after: COME_BACK_AFTER }
+fn source(wish: &Wish) -> &'static str {
+    if *wish == Wish::OneClick { BY_LINK } else { BY_PAGE }
+}
+
+fn subscription(is_wanted: bool) -> Subscription {
+    if is_wanted { Subscription::Subscribed } else { Subscription::Unsubscribed }
+}
+
+fn unavailable(reason: impl std::fmt::Display) -> PreferencesError {
+    PreferencesError::Unavailable { reason: format!("{reason}"), after: COME_BACK_AFTER }
 }
 
 /// What has still to be stated. Who wants no more of something says so, also where silence means the same today.
@@ -147,8 +287,7 @@ fn missing(
         Wish::Choose(chosen) => {
             let differs = |(topic, wanted): (&TopicId, &bool)| {
                 let gets = topics.get(topic).map(|known| gets(topic, stated, Some(known.default)))?;
-                let value = if *wanted { Subscription::Subscribed } else { Subscription::Unsubscribed };
-                (gets != *wanted).then(|| (topic.clone(), value))
+                (gets != *wanted).then(|| (topic.clone(), subscription(*wanted)))
             };
             chosen.iter().filter_map(differs).collect()
         }
@@ -192,10 +331,10 @@ fn statement(
     salt: &str,
 ) -> Event {
     let status = if value == Subscription::Subscribed { "subscribed" } else { "unsubscribed" };
-    let source = if *wish == Wish::OneClick { "unsubscribe link" } else { "preference page" };
+
     let before = before.map_or_else(|| "first".to_owned(), |before| before.at.as_millisecond().to_string());
     let id = format!("{status} {topic} {before}{salt}");
-    let properties = [("topic", topic.as_str()), ("status", status), ("source", source)];
+    let properties = [("topic", topic.as_str()), ("status", status), ("source", source(wish))];
     Event {
         message_id: id.parse().expect("it is shorter than ids may be, and made of such"),
         former_message_id: None,

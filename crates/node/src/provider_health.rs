@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use baton_actors::Waiting;
 use baton_channels::ProviderCourier;
 use baton_model::catalogue::Unkeyed;
 use baton_model::ids::ShardId;
@@ -15,8 +16,10 @@ use baton_ports::gateway::FailingProvider;
 use baton_telemetry::{Metrics, ProviderState};
 use tokio::time::sleep;
 
+use crate::delivery_health::NationalNumbers;
 use crate::providers::RecipeAccount;
 use crate::reputation::Reputation;
+use crate::suppression::SuppressionList;
 
 /// Between two looks at the providers.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -27,14 +30,19 @@ const TELL_EVERY: Duration = Duration::from_mins(1);
 /// What follows the answer of a provider that refuses the account.
 const PAUSED: &str = " (paused until the account is mended)";
 
-/// The messages of each shard that were tried in vain, by the provider for which they wait.
+/// The messages of each shard that wait for providers.
 #[derive(Debug, Default)]
-pub(crate) struct WaitingSends(Mutex<BTreeMap<ShardId, BTreeMap<String, usize>>>);
+pub(crate) struct WaitingSends(Mutex<BTreeMap<ShardId, Vec<Waiting>>>);
 
 impl WaitingSends {
     /// Those of a shard, in place of what was told before.
-    pub(crate) fn set(&self, shard: ShardId, waiting: BTreeMap<String, usize>) {
+    pub(crate) fn set(&self, shard: ShardId, waiting: Vec<Waiting>) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(shard, waiting);
+    }
+
+    /// Those of all shards.
+    pub(crate) fn all(&self) -> Vec<Waiting> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).values().flatten().cloned().collect()
     }
 
     /// The shard is not here any more.
@@ -43,8 +51,8 @@ impl WaitingSends {
     }
 
     fn of(&self, provider: &str) -> u64 {
-        let shards = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let waiting: usize = shards.values().filter_map(|waiting| waiting.get(provider)).sum();
+        let theirs = self.all().into_iter().filter(|waiting| waiting.obstacle.provider.as_deref() == Some(provider));
+        let waiting: usize = theirs.map(|waiting| waiting.sends).sum();
         u64::try_from(waiting).unwrap_or(u64::MAX)
     }
 }
@@ -57,6 +65,7 @@ pub(crate) struct ProviderHealth {
     pub(crate) unkeyed: Unkeyed,
     pub(crate) reputation: Reputation,
     pub(crate) waiting: Arc<WaitingSends>,
+    pub(crate) national_numbers: NationalNumbers,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Arc<Metrics>,
 }
@@ -87,12 +96,13 @@ impl ProviderHealth {
     }
 
     /// Tells of them until the node stops, and keeps this node's part of their rates at that of the shards which it `leads`.
-    pub(crate) async fn tell(self: Arc<Self>, leads: impl Fn() -> usize, shard_count: u32) {
+    pub(crate) async fn tell(self: Arc<Self>, list: Arc<SuppressionList>, leads: impl Fn() -> usize, shard_count: u32) {
         let mut told = Told::default();
         loop {
             self.courier.share(u32::try_from(leads()).unwrap_or(shard_count), shard_count);
             let failing = self.failing();
             self.measure(&failing);
+            self.measure_delays(&list);
             for line in told.lines(&failing, self.clock.machine_now()) {
                 match line {
                     Line::Fails(FailingProvider { provider, since, answer, waiting, .. }) => {
@@ -233,8 +243,19 @@ mod tests {
     #[test]
     fn waiting_messages_of_all_shards_are_counted() {
         let waiting = WaitingSends::default();
-        waiting.set(ShardId(1), [("a".to_owned(), 2), ("b".to_owned(), 5)].into());
-        waiting.set(ShardId(2), [("a".to_owned(), 3)].into());
+        let at = |provider: &str, sends| {
+            let obstacle =
+                baton_ports::courier::Obstacle { provider: Some(provider.to_owned()), reason: String::new() };
+            Waiting {
+                obstacle,
+                channel: None,
+                category: baton_model::send::Category::Service,
+                sends,
+                oldest: Duration::ZERO,
+            }
+        };
+        waiting.set(ShardId(1), vec![at("a", 2), at("b", 5)]);
+        waiting.set(ShardId(2), vec![at("a", 3)]);
         assert_eq!((waiting.of("a"), waiting.of("b"), waiting.of("c")), (5, 5, 0));
         waiting.forget(ShardId(1));
         assert_eq!((waiting.of("a"), waiting.of("b")), (3, 0));

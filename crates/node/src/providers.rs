@@ -132,13 +132,18 @@ impl Providers {
         Ok(Self { ways, channels: channels.collect::<Result<_, _>>()?, accounts })
     }
 
-    /// Those whose recipe has no idempotency key.
+    /// Those whose recipe has no idempotency key, or one that expires.
     pub(crate) fn unkeyed(&self) -> Unkeyed {
-        let is_unkeyed =
-            |name: &String| self.accounts.get(name).is_some_and(|known| !known.account.recipe.is_idempotent);
-        let channels = self.channels.iter().filter(|(_, names)| names.iter().any(is_unkeyed));
-        let providers = self.accounts.keys().filter(|name| is_unkeyed(name)).cloned().collect();
-        Unkeyed { providers, channels: channels.map(|(channel, _)| channel.clone()).collect() }
+        let keys_last = |name: &String| {
+            let recipe = &self.accounts.get(name)?.account.recipe;
+            if recipe.is_idempotent { recipe.idempotency_window } else { Some(Duration::ZERO) }
+        };
+        let providers = self.accounts.keys().filter_map(|name| Some((name.clone(), keys_last(name)?)));
+        let channels = self
+            .channels
+            .iter()
+            .filter_map(|(channel, names)| Some((channel.clone(), names.iter().filter_map(keys_last).min()?)));
+        Unkeyed { providers: providers.collect(), channels: channels.collect() }
     }
 
     /// Opens the files, and gives the courier over all of them.
@@ -146,7 +151,7 @@ impl Providers {
         self,
         clock: Arc<dyn Clock>,
         references: Option<&Arc<dyn References>>,
-    ) -> Result<ProviderCourier, ProviderError> {
+    ) -> Result<Arc<ProviderCourier>, ProviderError> {
         let mut providers = Vec::new();
         for (way, Limits { gate, is_rate_shared }, secrets) in self.ways {
             let provider = match way {
@@ -164,7 +169,7 @@ impl Providers {
 }
 
 fn limits(name: &str, config: &ProviderConfig) -> Result<Limits, ProviderError> {
-    let rate = Rate::new(config.per_second.unwrap_or(PER_SECOND), config.in_flight_max);
+    let rate = config.per_second.map_or_else(|| Rate::new(PER_SECOND, config.in_flight_max), Rate::strict);
     let rate = rate.map_err(|error| wrong(name, "per_second", format!("gives no rate: {error}")))?;
     let breaker = BreakerConfig { failures_max: FAILURES_MAX, open_for: OPEN_FOR };
     Ok(Limits {

@@ -115,7 +115,7 @@ impl Routing for Routes {
 impl Routes {
     /// The routes of a node.
     pub(crate) fn of(here: PeerNode, shard_count: u32, leadership: &ShardLeadership) -> Self {
-        let ShardLeadership { system, shards, clocks } = leadership.clone();
+        let ShardLeadership { system, shards, clocks, .. } = leadership.clone();
         Self { here, shard_count, system, shards, clocks }
     }
 

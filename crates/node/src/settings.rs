@@ -19,7 +19,7 @@ use crate::system::topology::Topology;
 pub(crate) type SharedSettings = Arc<RwLock<Arc<Settings>>>;
 
 /// The settings of decisions; the defaults while the cluster is not known.
-pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed) -> Settings {
+pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed, default_country: Option<&str>) -> Settings {
     let Some(cluster) = &topology.cluster else {
         return Settings { format: Format::OLDEST, ..Settings::default() };
     };
@@ -32,6 +32,7 @@ pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed) -> Setti
         records_retention: days(cluster.records_days),
         lifted_holds: topology.kill_switches.lifted.clone(),
         unkeyed: unkeyed.clone(),
+        default_country: default_country.map(str::to_owned),
         format: Format(cluster.format),
         ..Settings::default()
     };
@@ -50,14 +51,20 @@ pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed) -> Setti
 }
 
 /// Keeps the settings of decisions as the cluster has them, until the system group's replica stops.
-pub(crate) async fn keep_decision_settings(system: Arc<SystemGroup>, shared: SharedSettings, unkeyed: Unkeyed) {
+pub(crate) async fn keep_decision_settings(
+    system: Arc<SystemGroup>,
+    shared: SharedSettings,
+    unkeyed: Unkeyed,
+    default_country: Option<String>,
+) {
     let mut topology = system.watch_topology();
     let mut known = None;
     loop {
         let now = Arc::clone(&topology.borrow_and_update());
         let said = (now.cluster.clone(), now.kill_switches.clone());
         if known.as_ref() != Some(&said) {
-            *shared.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(decision_settings(&now, &unkeyed));
+            *shared.write().unwrap_or_else(PoisonError::into_inner) =
+                Arc::new(decision_settings(&now, &unkeyed, default_country.as_deref()));
             known = Some(said);
         }
         if topology.changed().await.is_err() {

@@ -22,6 +22,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::observer::{ShardObserver, apply_lag};
 use crate::provider_health::WaitingSends;
 use crate::start_error::StartError;
+use crate::suppression::LIST_GROUP;
 use crate::system::SystemGroup;
 use crate::system::reconcile::member_of;
 use crate::system::topology::Topology;
@@ -221,5 +222,5 @@ fn group_of(shard: ShardId) -> GroupId {
 }
 
 fn shard_of(group: GroupId) -> Option<ShardId> {
-    group.0.checked_sub(1).map(ShardId)
+    group.0.checked_sub(1).filter(|_| group != LIST_GROUP).map(ShardId)
 }

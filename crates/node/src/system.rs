@@ -18,16 +18,17 @@ use std::time::Duration;
 
 use baton_consensus::group::Group;
 use baton_consensus::group::leadership::Leadership;
-use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
+use baton_model::ids::NodeId;
 use baton_ports::clock::Clock;
 use baton_ports::replica::{Replica, read_rows};
-use baton_shard::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use baton_storage::records::{NodeRecord, ReadError};
 use jiff::Timestamp;
-use tokio::sync::{Mutex, MutexGuard, watch};
+use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 
 use self::topology::Topology;
+pub(crate) use crate::sole_writer::WriteError;
+use crate::sole_writer::{SoleWriter, Writer};
 
 /// This node's part in the system group.
 pub(crate) struct SystemGroup {
@@ -38,8 +39,7 @@ pub(crate) struct SystemGroup {
     topology: watch::Sender<Arc<Topology>>,
     /// Held from reading the topology to telling it, so that an older one never follows a newer one.
     refreshing: Mutex<()>,
-    /// The last batch of this node's epoch; `None` while it does not lead the group. Held while writing.
-    last_batch: Mutex<Option<(Epoch, Seq)>>,
+    writer: SoleWriter,
     /// The last term in which this node led.
     term: std::sync::Mutex<Option<Term>>,
     /// Another node said that this one was removed: its own rows end before that if it was away.
@@ -61,23 +61,6 @@ impl Term {
     }
 }
 
-/// Why nothing was written. Nothing of it is applied, unless it says otherwise.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum WriteError {
-    /// Another node writes.
-    #[error("this node does not lead the system group")]
-    NotLeading,
-    /// The batch was overtaken.
-    #[error("another node took the system group over; try again")]
-    Overtaken,
-    /// It may be applied.
-    #[error("{reason}; try again: what is done already changes nothing")]
-    Unknown {
-        /// What happened.
-        reason: String,
-    },
-}
-
 /// The rows of the system group cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the rows of the system group cannot be read: {reason}")]
@@ -89,7 +72,8 @@ pub struct SystemRowsError {
 impl SystemGroup {
     pub(crate) fn new(group: Group, clock: Arc<dyn Clock>, node: NodeId) -> Arc<Self> {
         let replica: Arc<dyn Replica> = Arc::new(group.clone());
-        let (topology, last_batch, term) = (watch::Sender::default(), Mutex::new(None), std::sync::Mutex::new(None));
+        let writer = SoleWriter::new(Arc::clone(&replica), Arc::clone(&clock), node, "the system group");
+        let (topology, term) = (watch::Sender::default(), std::sync::Mutex::new(None));
         Arc::new(Self {
             group,
             replica,
@@ -97,7 +81,7 @@ impl SystemGroup {
             node,
             topology,
             refreshing: Mutex::new(()),
-            last_batch,
+            writer,
             term,
             removed: AtomicBool::new(false),
         })
@@ -184,21 +168,7 @@ impl SystemGroup {
 
     /// Becomes the writer, if this node leads: everything that was written before is applied here.
     pub(crate) async fn writer(&self) -> Result<Writer<'_>, WriteError> {
-        let mut last_batch = self.last_batch.lock().await;
-        let gate = self.replica.gate();
-        // Another node's activation, or a batch that is not ours, ends the epoch.
-        let ours = last_batch.is_some_and(|(epoch, seq)| gate.epoch == epoch && gate.seq == seq);
-        if !ours {
-            let entry = Entry::Activate(Activate { node: self.node, at: self.clock.now(), above: Epoch(0) });
-            *last_batch = match self.replica.propose(entry).await {
-                Ok(Applied::Activated(epoch)) => Some((epoch, Seq(0))),
-                other => {
-                    tracing::debug!(?other, "the system group could not be activated");
-                    return Err(WriteError::NotLeading);
-                }
-            };
-        }
-        Ok(Writer { system: self, last_batch })
+        self.writer.lock().await
     }
 
     /// Reads rows as they are applied here.
@@ -209,39 +179,6 @@ impl SystemGroup {
         let failed = |reason: String| SystemRowsError { reason };
         let found = read_rows(self.replica(), read).await.map_err(|error| failed(error.to_string()))?;
         found.map_err(|error| failed(error.to_string()))
-    }
-}
-
-/// The only one who writes, in an epoch of its own.
-pub(crate) struct Writer<'a> {
-    system: &'a SystemGroup,
-    last_batch: MutexGuard<'a, Option<(Epoch, Seq)>>,
-}
-
-impl Writer<'_> {
-    /// The version of the documents as of what is applied.
-    pub(crate) fn version(&self) -> DefinitionsVersion {
-        self.system.replica.gate().definitions_version
-    }
-
-    /// Writes rows as one batch, and returns when it is applied here.
-    pub(crate) async fn write(
-        &mut self,
-        writes: Vec<RowWrite>,
-        definitions_version: DefinitionsVersion,
-    ) -> Result<(), WriteError> {
-        // Whatever goes wrong ends this epoch: the next writer opens a new one.
-        let Some((epoch, seq)) = self.last_batch.take() else { return Err(WriteError::NotLeading) };
-        let seq = Seq(seq.0 + 1);
-        let batch = Batch { epoch, seq, definitions_version, at: self.system.clock.now(), writes };
-        match self.system.replica.propose(Entry::Batch(batch)).await {
-            Ok(Applied::Taken) => {
-                *self.last_batch = Some((epoch, seq));
-                Ok(())
-            }
-            Ok(_) => Err(WriteError::Overtaken),
-            Err(error) => Err(WriteError::Unknown { reason: error.to_string() }),
-        }
     }
 }
 

@@ -22,6 +22,7 @@ mod placement;
 mod read_level;
 mod search;
 mod sources;
+mod suppressions;
 mod templates;
 
 pub use access::{Access, AccessReport, CloseRequest, Closing, IssuedKey, NewKey, OpenCaller};
@@ -61,6 +62,9 @@ pub use placement::{
 pub use read_level::{Aged, ReadLevel, Staleness};
 pub use search::{FoundCustomer, Search, SearchPage};
 pub use sources::{PartitionView, SourceView, Sources, Trial, Tried, TriedEvent};
+pub use suppressions::{
+    Confirmation, LiftRequest, NewSuppression, SuppressionFilter, SuppressionPage, Suppressions, WrittenAddress,
+};
 pub use templates::{MessageKind, TemplatePreview, TemplateRequest, TestError, TestMessage, Tested};
 
 use baton_model::ids::ShardId;

@@ -3,13 +3,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use baton_model::ids::SendId;
+use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::{CustomerId, TopicId};
 use futures::future::BoxFuture;
 
 /// Makes the links of messages.
 pub trait UnsubscribeLinks: Send + Sync {
-    /// Where the customer unsubscribes from a topic, and sees all others. The same for the same two; `None` if no such page is configured.
-    fn link(&self, customer: &CustomerId, topic: &TopicId) -> Option<String>;
+    /// Where the customer unsubscribes from the topic of a send, which went to `address`, and sees all other topics. The same for each
+    /// attempt; `None` if no such page is configured.
+    fn link(
+        &self,
+        customer: &CustomerId,
+        topic: &TopicId,
+        send: SendId,
+        address: Option<&CanonicalAddress>,
+    ) -> Option<String>;
 }
 
 /// Answers whoever follows a link. A link is the part of its address that names the customer and the topic, as it came.

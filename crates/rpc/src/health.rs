@@ -8,6 +8,7 @@ use baton_wire::pb::admin::v1::{access_service_server, cluster_service_server};
 use baton_wire::pb::v1::{
     approval_service_server, catalog_service_server, customer_service_server, definition_service_server,
     event_service_server, inbox_service_server, journey_service_server, message_service_server, source_service_server,
+    suppression_service_server,
 };
 use tokio::sync::watch;
 use tonic_health::ServingStatus;
@@ -18,7 +19,7 @@ use tonic_health::server::{HealthReporter, HealthService};
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// The services of the API. Health is told for each of them, and under the empty name for the whole server.
-pub(crate) const SERVICES: [&str; 11] = [
+pub(crate) const SERVICES: [&str; 12] = [
     event_service_server::SERVICE_NAME,
     definition_service_server::SERVICE_NAME,
     customer_service_server::SERVICE_NAME,
@@ -28,6 +29,7 @@ pub(crate) const SERVICES: [&str; 11] = [
     source_service_server::SERVICE_NAME,
     catalog_service_server::SERVICE_NAME,
     inbox_service_server::SERVICE_NAME,
+    suppression_service_server::SERVICE_NAME,
     cluster_service_server::SERVICE_NAME,
     access_service_server::SERVICE_NAME,
 ];

@@ -29,12 +29,14 @@ mod server;
 mod services;
 mod sources;
 mod status;
+mod suppressions;
 
 pub use observer::{NoObserver, Observer};
-pub use own_calls::{OwnCallError, OwnCalls};
+pub use own_calls::{KnownCustomer, OwnCallError, OwnCalls};
 pub use peer::{
     Caller, ChecksumError, JoinError, PeerChannels, PeerClock, PeerRefusal, PeerServer, PeerServices, PeerTransport,
-    ReadClockError, SteerError, checksum, held_attempts, join, read_clock, recall, report_access, steer,
+    ReadClockError, SteerError, change_suppressions, checksum, confirm, held_attempts, join, read_clock, recall,
+    report_access, steer,
 };
 pub use server::{Entrance, FoundingServer, OwnApi, Server, ServerError};
 pub use services::Services;

@@ -11,13 +11,15 @@ use std::time::Duration;
 use baton_model::address::Address;
 use baton_model::profile::{Stated, Subscription};
 use baton_model::text_id::{CustomerId, TopicId};
+use baton_model::value::Fields;
 use baton_ports::gateway::{AddressBook, EventAnswer, Holders, IngestEvent, WhenParked};
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_server::CustomerService as _;
-use baton_wire::profile;
+use baton_wire::{fields, instant, profile};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use jiff::Timestamp;
 use tonic::{Code, Request};
 
 use crate::cluster::ClusterService;
@@ -48,6 +50,38 @@ pub struct OwnCalls {
 pub struct OwnCallError {
     /// Why.
     pub reason: String,
+}
+
+/// What decides whether a customer gets messages.
+#[derive(Debug, Clone, Default)]
+pub struct KnownCustomer {
+    /// The traits, which include addresses and the country.
+    pub traits: Fields,
+    /// What the customer has stated about topics.
+    pub subscriptions: BTreeMap<TopicId, Stated<Subscription>>,
+    /// The channels on which the customer's address has bounced or complained.
+    pub suppressed: Vec<String>,
+    /// When the customer last registered each push token.
+    pub devices: BTreeMap<String, Timestamp>,
+    /// Events may be stored for the customer that are not in this yet.
+    pub is_parked: bool,
+}
+
+impl From<pb::Customer> for KnownCustomer {
+    fn from(customer: pb::Customer) -> Self {
+        let traits = customer.traits.as_ref().and_then(|traits| fields::pack(traits).ok());
+        Self {
+            traits: traits.map(|traits| traits.to_fields()).unwrap_or_default(),
+            subscriptions: profile::subscriptions(&customer),
+            suppressed: customer.suppressed.into_iter().map(|statement| statement.subject).collect(),
+            devices: customer
+                .devices
+                .into_iter()
+                .filter_map(|it| Some((it.token, instant::from_pb(it.seen_time?).ok()?)))
+                .collect(),
+            is_parked: customer.parking.is_some(),
+        }
+    }
 }
 
 impl OwnCalls {
@@ -99,19 +133,19 @@ impl OwnCalls {
         answer::count(&*self.observer, std::slice::from_ref(answer));
     }
 
-    /// What the customer has stated about topics; nothing if nobody knows the customer.
-    pub fn subscriptions(
+    /// What is known of a customer; nothing if there is no such customer.
+    pub fn customer(
         &self,
         customer: &CustomerId,
         within: Duration,
-    ) -> BoxFuture<'_, Result<BTreeMap<TopicId, Stated<Subscription>>, OwnCallError>> {
+    ) -> BoxFuture<'_, Result<KnownCustomer, OwnCallError>> {
         let mut request =
             Request::new(pb::GetCustomerRequest { customer_id: customer.to_string(), ..Default::default() });
         request.set_timeout(within);
         let ask = async move {
             match self.customers.get(request).await {
-                Ok(customer) => Ok(profile::subscriptions(customer.get_ref())),
-                Err(status) if status.code() == Code::NotFound => Ok(BTreeMap::new()),
+                Ok(customer) => Ok(KnownCustomer::from(customer.into_inner())),
+                Err(status) if status.code() == Code::NotFound => Ok(KnownCustomer::default()),
                 Err(status) => Err(status.into()),
             }
         };

@@ -20,6 +20,7 @@ mod recall;
 mod server;
 mod service;
 mod steer;
+mod suppressions;
 mod transport;
 
 pub use access::report_access;
@@ -33,6 +34,7 @@ pub use join::{JoinError, join};
 pub use recall::recall;
 pub use server::{PeerServer, PeerServices};
 pub use steer::{SteerError, steer};
+pub use suppressions::{change_suppressions, confirm};
 pub use transport::PeerTransport;
 
 use std::error::Error;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use baton_ports::gateway::{
     Access, Approvals, Backups, Catalogs, Cluster, Customers, Definitions, Events, Inboxes, Journeys, Membership,
-    Messages, Placement, Sources,
+    Messages, Placement, Sources, Suppressions,
 };
 use baton_ports::readiness::Readiness;
 use baton_ports::routing::Routing;
@@ -28,6 +28,8 @@ pub struct Services {
     pub inboxes: Arc<dyn Inboxes>,
     /// Has the items of catalogs.
     pub catalogs: Arc<dyn Catalogs>,
+    /// Has the suppression list.
+    pub suppressions: Arc<dyn Suppressions>,
     /// Knows what journeys would do.
     pub journeys: Arc<dyn Journeys>,
     /// Knows what journeys ask people.

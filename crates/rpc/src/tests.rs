@@ -15,5 +15,6 @@ pub(crate) mod scripted_cluster;
 mod scripted_contents;
 mod scripted_placement;
 mod scripted_sources;
+mod scripted_suppressions;
 mod server;
 mod streams;

@@ -38,6 +38,11 @@
 //! 0x4b  u16                                            what lets a node join, in the system group
 //! 0x4c  u16                                            the keys of callers, in the system group
 //! 0x4d  u16        type 0x00 number                    a number that said stop or start, in the system group
+//! 0x4f  u16                                            the Raft group of the suppression list, in the system group
+//! 0x50  u16        hash                                what is suppressed for an address, in the suppression list
+//! 0x51  u16        hash hash                           an international number by its national digits, in the suppression list
+//! 0x52  u16        hash                                who registered a push token last, in the suppression list
+//! 0x53  u16        shard                               a shard whose bounces and tokens were copied, in the suppression list
 //! ```
 //!
 //! Numbers are big endian, instants biased, so that bytes sort as they mean. A customer id holds no control character, so
@@ -83,11 +88,12 @@ mod search;
 mod seen;
 mod segments;
 mod shown_key;
+pub mod suppression_list;
 mod tallies;
 mod timers;
 mod words;
 
-pub use addresses::{Indexed, address_writes, customers_with, index_some, indexed, indexed_write};
+pub use addresses::{Indexed, address_writes, customers_with, index_some, indexed, indexed_write, profile_of};
 pub use adoption::{Adoption, Behind, adoption, adoption_write, behind};
 pub use approvals::approvals;
 pub use attempts::attempts;
@@ -117,7 +123,7 @@ pub use layout::Malformed;
 pub use link_key::{LinkKey, link_key, link_key_write, take_link_key};
 pub use members::{members, segment_size_write, segment_sizes};
 pub use offsets::{all_progress, leftovers, leftovers_write, progress, progress_write};
-pub use opt_outs::{opt_out, opt_out_write};
+pub use opt_outs::{opt_out, opt_out_forget, opt_out_write, opt_outs, take_opt_outs};
 pub use outbox::{Queued, is_released, outbox, queue_of, queued, released};
 pub use placement::{
     Duty, DutyRecord, Pin, PlacementRecord, balancer, balancer_write, duties, duty_write, operation_forget,

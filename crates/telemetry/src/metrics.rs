@@ -17,6 +17,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Metric, Registry, Unit};
 
 mod access;
+mod delays;
 mod labels;
 mod node_state;
 #[cfg(target_os = "linux")]
@@ -25,13 +26,14 @@ mod providers;
 mod sources;
 
 pub use access::AccessMetrics;
+pub use delays::DelayMetrics;
 pub use labels::{Bound, EventResult};
 use labels::{
     BoundLabel, CallLabels, DeliveryLabels, MethodLabel, ProviderLabel, ReasonLabel, ResultLabel, ShardLabel,
 };
 use node_state::NodeCollector;
 pub use node_state::{DiskState, NodeState, PeerState, ShardState};
-pub use providers::RecipeMetrics;
+pub use providers::{ProviderState, RecipeMetrics};
 pub use sources::{SourceMetrics, SourceState};
 
 /// The `Content-Type` of [`Metrics::encode`].
@@ -42,17 +44,6 @@ pub const PLAIN_METRICS_CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
 
 /// What all names begin with, but those of the process.
 const PREFIX: &str = "baton";
-
-/// How a provider does.
-#[derive(Debug, Clone, Copy, PartialEq, Default)]
-pub struct ProviderState {
-    /// For how long it has been failing; 0 while it works.
-    pub failing_seconds: f64,
-    /// The code of its last answer while it fails, such as 535; 0 if it gave none.
-    pub answer_code: u16,
-    /// The messages that wait for it.
-    pub waiting: u64,
-}
 
 /// Every metric of a node. One per process; share it behind an `Arc`.
 #[derive(Debug)]
@@ -65,6 +56,8 @@ pub struct Metrics {
     pub sources: SourceMetrics,
     /// Those of providers with a recipe.
     pub recipes: RecipeMetrics,
+    /// What delays messages.
+    pub delays: DelayMetrics,
     calls: Family<CallLabels, Counter>,
     call: Family<MethodLabel, Histogram, fn() -> Histogram>,
     events: Family<ResultLabel, Counter>,
@@ -121,6 +114,7 @@ impl Metrics {
             access: AccessMetrics::default(),
             sources: SourceMetrics::default(),
             recipes: RecipeMetrics::default(),
+            delays: DelayMetrics::default(),
             calls: Family::default(),
             call: Family::new_with_constructor(|| Histogram::new(decades(-4, 1))),
             events: Family::default(),
@@ -257,6 +251,7 @@ impl Metrics {
         self.access.register(r);
         self.sources.register(r);
         self.recipes.register(r);
+        self.delays.register(r);
         r.register("calls", "Calls of clients answered, by method and gRPC code", self.calls.clone());
         seconds(r, "call", "Time a call took; for a stream, until it began, by method", self.call.clone());
     }

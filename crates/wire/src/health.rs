@@ -46,7 +46,19 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
         findings.push(finding(format!("{few} shards have fewer than {wanted} replicas: baton cluster plan")));
     }
     findings.extend(failing_providers(cluster));
+    findings.extend(of_nodes(cluster, |node| &node.delivery_problems).map(finding));
     findings
+}
+
+/// What deserves a look although the cluster is healthy.
+pub fn delivery_warnings(cluster: &admin::Cluster) -> Vec<String> {
+    of_nodes(cluster, |node| &node.delivery_warnings).collect()
+}
+
+/// What nodes say about themselves, with their number if there are several.
+fn of_nodes(cluster: &admin::Cluster, said: fn(&admin::Node) -> &Vec<String>) -> impl Iterator<Item = String> {
+    let named = |id, text: &String| if cluster.nodes.len() == 1 { text.clone() } else { format!("node {id}: {text}") };
+    cluster.nodes.iter().flat_map(move |node| said(node).iter().map(move |text| named(node.id, text)))
 }
 
 /// The providers that nodes ask in vain: each once, with the newest answer.

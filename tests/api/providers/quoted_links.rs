@@ -65,5 +65,6 @@ async fn a_reader_gets_no_working_unsubscribe_link() {
         assert!(shown.contains(expected) && !shown.contains(&token[..22]), "{shown}");
     }
     let server = admin_issues(&stage, "create server --role read,ingest").await;
-    assert!(inbox(&server).await.contains(&link));
+    let shown = inbox(&server).await;
+    assert!(shown.contains(&format!("{PUBLIC}/unsubscribe/")) && !shown.contains("hidden"), "{shown}");
 }

@@ -77,3 +77,16 @@ async fn an_older_start_undoes_no_stop_and_a_backup_has_it() {
     assert_eq!(handshake("hook-password").ask(&stage, 1).await.body, "42");
     assert_eq!(handshake("guessed").ask(&stage, 1).await.status, 401);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_automatic_reply_is_marked_and_answers_no_message() {
+    let accounts = [Account::of("postmark").await];
+    let ([postmark], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    stage.meet("ada", postmark, &json!({})).await;
+    stage.send("ada", "postmark").await;
+    let headers = json!([{"Name": "Auto-Submitted", "Value": "auto-replied"}]);
+    let away = json!({"FromFull": {"Email": "ada@example.org"}, "MessageID": "1", "TextBody": "Back soon", "Headers": headers});
+    Webhook::signed(postmark, "", &away).tell(&stage).await;
+    assert_eq!(stage.replies("ada").await[0]["automatic"], true);
+    assert!(stage.newest("ada").await.reply_time.is_none());
+}

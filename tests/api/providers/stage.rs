@@ -66,7 +66,7 @@ impl Stage {
     pub(super) async fn meet(&self, customer: &str, account: &Account, traits: &Value) {
         let device = match account.recipe.platforms.first().map(String::as_str) {
             Some("web") => Browser::new().subscription(&format!("{}/push/1", account.server.origin())),
-            platform => json!({"token": "a/b token", "type": platform}),
+            platform => json!({"token": format!("a/b {customer}"), "type": platform}),
         };
         let mut all = json!({"email": "ada@example.org", "phone": "+49 (0)151 1234-5678", "chat_id": 1_111_111});
         all.as_object_mut().unwrap().extend(traits.as_object().cloned().unwrap_or_default());

@@ -11,7 +11,7 @@ use tests::stand_in::{Asked, Told};
 
 use super::account::{Account, body, told};
 use super::credentials::{Browser, aws_authorization};
-use super::stage::{PUBLIC, Stage, fate};
+use super::stage::{PUBLIC, Stage, fate, fresh};
 use super::webhook::{Webhook, filled, found, reference};
 use crate::harness::eventually;
 
@@ -54,7 +54,10 @@ impl Trial<'_> {
     async fn begin(&self, case: &str, answers: impl IntoIterator<Item = Told>) -> String {
         let customer = self.customer(case);
         self.account.script(answers);
-        self.stage.meet(&customer, self.account, &json!({})).await;
+        // A bounce suppresses the address for all customers.
+        let number = fresh();
+        let own = json!({"email": format!("{customer}@example.org"), "phone": format!("+491511235{number:0>4}"), "chat_id": number});
+        self.stage.meet(&customer, self.account, &own).await;
         self.stage.begin(&customer, self.account.name).await;
         customer
     }

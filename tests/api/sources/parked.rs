@@ -8,7 +8,7 @@ use tests::curl::public_address;
 use crate::harness::{Shop, eventually, track};
 
 /// Journeys that each look through the whole history when that event comes.
-fn journeys(event: &str) -> String {
+pub(crate) fn journeys(event: &str) -> String {
     let rule = "{aggregate: {event: Visited, property: total, fn: sum, is: {gt: 1}}}";
     let rest =
         format!("category: transactional, entry: {{event: {event}, where: {rule}}}, steps: [{{id: a, exit: a}}]");

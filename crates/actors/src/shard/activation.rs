@@ -128,6 +128,7 @@ impl ShardActor {
     fn stop_deciding(&mut self, ctx: &mut Context<Self>) {
         let Some(context) = self.activation.course.stop() else { return };
         context.permit_none_ahead();
+        context.admissions.close();
         for (send, _) in context.take_queue().into_iter().flat_map(|decided| decided.permits) {
             context.give_up_attempt(send);
         }

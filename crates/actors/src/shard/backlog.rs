@@ -1,7 +1,8 @@
 //! Events that the shard stores for parked customers, and hands to them in order once they decide again.
 //!
-//! Invariants: while events wait for a customer, no newer one reaches that customer. A row goes after its event was decided: if a crash comes
-//! between, the event is a repeat.
+//! Invariants: while events wait for a customer, no newer one reaches that customer. Each is decided as of the time when it came, so after
+//! the timers that were due before it and before all others. A row goes after its event was decided: if a crash comes between, the event is
+//! a repeat.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -178,8 +179,13 @@ impl ShardActor {
                     actor.released_some(&customer, fates.take().into_iter().flatten());
                 }
             });
-            let event = event.after_waiting(received_at, context.now());
-            self.send(context, id, Command::Ingest(Box::new(event)), reply, ctx);
+            self.send_at(
+                context,
+                id,
+                (Command::Ingest(Box::new(event.stamped(received_at))), Some(received_at)),
+                reply,
+                ctx,
+            );
         }
         self.customers.start_loads(context);
     }

@@ -21,7 +21,7 @@ use crate::ports::ShardPorts;
 use crate::shard::ShardActor;
 use crate::shard::dead_letter::Undecided;
 use crate::shard::decided::Decided;
-use crate::shard::delivery::ShardAttempts;
+use crate::shard::delivery::{Admissions, ShardAttempts};
 use crate::shard::writer::Flush;
 
 /// The shared part of one epoch of one shard.
@@ -41,6 +41,10 @@ pub(crate) struct ShardContext {
     flush_sent: Cell<bool>,
     /// The attempts of this node at the shard's sends, also of other epochs.
     attempts: ShardAttempts,
+    /// The slots that sends hold at providers.
+    pub(crate) admissions: Admissions,
+    /// A permit needs an admission. Not while the test clock is stepped: there every send of an instant must end.
+    pub(crate) admits_first: Cell<bool>,
     /// Which more may begin without waiting in the outbox; `None`: none.
     ahead: RefCell<Option<Ahead>>,
     dead_letters: Cell<u64>,
@@ -83,6 +87,8 @@ impl ShardContext {
             flush_sent,
             attempts,
             ahead: RefCell::default(),
+            admissions: Admissions::default(),
+            admits_first: Cell::new(true),
             dead_letters: Cell::new(0),
             keeps_index: Cell::new(false),
             counts: Cell::new(false),
@@ -122,8 +128,8 @@ impl ShardContext {
         self.ports.clock.machine_now()
     }
 
-    /// Asks the core, in the world of this shard at this instant.
-    pub(crate) fn decide<T>(&self, ask: impl FnOnce(&Environment<'_>) -> T) -> T {
+    /// Asks the core, in the world of this shard, at that instant or now.
+    pub(crate) fn decide<T>(&self, at: Option<Timestamp>, ask: impl FnOnce(&Environment<'_>) -> T) -> T {
         let library = Arc::clone(&self.library.borrow());
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         ask(&Environment {
@@ -131,7 +137,7 @@ impl ShardContext {
             cluster: self.ports.cluster,
             settings: &settings,
             epoch: self.epoch,
-            at: self.now(),
+            at: at.unwrap_or_else(|| self.now()),
         })
     }
 
@@ -155,6 +161,7 @@ impl ShardContext {
     /// There is no permit for an attempt that was begun ahead.
     pub(crate) fn give_up_attempt(&self, send: SendId) {
         self.attempts.borrow_mut().give_up(send);
+        self.admissions.forget(send);
     }
 
     /// The number of the next dead letter of this epoch.

@@ -50,6 +50,12 @@ pub(crate) struct Decided {
 }
 
 impl Decided {
+    /// An answer for which nothing is written. It still waits for what was decided before.
+    pub(crate) fn unwritten(command: CommandNumber, customer: CustomerId, answer: Answer) -> Self {
+        let (writes, changes, facts, timers, outbox, permits) = Default::default();
+        Self { command, customer, writes, changes, facts, timers, outbox, answer, awaited: true, permits }
+    }
+
     /// Takes the permit of a send that this released into the same write. A row that both write is written once.
     pub(crate) fn permit(&mut self, send: SendId, decision: Decision, written: Written) {
         let Written { writes, outbox, facts } = written;

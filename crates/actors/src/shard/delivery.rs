@@ -1,34 +1,39 @@
-//! Delivery of the sends that customers have released: a permit, a rendering, one attempt; and again later if no provider took it.
+//! Delivery of the sends that customers have released: an admission, a permit, a rendering, one attempt; and again later if no provider
+//! took it.
 //!
 //! ```text
-//!  release ──▶ outbox ──▶ permits ──▶ attempt ──▶ settling ──▶ the send is over
-//!                 ▲                                  │
-//!                 └────────────── backoff ───────────┘
+//!  release ──▶ outbox ──▶ lanes ──▶ permits ──▶ attempt ──▶ settling ──▶ the send is over
+//!                 ▲                                            │
+//!                 └─────────────────── backoff ────────────────┘
 //! ```
 //!
 //! Invariant: no attempt without a permit of the current epoch, committed before the attempt begins. What it came to is kept as
 //! `settling.rs` says. If the node dies in between, the next epoch attempts again under the same send id.
 
+mod admissions;
 mod attempt;
 mod backoff;
 mod inheritance;
+mod lanes;
 mod outbox;
 mod permits;
 mod rest;
 mod settling;
 
+pub(super) use admissions::Admissions;
 pub use attempt::rendering;
 pub(crate) use inheritance::TellAttempts;
 pub(super) use outbox::WaitingSend;
 pub(crate) use rest::BeginRest;
 pub(super) use settling::ShardAttempts;
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_model::queue::QueueId;
+use baton_model::queue::{QueueId, Route};
 use baton_ports::clock::MachineTime;
 use baton_ports::replica::read_rows;
 use baton_storage::records;
@@ -50,13 +55,21 @@ pub(super) struct Deliveries {
     inheritance: Inheritance,
     /// How many want no attempt to begin for now.
     rests: usize,
+    /// The lanes that wait in the line of a provider.
+    in_line: BTreeSet<(QueueId, Route)>,
 }
 
 impl Deliveries {
     /// No send, and no attempt.
     pub(super) fn new(config: &ActorsConfig) -> Self {
         let outbox = Outbox::new(config.queued_sends_max);
-        Self { outbox, attempts: ShardAttempts::default(), inheritance: Inheritance::default(), rests: 0 }
+        Self {
+            outbox,
+            attempts: ShardAttempts::default(),
+            inheritance: Inheritance::default(),
+            rests: 0,
+            in_line: BTreeSet::new(),
+        }
     }
 }
 
@@ -92,16 +105,20 @@ impl ShardActor {
     /// Begins attempts at the sends that are ready, as far as the bound of each queue allows; most need a permit first.
     pub(super) fn start_attempts(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let now = context.machine_now();
-        let mut asked = false;
+        context.admits_first.set(self.walk.is_none());
+        if self.walk.is_some() {
+            self.deliveries.outbox.leave_lanes();
+        }
+        let mut asked = self.admit_lanes(context, ctx);
         for queue in self.deliveries.outbox.ready(now) {
-            while self.has_free_attempt(&queue)
+            while self.free_attempts(&queue) > 0
                 && let Some(mut waiting) = self.deliveries.outbox.next(&queue, now)
             {
                 if !self.deliveries.attempts.borrow_mut().begin(waiting.send, queue.clone()) {
                     continue;
                 }
                 if let Some(permitted) = waiting.permit.take() {
-                    self.attempt(context, waiting, permitted, ctx);
+                    self.attempt(context, waiting, permitted, None, ctx);
                 } else {
                     self.ask_permit(context, waiting, ctx);
                     asked = true;
@@ -125,12 +142,12 @@ impl ShardActor {
         self.deliveries.rests == 0 && self.deliveries.inheritance.is_known()
     }
 
-    /// Whether one more attempt may begin now for that queue.
-    fn has_free_attempt(&self, queue: &QueueId) -> bool {
+    /// How many more attempts may begin now for that queue.
+    fn free_attempts(&self, queue: &QueueId) -> usize {
         let attempts = self.deliveries.attempts.borrow();
         // While the shard walks, ends are held back; such an attempt makes room all the same.
         let in_flight = if self.walk.is_some() { attempts.count_without_untold(queue) } else { attempts.count(queue) };
-        self.may_attempt() && in_flight < self.config.attempts_in_flight_max
+        if self.may_attempt() { self.config.attempts_in_flight_max.saturating_sub(in_flight) } else { 0 }
     }
 
     /// Puts a send back into the outbox until its next attempt. `asked` is how long the provider wants it to wait.

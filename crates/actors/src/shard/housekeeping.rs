@@ -23,6 +23,7 @@ impl ShardActor {
         if let Some(context) = self.leading() {
             self.read_ahead(&context, ctx);
             self.backlogs.retry_busy();
+            self.deliveries.outbox.expire(context.now());
             self.begin_index(&context, ctx);
             self.begin_counting(&context, ctx);
             self.make_progress(&context, ctx);
@@ -90,6 +91,6 @@ impl ShardActor {
         self.ports.observer.standby(cached, bytes);
         let oldest = leading.and_then(|context| outbox.oldest().map(|since| context.machine_now().since(since)));
         self.ports.observer.outbox(outbox.len(), oldest.unwrap_or_default());
-        self.ports.observer.waiting(outbox.waiting());
+        self.ports.observer.waiting(self.waiting_sends());
     }
 }

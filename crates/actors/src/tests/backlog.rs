@@ -9,7 +9,7 @@ use baton_ports::gateway::{EventAnswer, RetryReason, WhenParked};
 use baton_storage::records;
 use jiff::Timestamp;
 
-use super::parking::{damaged_world, park, resume, risk};
+use super::parking::{damaged_world, damaged_world_of, park, resume, risk};
 use super::world::{DOCUMENTS, World, named};
 use crate::shard::retry;
 
@@ -70,4 +70,24 @@ fn none_is_stored_while_a_node_cannot_read_that() {
     world.set_format(Format::KEYS);
     park(&world, "ana");
     assert_eq!(store(&world, "ana", 0..1), [retry(RetryReason::CustomerParked)]);
+}
+
+#[test]
+fn they_come_before_a_timer_that_was_due_after_them() {
+    let leaving = DOCUMENTS.replace("steps:", "exit: [{event: Seen, reason: seen}]\nsteps:");
+    let world = damaged_world_of(&leaving);
+    for customer in ["early", "late"] {
+        world.ingest(&[(customer, "m1")]);
+        world.until_settled();
+        park(&world, customer);
+    }
+    assert!(are_accepted(&store(&world, "early", 0..1)));
+    world.clock.step_to("2024-01-10T09:00:00Z");
+    assert!(are_accepted(&store(&world, "late", 0..1)));
+    world.publish(&leaving, DefinitionsVersion(3));
+    until_released(&world);
+    world.until_settled();
+    let decided = |customer| world.stored(customer).unwrap().sections().ledger.sends().iter().count();
+    assert_eq!((decided("early"), decided("late")), (1, 2), "only one of them was still enrolled when the delay ended");
+    assert_eq!(world.courier.log().len(), 2, "the stored exit cancels the other's message before it is attempted");
 }

@@ -42,13 +42,18 @@ const NEXT_DAY: &str = "2024-01-09T09:00:01Z";
 
 /// A shard whose splits have no variants.
 pub(super) fn damaged_world() -> World {
-    let world = World::with(config(), DOCUMENTS);
-    publish_damaged(&world, DefinitionsVersion(2));
+    damaged_world_of(DOCUMENTS)
+}
+
+/// The same with other documents beside the splits.
+pub(super) fn damaged_world_of(documents: &str) -> World {
+    let world = World::with(config(), documents);
+    publish_damaged(&world, documents, DefinitionsVersion(2));
     world
 }
 
-fn publish_damaged(world: &World, version: DefinitionsVersion) {
-    let mut definitions = compile(&format!("{DOCUMENTS}{SPLITS}"), version);
+fn publish_damaged(world: &World, documents: &str, version: DefinitionsVersion) {
+    let mut definitions = compile(&format!("{documents}{SPLITS}"), version);
     for journey in ["risky", "later"] {
         let journey = definitions.journeys.get_mut(&JourneyId::new(journey).unwrap()).unwrap();
         let mut damaged = journey.as_ref().clone();

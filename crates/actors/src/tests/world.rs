@@ -12,13 +12,16 @@ use baton_journey::library::Library;
 use baton_journey::source::Source;
 use baton_model::event::{Event, EventKind};
 use baton_model::format::Format;
-use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, NodeId, ShardId};
+use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, NodeId, SendId, ShardId};
+use baton_model::queue::Route;
+use baton_model::reason::Reason;
+use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::{ChannelId, CustomerId, EventName, MessageId, TopicId};
 use baton_model::value::{Fields, Packed};
 use baton_ports::attempts::{HeldElsewhere, OtherReplicas};
 use baton_ports::channel::{Delivery, Note, Outcome, RenderError, RenderRequest, Rendered, Renderer};
 use baton_ports::clock::{Clock, MachineTime};
-use baton_ports::courier::{Attempted, Courier};
+use baton_ports::courier::{Admission, Attempted, Courier, Obstacle, Screening};
 use baton_ports::gateway::{EventAnswer, IngestEvent, WhenParked};
 use baton_ports::preferences::UnsubscribeLinks;
 use baton_ports::replica::Leadership;
@@ -27,7 +30,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::runtime::Runtime;
-use tokio::sync::watch;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinHandle;
 
 use super::replica::TestReplica;
@@ -58,6 +61,9 @@ pub(super) const START: &str = "2024-01-08T09:00:00Z";
 
 /// What a test waits for must come within this time.
 const PATIENCE: Duration = Duration::from_mins(1);
+
+/// More slots than any test uses.
+pub(super) const SLOTS: usize = 100_000;
 
 /// The shard under test.
 pub(super) struct World {
@@ -93,8 +99,12 @@ impl World {
         let runtime = Runtime::new().unwrap();
         let arbiters = Arbiters::start(1).unwrap();
         let clock = Arc::new(StepClock { now: Mutex::new(START.parse().unwrap()), started: Instant::now() });
-        let courier =
-            Arc::new(TestCourier { log: Mutex::default(), outcomes: Mutex::default(), open: watch::Sender::new(true) });
+        let courier = Arc::new(TestCourier {
+            log: Mutex::default(),
+            outcomes: Mutex::default(),
+            open: watch::Sender::new(true),
+            slots: Arc::new(Semaphore::new(SLOTS)),
+        });
         let observer = Arc::new(Counts::default());
         let mut first = Library::new();
         first.insert(Arc::new(compile(documents, DefinitionsVersion(1))));
@@ -110,7 +120,7 @@ impl World {
             renderer: Arc::new(Plain),
             items: Arc::new(Plain),
             links: Arc::new(Plain),
-            courier: courier.clone(),
+            courier: Arc::new(Post(courier.clone())),
             library: library.clone(),
             settings: Arc::clone(&settings),
             runtime: runtime.handle().clone(),
@@ -308,6 +318,8 @@ pub(super) struct TestCourier {
     log: Mutex<Vec<Delivery>>,
     outcomes: Mutex<VecDeque<Outcome>>,
     open: watch::Sender<bool>,
+    /// The provider's free slots.
+    pub(super) slots: Arc<Semaphore>,
 }
 
 impl TestCourier {
@@ -326,16 +338,40 @@ impl TestCourier {
     }
 }
 
-impl Courier for TestCourier {
-    fn attempt<'a>(&'a self, _: &'a ChannelId, _: &'a [String], delivery: Delivery) -> BoxFuture<'a, Attempted> {
-        self.log.lock().unwrap().push(delivery);
-        let outcome = self.outcomes.lock().unwrap().pop_front();
-        let mut open = self.open.subscribe();
+struct Post(Arc<TestCourier>);
+
+struct Slot(Arc<TestCourier>, #[expect(dead_code, reason = "dropping it frees the slot")] OwnedSemaphorePermit);
+
+impl Courier for Post {
+    fn try_admit(&self, _: &Route) -> Option<Box<dyn Admission>> {
+        Some(Box::new(Slot(self.0.clone(), self.0.slots.clone().try_acquire_owned().ok()?)))
+    }
+
+    fn admit(&self, _: Route, _: usize, _: Duration) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
+        let courier = self.0.clone();
+        async move { vec![Box::new(Slot(courier.clone(), courier.slots.clone().acquire_owned().await.unwrap())) as _] }
+            .boxed()
+    }
+
+    fn obstacle(&self, _: &Route) -> Obstacle {
+        Obstacle { provider: Some("post".to_owned()), reason: "busy".to_owned() }
+    }
+}
+
+impl Admission for Slot {
+    fn pace(&mut self) -> BoxFuture<'_, ()> {
+        async {}.boxed()
+    }
+
+    fn attempt(&mut self, delivery: Delivery, _: Screening) -> BoxFuture<'_, Result<Attempted, Reason>> {
+        self.0.log.lock().unwrap().push(delivery);
+        let outcome = self.0.outcomes.lock().unwrap().pop_front();
+        let mut open = self.0.open.subscribe();
         let attempt = async move {
             open.wait_for(|open| *open).await.unwrap();
             let outcome = outcome.unwrap_or(Outcome::Accepted { provider_message_id: None });
             let provider = (!matches!(outcome, Outcome::NotAsked { .. })).then(|| "post".to_owned());
-            Attempted { provider, outcome }
+            Ok(Attempted { provider, outcome })
         };
         attempt.boxed()
     }
@@ -389,7 +425,7 @@ impl baton_ports::items::Items for Plain {
 }
 
 impl UnsubscribeLinks for Plain {
-    fn link(&self, _: &CustomerId, _: &TopicId) -> Option<String> {
+    fn link(&self, _: &CustomerId, _: &TopicId, _: SendId, _: Option<&CanonicalAddress>) -> Option<String> {
         None
     }
 }
@@ -436,7 +472,7 @@ impl Observer for Counts {
     fn fired(&self, _: Duration) {}
     fn timers_due(&self, _: usize) {}
     fn outbox(&self, _: usize, _: Duration) {}
-    fn waiting(&self, _: BTreeMap<String, usize>) {}
+    fn waiting(&self, _: Vec<crate::Waiting>) {}
     fn refused(&self, bound: Bound) {
         *self.refused.lock().unwrap().entry(bound).or_default() += 1;
     }

@@ -1,8 +1,14 @@
 //! Providers that answer as told, on a clock that runs with the test.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
+use baton_model::send::Category;
+use baton_ports::channel::Outcome;
+use baton_ports::clock::MachineTime;
+use futures::future::BoxFuture;
 use jiff::Timestamp;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::*;
 use crate::delivery::{BreakerConfig, Rate};
@@ -87,13 +93,13 @@ fn courier(
     clock: &Arc<Skipping>,
     providers: impl IntoIterator<Item = ProviderConfig>,
     order: &[&str],
-) -> Result<ProviderCourier, UnknownProvider> {
+) -> Result<Arc<ProviderCourier>, UnknownProvider> {
     let channels = BTreeMap::from([(email(), order.iter().map(|name| (*name).to_owned()).collect())]);
     let clock = Arc::clone(clock);
     ProviderCourier::new(providers, &channels, clock)
 }
 
-async fn attempt(courier: &ProviderCourier, providers: &[&str]) -> String {
+async fn attempt(courier: &Arc<ProviderCourier>, providers: &[&str]) -> String {
     let providers: Vec<String> = providers.iter().map(|name| (*name).to_owned()).collect();
     match courier.attempt(&email(), &providers, testing::email(1, 1)).await.outcome {
         Outcome::Accepted { provider_message_id } => provider_message_id.unwrap(),
@@ -133,7 +139,7 @@ async fn mails_that_a_relay_does_not_let_us_send_go_out_through_the_next_one() {
             }
         });
         let courier = courier(&Skipping::start(), relays, &["first", "second"]).unwrap();
-        for expected in [("first", "retry"), ("first", "retry"), ("second", "accepted")] {
+        for expected in [("first", "our_fault"), ("second", "accepted")] {
             let attempted = courier.attempt(&email(), &[], testing::email(1, 1)).await;
             let got = (attempted.provider.as_deref().unwrap_or_default(), attempted.outcome.name());
             assert_eq!(got, expected, "{attempted:?}");
@@ -182,7 +188,7 @@ async fn an_attempt_that_is_dropped_gives_its_slot_back() {
     let courier = courier(&Skipping::start(), [config("stuck", 60_000, 0, 1, 1e6)], &["stuck"]).unwrap();
     for _ in 0..3 {
         assert!(timeout(Duration::from_millis(20), attempt(&courier, &[])).await.is_err());
-        assert_eq!(courier.gates().all()[0].in_flight(), 0);
+        assert!(!courier.gates().all()[0].is_busy());
     }
     assert!(courier.broken().is_empty());
 }

@@ -76,6 +76,15 @@ impl Breaker {
         Ok(Pass { state: self.number })
     }
 
+    /// No attempt was made with that pass. If it was for a probe, the next one may go at once.
+    pub fn abandon(&mut self, pass: Pass) {
+        if let State::Probing { until } = self.state
+            && pass.state == self.number
+        {
+            self.become_state(State::Open { until: MachineTime(until.0.saturating_sub(self.config.open_for)) });
+        }
+    }
+
     /// Records how an attempt ended.
     pub fn record(&mut self, pass: Pass, outcome: &Outcome, now: MachineTime) {
         if pass.state != self.number {

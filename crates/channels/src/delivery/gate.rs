@@ -1,11 +1,23 @@
 //! What one provider allows at this moment: a closed breaker, a free slot, a token.
 
+use std::time::Duration;
+
 use baton_ports::channel::Outcome;
 use baton_ports::clock::MachineTime;
 
 use super::breaker::{Breaker, BreakerConfig, Pass};
 use super::failing::Failing;
 use super::rate::{Rate, RateLimit};
+
+/// For so long the probe of a paused account is kept for a message that was turned away before. Such a message comes back less and less
+/// often, so after about a minute others take turns.
+const PROBE_RESERVED_FOR: Duration = Duration::from_secs(5);
+
+/// Nothing is admitted that would have to wait longer for its request, as after a slow commit: its permit would grow too old.
+const PACING_MAX: Duration = Duration::from_millis(250);
+
+/// So many refusals without an acceptance between them suggest a fault of the account or of a template.
+const REFUSALS_MIN: u32 = 10;
 
 /// The limits of one provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +46,11 @@ pub enum Hold {
 pub struct Gate {
     breaker: Breaker,
     failing: Option<Failing>,
-    rate: RateLimit,
+    /// The refusals since the last acceptance, and how many they are.
+    refusing: Option<(Failing, u32)>,
+    admissions: RateLimit,
+    /// The same rate, for the requests that follow the admissions after a commit.
+    requests: RateLimit,
     in_flight: u32,
     in_flight_max: u32,
 }
@@ -45,46 +61,74 @@ impl Gate {
         Self {
             breaker: Breaker::new(config.breaker),
             failing: None,
-            rate: RateLimit::new(config.rate),
+            refusing: None,
+            admissions: RateLimit::new(config.rate),
+            requests: RateLimit::new(config.rate),
             in_flight: 0,
             in_flight_max: config.in_flight_max.max(1),
         }
     }
 
-    /// Lets one attempt through, which must be settled; or says why not. Nothing is used up by an attempt that is held.
-    pub fn enter(&mut self, now: MachineTime) -> Result<Pass, Hold> {
-        if let Some(until) = self.breaker.opens_until(now) {
-            return Err(Hold::Broken(until));
+    /// Lets one attempt through, which must [leave](Self::leave); or says why not. Nothing is used up by an attempt that is held.
+    pub fn enter(&mut self, now: MachineTime, was_turned_away: bool) -> Result<Pass, Hold> {
+        let is_reserved = !was_turned_away && self.failing().is_some_and(|failing| failing.is_our_fault);
+        let delay = if is_reserved { PROBE_RESERVED_FOR } else { Duration::ZERO };
+        if let Some(until) = self.breaker.opens_until(MachineTime(now.0.saturating_sub(delay))) {
+            return Err(Hold::Broken(MachineTime(until.0.saturating_add(delay))));
         }
-        if self.in_flight >= self.in_flight_max {
+        if self.is_busy() {
             return Err(Hold::Busy);
         }
-        self.rate.take(now).map_err(Hold::Throttled)?;
+        let soon = MachineTime(now.0.saturating_add(PACING_MAX));
+        self.requests.clone().take(soon).map_err(|at| Hold::Throttled(MachineTime(at.0.saturating_sub(PACING_MAX))))?;
+        self.admissions.take(now).map_err(Hold::Throttled)?;
         let pass = self.breaker.enter(now).map_err(Hold::Broken)?;
         self.in_flight += 1;
         Ok(pass)
     }
 
-    /// Records how an attempt ended and frees its slot.
-    pub fn settle(&mut self, pass: Pass, outcome: &Outcome, now: MachineTime) {
-        debug_assert!(self.in_flight > 0, "an attempt is settled once");
-        self.in_flight = self.in_flight.saturating_sub(1);
-        if let Outcome::Throttled { after, .. } = outcome {
-            self.rate.empty_until(MachineTime(now.0.saturating_add(*after)));
+    /// When an attempt that has entered may make its request.
+    pub fn pace(&mut self, now: MachineTime) -> MachineTime {
+        self.requests.reserve(now)
+    }
+
+    /// Returns the turn of an attempt that was [paced](Self::pace) and then made no request.
+    pub fn skip_request(&mut self) {
+        self.requests.put_back();
+    }
+
+    /// Counts a message that the provider has refused.
+    pub fn count_refusal(&mut self, answer: &str, now: MachineTime) {
+        let (since, count) = self.refusing.as_ref().map_or((now, 0), |(run, count)| (run.since, *count));
+        let run = Failing { since, last: now, answer: answer.to_owned(), is_our_fault: false };
+        self.refusing = Some((run, count.saturating_add(1)));
+    }
+
+    /// Records how an attempt ended.
+    pub fn record(&mut self, pass: Pass, outcome: &Outcome, now: MachineTime) {
+        match outcome {
+            Outcome::Throttled { after, .. } => self.admissions.empty_until(MachineTime(now.0.saturating_add(*after))),
+            Outcome::Accepted { .. } | Outcome::Answered { .. } => self.refusing = None,
+            _ => {}
         }
         self.breaker.record(pass, outcome, now);
         Failing::record(&mut self.failing, outcome, now, self.breaker.is_open());
     }
 
-    /// Goes on at another rate.
-    pub fn set_rate(&mut self, rate: Rate) {
-        self.rate.change(rate);
+    /// Frees the slot. An attempt that made no request also returns its token, and its turn to probe.
+    pub fn leave(&mut self, pass: Pass, made_request: bool) {
+        debug_assert!(self.in_flight > 0, "an attempt leaves once");
+        self.in_flight = self.in_flight.saturating_sub(1);
+        if !made_request {
+            self.admissions.put_back();
+            self.breaker.abandon(pass);
+        }
     }
 
-    /// Frees the slot of an attempt whose end nobody saw. It says nothing about the provider.
-    pub fn abandon(&mut self, _pass: Pass) {
-        debug_assert!(self.in_flight > 0, "an attempt is settled or abandoned once");
-        self.in_flight = self.in_flight.saturating_sub(1);
+    /// Continues at another rate.
+    pub fn set_rate(&mut self, rate: Rate) {
+        self.admissions.change(rate);
+        self.requests.change(rate);
     }
 
     /// Whether the breaker is open or probing; for people and metrics.
@@ -92,13 +136,18 @@ impl Gate {
         self.breaker.is_open()
     }
 
+    /// Whether every slot is taken.
+    pub fn is_busy(&self) -> bool {
+        self.in_flight >= self.in_flight_max
+    }
+
     /// Its failures in a row while the breaker is open or probing.
     pub fn failing(&self) -> Option<&Failing> {
         self.failing.as_ref().filter(|_| self.is_broken())
     }
 
-    /// How many attempts are in flight.
-    pub fn in_flight(&self) -> u32 {
-        self.in_flight
+    /// Its refusals since it last accepted a message, and their number, if they are many.
+    pub fn refusing(&self) -> Option<&(Failing, u32)> {
+        self.refusing.as_ref().filter(|(_, count)| *count >= REFUSALS_MIN)
     }
 }

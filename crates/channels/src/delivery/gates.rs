@@ -3,20 +3,19 @@
 //! A later provider of an order is asked only while the breakers of all earlier ones are open. A provider that is merely
 //! busy or throttled is waited for: failing over to shed load would spend the reputation of the stand-in.
 
-use baton_ports::channel::Outcome;
 use baton_ports::clock::MachineTime;
 
 use super::breaker::Pass;
 use super::gate::{Gate, GateConfig, Hold};
-use super::rate::Rate;
 
 /// Permission for one attempt with one provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[must_use = "settle it when the attempt has ended, or abandon it"]
+#[must_use = "its slot stays taken until it leaves the gate"]
 pub struct Permit {
     /// Which provider, by its place among the gates.
     pub provider: usize,
-    pass: Pass,
+    /// What that gate gave.
+    pub pass: Pass,
 }
 
 /// No provider may be asked now.
@@ -42,11 +41,11 @@ impl Gates {
 
     /// Lets one attempt go with the first possible provider of `order`, or says what to wait for. An empty order waits for
     /// nothing that comes: its answer is [`Wait::AllBroken`] until now.
-    pub fn enter(&mut self, order: &[usize], now: MachineTime) -> Result<Permit, Wait> {
+    pub fn enter(&mut self, order: &[usize], now: MachineTime, was_turned_away: bool) -> Result<Permit, Wait> {
         let mut earliest: Option<MachineTime> = None;
         for &provider in order {
             let Some(gate) = self.0.get_mut(provider) else { continue };
-            match gate.enter(now) {
+            match gate.enter(now, was_turned_away) {
                 Ok(pass) => return Ok(Permit { provider, pass }),
                 Err(Hold::Broken(until)) => earliest = Some(earliest.map_or(until, |known| known.min(until))),
                 Err(Hold::Busy) => return Err(Wait::Busy),
@@ -56,25 +55,9 @@ impl Gates {
         Err(Wait::AllBroken(earliest.unwrap_or(now)))
     }
 
-    /// Records how an attempt ended.
-    pub fn settle(&mut self, permit: Permit, outcome: &Outcome, now: MachineTime) {
-        if let Some(gate) = self.0.get_mut(permit.provider) {
-            gate.settle(permit.pass, outcome, now);
-        }
-    }
-
-    /// Frees the slot of an attempt whose end nobody saw.
-    pub fn abandon(&mut self, permit: Permit) {
-        if let Some(gate) = self.0.get_mut(permit.provider) {
-            gate.abandon(permit.pass);
-        }
-    }
-
-    /// Has a provider go on at another rate.
-    pub fn set_rate(&mut self, provider: usize, rate: Rate) {
-        if let Some(gate) = self.0.get_mut(provider) {
-            gate.set_rate(rate);
-        }
+    /// The gate of the provider at that place.
+    pub fn of(&mut self, provider: usize) -> &mut Gate {
+        &mut self.0[provider]
     }
 
     /// The gates, in the order of the providers.

@@ -37,6 +37,15 @@ impl Rate {
         Ok(Self { interval: Duration::from_secs_f64(1.0 / per_second), burst })
     }
 
+    /// At most `per_second` attempts within any second, evenly spaced. Timers wake about once a millisecond, so at high rates the attempts
+    /// of 10 ms may go together, and the rate is lower by as many.
+    pub fn strict(per_second: f64) -> Result<Self, RateError> {
+        Self::new(per_second, 1)?;
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is between 0 and 10,000")]
+        let together = (per_second / 100.0) as u32;
+        Self::new(per_second - f64::from(together), together + 1)
+    }
+
     /// So many parts of it. Who has none has one.
     #[must_use]
     pub fn share(self, parts: u32, of: u32) -> Self {
@@ -71,6 +80,16 @@ impl RateLimit {
     pub fn empty_until(&mut self, until: MachineTime) {
         let room = self.rate.interval.saturating_mul(self.rate.burst - 1);
         self.full_at = self.full_at.max(MachineTime(until.0.saturating_add(room)));
+    }
+
+    /// Returns a token that was not used.
+    pub fn put_back(&mut self) {
+        self.full_at = MachineTime(self.full_at.0.saturating_sub(self.rate.interval));
+    }
+
+    /// Takes the next token, and says when it may be used.
+    pub fn reserve(&mut self, now: MachineTime) -> MachineTime {
+        self.take(now).map_or_else(|at| self.reserve(at), |()| now)
     }
 
     /// Takes a token, or says when there will be one.
@@ -124,6 +143,16 @@ mod tests {
             assert!(within <= 50 + 7, "{within} within the second from {start} ms");
         }
         assert!(taken.len() as u64 >= now / 20, "{} taken in {now} ms", taken.len());
+    }
+
+    #[test]
+    fn a_strict_rate_is_not_exceeded_in_any_second() {
+        for per_second in [1_u32, 20, 99, 100, 1_000] {
+            let mut limit = RateLimit::new(Rate::strict(per_second.into()).unwrap());
+            let times: Vec<MachineTime> = (0..3 * per_second).map(|_| limit.reserve(at(5_000))).collect();
+            let first_second = times.iter().filter(|time| **time < at(5_999)).count();
+            assert_eq!(first_second, per_second as usize, "at {per_second} a second");
+        }
     }
 
     #[test]

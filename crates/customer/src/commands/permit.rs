@@ -9,7 +9,8 @@ use baton_model::decision::Cause;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::language::Language;
-use baton_model::profile::{Consent, Device};
+use baton_model::profile::{Consent, Device, Subscription};
+use baton_model::queue::Route;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Send;
 use baton_model::tracking::Tracking;
@@ -20,7 +21,7 @@ use crate::steps::call;
 use crate::stimulus::Stimulus;
 use crate::turn::evaluate::View;
 use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Enrolment, HttpCall, Input, PermitAnswer, Permitted};
+use crate::{Answer, Enrolment, HttpCall, Input, PermitAnswer, Permitted, Plan};
 
 /// Gives or refuses a permit.
 pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Answer, GivenUp> {
@@ -60,6 +61,39 @@ pub(crate) fn outlook(turn: &mut Turn<'_>, send: SendId) -> Option<Permitted> {
     }
 }
 
+/// The plan for a send; `None` if it certainly gets no permit now.
+pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<Plan> {
+    let send = turn.state.ledger.get(id).filter(|_| !turn.is_parked())?;
+    let deadline = turn.govern(|_, world, _| baton_governance::permit_deadline(&send, world));
+    let deadline = deadline.filter(|deadline| turn.at <= *deadline)?;
+    let (providers, device) = providers_and_device(turn, &send);
+    let (category, channel) = (send.kind.category, send.kind.channel.clone());
+    let route =
+        Route { category, channel, providers, platform: device.map(|device| device.kind), was_turned_away: false };
+    Some(Plan { route, deadline, lacks_items: lacks_items(turn, &send) })
+}
+
+/// The providers that the step names, else those of the channel's document; and the device of a push message.
+fn providers_and_device(turn: &Turn<'_>, send: &Send) -> (Vec<String>, Option<Device>) {
+    let journey =
+        turn.environment.library.version(send.kind.version).and_then(|it| it.journeys.get(&send.kind.journey));
+    let channel = turn.current.catalogue.channels.get(&send.kind.channel);
+    let providers = match journey.and_then(|journey| journey.find(&send.kind.step)).map(|(_, step)| &step.kind) {
+        Some(StepKind::Message(message)) if !message.providers.is_empty() => message.providers.clone(),
+        _ => channel.map(|channel| channel.providers.clone()).unwrap_or_default(),
+    };
+    let device =
+        channel.filter(|channel| channel.kind == ChannelKind::Push).and_then(|_| turn.state.profile.newest_device());
+    (providers, device.map(|(_, device)| device.clone()))
+}
+
+fn lacks_items(turn: &Turn<'_>, send: &Send) -> bool {
+    let template =
+        turn.environment.library.version(send.kind.version).and_then(|it| it.templates.get(&send.kind.template));
+    template.is_some_and(|template| template.lookups().next().is_some())
+        && !turn.state.ledger.contents().items.contains_key(&send.id)
+}
+
 /// Everything that is needed to render and deliver.
 fn given(
     turn: &mut Turn<'_>,
@@ -76,7 +110,7 @@ fn given(
     let template = definitions.and_then(|definitions| definitions.templates.get(&send.kind.template));
     let defaults = template.map(defaults).unwrap_or_default();
     let items = turn.state.ledger.contents().items.get(&id).cloned();
-    let lacks_items = items.is_none() && template.is_some_and(|template| template.lookups().next().is_some());
+    let lacks_items = lacks_items(turn, &send);
     let consent = |tracking: &&Tracking| turn.state.profile.consents.get(&tracking.consent).map(|stated| stated.value);
     let tracking = template.and_then(|template| template.tracking.as_ref());
     let tracking = tracking.filter(|tracking| consent(tracking) == Some(Consent::Granted)).cloned();
@@ -84,11 +118,10 @@ fn given(
         return PermitAnswer::Refused(Reason::new(ReasonCode::Internal, "its version of the documents is gone"));
     };
     let step = journey.find(&send.kind.step).map(|(_, step)| &step.kind);
-    let (mut vars, mut providers) = (defaults, Vec::new());
+    let mut vars = defaults;
     if let Some(StepKind::Message(message)) = step {
         let view = View { journey: Some(&journey), context: carried.map(Carried::context), ..View::default() };
         vars.extend(variables(turn, message, view));
-        providers.clone_from(&message.providers);
     }
     if let Some(items) = items {
         vars.extend(items.to_fields());
@@ -99,12 +132,7 @@ fn given(
     };
     let channel = turn.current.catalogue.channels.get(&send.kind.channel);
     let address = channel.and_then(|channel| channel.address(&turn.state.profile)).unwrap_or_default().into_owned();
-    let device =
-        channel.filter(|channel| channel.kind == ChannelKind::Push).and_then(|_| turn.state.profile.newest_device());
-    let device = device.map(|(_, device)| device.clone());
-    if let Some(channel) = channel.filter(|_| providers.is_empty()) {
-        providers.clone_from(&channel.providers);
-    }
+    let (providers, device) = providers_and_device(turn, &send);
     let event = carried.map(|carried| event_fields(&carried.event)).unwrap_or_default();
     let context = carried.map(|carried| carried.context().to_fields()).unwrap_or_default();
     let contents = Contents {
@@ -140,6 +168,7 @@ struct Contents {
 
 fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents) -> Permitted {
     let kind = &*send.kind;
+    let subscription = turn.state.profile.subscription(kind.topic.as_ref());
     Permitted {
         send: send.id,
         attempt: contents.attempt,
@@ -155,6 +184,8 @@ fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents) -> Permitted {
         category: kind.category,
         role: kind.role.clone(),
         topic: kind.topic.clone(),
+        country_traits: turn.state.profile.country_traits(),
+        subscribed_at: subscription.filter(|stated| stated.value == Subscription::Subscribed).map(|stated| stated.at),
         providers: contents.providers,
         customer: turn.state.profile.traits.clone(),
         language: Language::of(&turn.state.profile),

@@ -13,6 +13,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, Send};
 use jiff::Timestamp;
 
+use super::note_outcome;
 use crate::phases::{fire, pass};
 use crate::profile;
 use crate::profile::addresses::{UNREGISTERED, address, bar};
@@ -29,7 +30,7 @@ pub(crate) struct Said {
     pub attempted: bool,
 }
 
-/// Takes a report.
+/// Takes a report. For a parked customer it changes the send and the profile, and journeys react once the customer decides again.
 pub(super) fn run(turn: &mut Turn<'_>, send: SendId, said: &Said) -> Result<Answer, GivenUp> {
     let Some(known) = turn.state.ledger.get(send) else {
         return Err(GivenUp::Unknown);
@@ -38,13 +39,20 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, said: &Said) -> Result<Answ
         let why = format!("is {}: it was never sent, so nothing can have become of it", known.state);
         return Err(GivenUp::Refused(why));
     }
-    fire::due(turn);
+    let decides = !turn.is_parked();
+    if decides {
+        fire::due(turn);
+    }
     let (status, at) = (said.status, said.at.min(turn.at));
     let detail = said.detail.clone();
     turn.open_input(Cause::Outcome(send), |_| Input::Report { send, status, reported_at: at, detail });
     let source = if said.detail.is_empty() { "report" } else { &said.detail };
     take(turn, send, &Fate { status, at, source, everywhere: false });
-    pass::react(turn, Stimulus::Fact);
+    if decides {
+        pass::react(turn, Stimulus::Fact);
+    } else {
+        note_outcome::set_aside_who_waits(turn, send, false);
+    }
     Ok(Answer::Done)
 }
 

@@ -12,6 +12,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::Customer;
+use crate::Plan;
 use crate::commands::permit;
 use crate::phases::entries;
 use crate::turn::Turn;
@@ -56,6 +57,20 @@ impl Customer {
     /// be in memory.
     pub fn permit_now(&mut self, send: SendId, environment: &Environment<'_>) -> Option<Permitted> {
         permit::outlook(&mut self.turn_for_now(environment), send)
+    }
+
+    /// What a sender must know before it asks for a permit; `None` if the send certainly gets none now. Changes nothing.
+    pub fn plan(&mut self, send: SendId, environment: &Environment<'_>) -> Option<Plan> {
+        permit::plan(&mut self.turn(environment), send)
+    }
+
+    /// What a sender needs to read the catalog items of a send. It is no permit, and changes nothing. `None` if it depends on events that
+    /// are only on disk.
+    pub fn item_request(&mut self, send: SendId, environment: &Environment<'_>) -> Option<Permitted> {
+        let mut turn = self.turn(environment);
+        let mut request = permit::outlook(&mut turn, send)?;
+        request.attempt.number = 0;
+        (!turn.log.take_missed()).then_some(request)
     }
 
     /// A turn that nobody finishes, in which everything is due that would be.

@@ -9,6 +9,11 @@ use baton_governance::Ledger;
 use baton_model::address::AddressHash;
 use baton_model::catalogue::{Catalogue, Channel};
 use baton_model::profile::{Barred, Profile};
+use baton_model::suppression::LIFTED_CHANNELS;
+use baton_model::value::{Packed, Value};
+use jiff::Timestamp;
+
+use crate::Rejection;
 
 /// Why a device is not reached any more: its token is nobody's. Unlike an address it can be stated anew.
 pub(crate) const UNREGISTERED: &str = "unregistered";
@@ -42,6 +47,19 @@ pub(super) fn follow(before: &Profile, after: &mut Profile, ledger: &mut Arc<Led
             after.suppressed.insert(channel, stated);
         }
     }
+}
+
+/// `Suppression Lifted {channels}`: earlier bounces and complaints no longer apply on those channels. The suppression list is checked
+/// before each attempt whatever the profile says, so this event alone does not let a message through.
+pub(super) fn lift(profile: &mut Profile, properties: &Packed, at: Timestamp) -> Result<(), Rejection> {
+    let Some(Value::List(channels)) = properties.get(LIFTED_CHANNELS) else {
+        return Err(super::invalid(
+            LIFTED_CHANNELS,
+            "is missing: use `baton suppression lift`, which sends this event",
+        ));
+    };
+    profile.suppressed.retain(|channel, stated| stated.at > at || !channels.contains(&Value::from(channel.as_str())));
+    Ok(())
 }
 
 /// The address at which a channel reaches the customer.

@@ -15,7 +15,7 @@ use super::addresses::{UNREGISTERED, bar};
 use crate::unsigned::is_unsigned;
 
 /// The event that removes a device.
-pub(crate) const REMOVED: &str = "Device Removed";
+pub const REMOVED: &str = "Device Removed";
 
 /// The same event under the name that Customer.io gives it.
 pub(crate) const DELETED: &str = "Device Deleted";
@@ -111,10 +111,14 @@ fn register(profile: &mut Profile, token: &str, kind: String, seen_at: Timestamp
 /// The token of a device, and the platform that its form tells of.
 fn token(device: &Value) -> Option<(Cow<'_, str>, &'static str)> {
     let token = device.at(["token"]);
-    if let Some(text) = token.and_then(Value::as_str) {
-        return (!text.trim().is_empty()).then_some((text.into(), ""));
-    }
-    let subscription = token.unwrap_or(device);
+    let Some(text) = token.and_then(Value::as_str) else { return subscription(token.unwrap_or(device)) };
+    // `JSON.stringify(subscription)` is the same browser.
+    let parsed: Option<Value> = text.trim_start().starts_with('{').then(|| serde_json::from_str(text).ok()).flatten();
+    parsed.as_ref().and_then(subscription).or_else(|| (!text.trim().is_empty()).then_some((text.into(), "")))
+}
+
+/// A browser's subscription in its one spelling.
+fn subscription(subscription: &Value) -> Option<(Cow<'static, str>, &'static str)> {
     let field = |path: &[&str]| {
         let text = subscription.at(path.iter().copied())?.as_str()?;
         Some(((*path.last()?).to_owned(), Value::from(text)))

@@ -12,7 +12,7 @@ use baton_model::value::Packed;
 pub struct Attempt {
     /// The activation that permitted it.
     pub epoch: Epoch,
-    /// Permits given up to it, itself included.
+    /// Permits given up to it, itself included. 0 while the items of the message are read, which takes no permit.
     pub number: u32,
     /// How many attempts before it are known to have failed.
     pub failed: u32,
@@ -23,6 +23,7 @@ impl Attempt {
     pub fn is_news(self, outcome: &AttemptOutcome, state: &SendState) -> bool {
         match state {
             _ if outcome.is_taken() => !matches!(state, SendState::Accepted { .. }),
+            SendState::Released { .. } | SendState::Attempting { attempts: 0, .. } if self.number == 0 => true,
             SendState::Attempting { epoch, attempts, refused, .. } => {
                 (*epoch, *attempts, *refused) == (self.epoch, self.number, self.failed)
             }

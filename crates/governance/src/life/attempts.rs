@@ -78,10 +78,12 @@ impl Repeats {
         let Some(channel) = world.catalogue.channels.get(&send.kind.channel) else { return Self::Always };
         let is_unkeyed = || {
             let of_step = world.message(send).map(|message| message.providers).unwrap_or_default();
-            match [of_step, &channel.providers].into_iter().find(|names| !names.is_empty()) {
-                Some(names) => names.iter().any(|name| world.unkeyed.providers.contains(name)),
-                None => world.unkeyed.channels.contains(&channel.id),
-            }
+            let keys_last = match [of_step, &channel.providers].into_iter().find(|names| !names.is_empty()) {
+                Some(names) => names.iter().filter_map(|name| world.unkeyed.providers.get(name)).min(),
+                None => world.unkeyed.channels.get(&channel.id),
+            };
+            let first_attempt = made(send).map_or(world.at, |attempts| attempts.since);
+            keys_last.is_some_and(|keys_last| world.at.duration_since(first_attempt).unsigned_abs() >= *keys_last)
         };
         match channel.at_most_once {
             Some(true) => Self::Never,

@@ -19,6 +19,12 @@ pub fn expires_at(send: &Send, world: &World<'_>) -> Option<Timestamp> {
     Some(deadline(send, &message, world))
 }
 
+/// The last instant at which a send that is in the outbox gets a permit; `None` for any other.
+pub fn permit_deadline(send: &Send, world: &World<'_>) -> Option<Timestamp> {
+    let in_outbox = matches!(send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. });
+    Some(deadline(send, &world.message(send).filter(|_| in_outbox)?, world))
+}
+
 /// Whether a person's pause holds the send. Its time to wait stands still; at resume it starts anew.
 pub(super) fn is_paused(state: &SendState) -> bool {
     let reason = match state {

@@ -60,8 +60,11 @@ fn consent(subject: &Subject<'_>) -> Option<Answer> {
 
 /// What was never said about a topic is the topic's default; a topic that is no longer published has none.
 fn subscription(subject: &Subject<'_>) -> Option<Answer> {
-    let topic = subject.send.kind.topic.as_ref()?;
-    let stated = subject.world.profile.subscriptions.get(topic);
+    let stated = subject.world.profile.subscription(subject.send.kind.topic.as_ref());
+    let Some(topic) = &subject.send.kind.topic else {
+        let all = stated.filter(|_| subject.send.kind.category == Category::Marketing);
+        return all.map(|_| ("subscription", ReasonCode::Unsubscribed, Err("unsubscribed from all topics".to_owned())));
+    };
     let default = subject.world.catalogue.topics.get(topic).map(|topic| topic.default);
     let answer = match (stated.map(|stated| stated.value), default) {
         (Some(Subscription::Subscribed), _) => Ok(format!("`{topic}` subscribed")),

@@ -218,9 +218,11 @@ impl Stage {
         match (verb, words) {
             ("ask", journeys) => intents = journeys.iter().map(|text| intent(text)).collect(),
             ("wake", []) => (),
-            ("unkeyed", [channel]) => {
-                self.unkeyed.providers.insert("api".to_owned());
-                self.unkeyed.channels.insert(ChannelId::new(channel).unwrap());
+            ("unkeyed", [channel, after @ ..]) => {
+                let after =
+                    after.first().map_or(jiff::SignedDuration::ZERO, |after| after.parse().unwrap()).unsigned_abs();
+                self.unkeyed.providers.insert("api".to_owned(), after);
+                self.unkeyed.channels.insert(ChannelId::new(channel).unwrap(), after);
             }
             ("permit" | "settle" | "report" | "cancel" | "retry" | "drop", [send, rest @ ..]) => {
                 said = self.about_send(verb, send, rest);

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use super::Profile;
-use crate::format::Format;
-use crate::value::Value;
+
+use crate::value::{Fields, Value};
 
 /// The values of a profile that were last set by an unsigned event.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -17,9 +17,6 @@ pub struct Unsigned {
 }
 
 impl Unsigned {
-    /// The first format in which profiles record this.
-    pub const FORMAT: Format = Format::ISSUED_INBOX_KEYS;
-
     /// Whether the whole profile comes from trusted senders.
     pub fn is_empty(&self) -> bool {
         self.traits.is_empty() && !self.locale
@@ -49,6 +46,12 @@ impl Profile {
             traits: changed.map(|(name, _)| name.clone()).collect(),
             locale: before.unsigned.locale || self.last_seen.locale != before.last_seen.locale,
         };
+    }
+
+    /// The traits that say in which country a national phone number is, without those that unsigned events set.
+    pub fn country_traits(&self) -> Fields {
+        let names = ["address", "country"].into_iter().filter(|_| self.has_national_phone());
+        names.filter_map(|name| Some((name.to_owned(), self.trusted_trait(name)?.clone()))).collect()
     }
 
     /// Whether the trait `phone` lacks a leading `+` or `00`, so that the customer's country decides which number it is.

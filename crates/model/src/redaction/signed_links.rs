@@ -8,7 +8,10 @@ use std::sync::Arc;
 /// Replaces the token of a link.
 const HIDDEN_TOKEN: &str = "hidden";
 
-/// The length of the shortest signature, 16 bytes, in base64url. Anything shorter is not a working link.
+/// The token of a link in a test or a preview, which changes nothing.
+const TEST_TOKEN: &str = "test";
+
+/// The length of the shortest signature, 16 bytes, in base64url.
 const TOKEN_CHARS_MIN: usize = 22;
 
 /// How a slash and a colon are written in plain text, in JSON, in HTML, and in the query of another URL.
@@ -46,14 +49,24 @@ impl SignedLinks {
             let mut start = 0;
             while let Some(found) = text[start..].find(prefix) {
                 start += found + prefix.len();
-                let is_token = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
-                let length = text[start..].bytes().take_while(is_token).count();
-                if length >= TOKEN_CHARS_MIN {
-                    text.replace_range(start..start + length, HIDDEN_TOKEN);
+                let mut length = token_length(&text[start..]);
+                if length == 0 || [HIDDEN_TOKEN, TEST_TOKEN].contains(&&text[start..start + length]) {
+                    continue;
                 }
+                // A quote that is wrapped early has the larger part of the token on its next line.
+                let next_line = text[start + length..].trim_start_matches(['=', '\r', '\n', '>', ' ']);
+                let rest = text.len() - next_line.len();
+                if length < TOKEN_CHARS_MIN && text[start + length..rest].contains('\n') {
+                    length = rest - start + token_length(next_line);
+                }
+                text.replace_range(start..start + length, HIDDEN_TOKEN);
             }
         }
     }
+}
+
+fn token_length(text: &str) -> usize {
+    text.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte)).count()
 }
 
 #[cfg(test)]
@@ -76,5 +89,8 @@ mod tests {
             links.hide(&mut shown);
             assert_eq!(shown, if is_hidden { text.replace("TOKEN", "hidden") } else { original });
         }
+        let mut wrapped = "> shop.example:8443/m/unsubscribe/X5U3Uv\r\n> 9V4wEN1E7Je3TInHDe9jB7 Thanks".to_owned();
+        links.hide(&mut wrapped);
+        assert_eq!(wrapped, "> shop.example:8443/m/unsubscribe/hidden Thanks");
     }
 }

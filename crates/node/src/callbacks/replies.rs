@@ -2,26 +2,25 @@
 
 use std::sync::Arc;
 
+use baton_governance::destination;
+use baton_model::address::AddressKind;
 use baton_model::catalogue::ChannelKind;
-use baton_model::event::{Event, EventKind};
+use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
 use baton_model::opt_out::Number;
 use baton_model::redaction::without_provider_words;
 use baton_model::send::MessageStatus;
+use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_model::value::{Fields, Packed, Value};
 use baton_ports::channel::{Note, Outcome, Rendered};
-use baton_ports::courier::Courier;
-use baton_ports::gateway::{AddressBook, EventAnswer, Holders, IngestEvent, OptOutRequest, OutcomeReport};
+use baton_ports::gateway::{EventAnswer, Holders, IngestEvent, OptOutRequest, OutcomeReport};
 use baton_recipe::{Keyword, Reply};
 use baton_rpc::OwnCallError;
-use futures::TryFutureExt;
 
 use super::{ProviderCallbacks, insist};
 use crate::intake::persist::persist;
 use crate::providers::{RecipeAccount, of_nobody};
-
-/// The name of the event.
-const RECEIVED: &str = "Message Received";
+use crate::suppression::holders;
 
 /// How much of a text and of a subject is kept: a mail may quote everything before it.
 const TEXT_BYTES_MAX: usize = 8_000;
@@ -39,21 +38,27 @@ impl ProviderCallbacks {
         for reply in replies {
             if let Some((number, keyword @ (Keyword::Stop | Keyword::Start))) = keyword(reply, kind) {
                 let by = provider.parse().map_err(|error| OwnCallError { reason: format!("{error}") })?;
-                let request = OptOutRequest { number, is_stopped: keyword == Keyword::Stop, at: reply.at, by };
+                let request = OptOutRequest {
+                    number,
+                    is_stopped: keyword == Keyword::Stop,
+                    at: reply.at,
+                    by,
+                    id: Some(format!("reply {}", reply.id)),
+                };
                 if insist(|| self.calls.set_opt_out(request.clone())).await? {
                     self.confirm(provider, known, reply, keyword);
                 }
             }
         }
-        let addresses: Vec<_> = replies.iter().map(|reply| reply.from.clone()).collect();
-        let holders = insist(|| self.calls.find(addresses.clone()).map_err(|reason| OwnCallError { reason })).await?;
-        for (reply, Holders(customers)) in replies.iter().zip(holders) {
+        for reply in replies {
             let keyword = keyword(reply, kind).map(|(_, keyword)| keyword);
+            let customers = holders(&self.gateway.list, &self.calls, &sender(reply, kind)).await?;
             // An address that so many share is nobody's.
             let customers = if customers.len() < Holders::MAX { customers } else { Vec::new() };
             let mut is_new = customers.is_empty();
             for customer in customers {
-                is_new |= self.tell(customer, event(provider, kind, reply, keyword), kind, keyword.is_none()).await?;
+                let answers = keyword.is_none() && !reply.is_automatic;
+                is_new |= self.tell(customer, event(provider, kind, reply, keyword), kind, answers).await?;
             }
             if keyword == Some(Keyword::Help) && is_new {
                 self.confirm(provider, known, reply, Keyword::Help);
@@ -112,7 +117,16 @@ impl ProviderCallbacks {
 
 /// The keyword that a reply from a number is.
 fn keyword(reply: &Reply, kind: ChannelKind) -> Option<(Number, Keyword)> {
-    Number::new(kind, reply.from.as_str()).zip(Keyword::of(&reply.text))
+    Number::new(kind, reply.from.as_str()).zip(reply.keyword)
+}
+
+fn sender(reply: &Reply, kind: ChannelKind) -> CanonicalAddress {
+    let text = reply.from.as_str();
+    match reply.from.kind() {
+        AddressKind::Phone => destination::international(kind, text),
+        AddressKind::Email => destination::of(kind, text, &Fields::new(), None)
+            .map_or(CanonicalAddress { kind, text: text.to_owned() }, |it| it.address),
+    }
 }
 
 fn event(provider: &str, kind: ChannelKind, reply: &Reply, keyword: Option<Keyword>) -> Event {
@@ -128,7 +142,7 @@ fn event(provider: &str, kind: ChannelKind, reply: &Reply, keyword: Option<Keywo
         message_id: format!("reply {}", reply.id).parse().expect("it is short, and made of letters"),
         former_message_id: None,
         kind: EventKind::Track,
-        name: RECEIVED.parse().expect("it is a name"),
+        name: MESSAGE_RECEIVED.parse().expect("it is a name"),
         client_timestamp: None,
         timestamp: reply.at,
         sent_at: None,
@@ -136,6 +150,7 @@ fn event(provider: &str, kind: ChannelKind, reply: &Reply, keyword: Option<Keywo
         properties: properties
             .into_iter()
             .filter_map(|(name, text)| Some((name.to_owned(), Value::String(text?))))
+            .chain(reply.is_automatic.then(|| ("automatic".to_owned(), Value::Bool(true))))
             .collect(),
         context: Packed::default(),
         traits: Fields::new(),

@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 
 use baton_consensus::config::{ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, HEARTBEAT_MS};
+use baton_governance::destination::is_country;
 use baton_model::format::Format;
 use baton_model::ids::ClusterId;
 use baton_placement::layout::CAPACITY_MAX;
@@ -99,6 +100,9 @@ fn actors(actors: &ActorsSection) -> Result<(), ConfigError> {
 }
 
 fn delivery(delivery: &DeliveryConfig) -> Result<(), ConfigError> {
+    if let Some(country) = delivery.default_country.as_ref().filter(|country| !is_country(country)) {
+        return refuse("delivery.default_country", country, "write a two-letter ISO 3166-1 code such as `DE`");
+    }
     within("delivery.retry_wait_ms", delivery.retry_wait_ms, 1..=RETRY_WAIT_MAX_MS)?;
     within("delivery.retry_wait_max_ms", delivery.retry_wait_max_ms, delivery.retry_wait_ms..=RETRY_WAIT_MAX_MS)?;
     within("delivery.attempts_max", delivery.attempts_max, 1..=1_000)?;

@@ -20,6 +20,8 @@ pub struct DeliveryConfig {
     pub bounces_percent_max: f64,
     /// The same of complaints.
     pub complaints_percent_max: f64,
+    /// The country of national phone numbers whose customer has none, such as `DE`.
+    pub default_country: Option<String>,
     /// The accounts at providers, by name.
     pub providers: BTreeMap<String, ProviderConfig>,
     /// For channels whose document names no providers: the providers to try, in order, by channel.
@@ -34,6 +36,7 @@ impl Default for DeliveryConfig {
             attempts_max: 80,
             bounces_percent_max: 10.0,
             complaints_percent_max: 0.5,
+            default_country: None,
             providers: BTreeMap::new(),
             channels: BTreeMap::new(),
         }

@@ -11,15 +11,17 @@ use baton_consensus::snapshot::{Chunks, SnapshotData};
 use baton_consensus::state_machine::rows::{AppliedState, RowError};
 use baton_model::ids::{DefinitionsVersion, Seq, ShardId};
 use baton_model::kill_switch::KillSwitches;
+use baton_model::suppression::{self, Action, Record, Statement};
 use baton_ports::gateway::{Backups, ClusterError, Part, PartRows, Piece};
-use baton_ports::record_store::Records;
+use baton_ports::record_store::{Records, Rows};
 use baton_ports::replica::{Replica, read_rows};
 use baton_shard::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use baton_shard::gate::Gate;
 use baton_storage::priority::at_low_priority;
+use baton_storage::records::suppression_list::{self, backed_up_rows};
 use baton_storage::records::{
     LinkKey, ReadError, counting_write, has_customers, indexed_write, offset_rows, restored, restored_write,
-    shard_rows, shared_rows, take_kill_switches, take_link_key,
+    shard_rows, shared_rows, take_kill_switches, take_link_key, take_opt_outs,
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -29,11 +31,18 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::Gateway;
+use crate::suppression::{Hasher, statement_of_opt_out};
 use crate::system::audit::Call;
 use crate::system::placing::Placing;
 
 /// How long a quorum may take to say that this node leads: many heartbeats.
 const CONFIRM_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The opt-outs of an older backup that are written to the suppression list in one batch.
+const OPT_OUTS_AT_ONCE: usize = 2_000;
+
+/// The most rows that the suppression list may have before a restore.
+const REKEYED_MAX: usize = 10_000;
 
 impl Backups for Gateway {
     fn read_part(&self, part: Part, survivors: bool) -> BoxFuture<'_, Result<PartRows, ClusterError>> {
@@ -48,9 +57,13 @@ impl Backups for Gateway {
             if !survivors {
                 confirmed.clone()?;
             }
+            let of_list = if part == Part::Documents { self.rows_of_list(survivors).await? } else { None };
             let read = read_rows(replica, move |records| {
                 let gate = AppliedState::read(records)?.gate;
-                let chunks = SnapshotData::of_ranges(records, ranges).into_chunks();
+                let mut runs: Vec<Rows> = ranges.into_iter().map(|range| records.range(range)).collect();
+                // After the key that its hashes are made with, and before the documents: those count with the last piece.
+                runs.splice(1..1, of_list);
+                let chunks = SnapshotData::of_rows(runs).into_chunks();
                 let packed: Chunks = Box::new(chunks.map(|chunk| chunk.map(Chunk::packed)));
                 Ok::<_, RowError>((gate, packed))
             });
@@ -67,10 +80,14 @@ impl Backups for Gateway {
             let mut rows = chunk.rows().map_err(damaged)?;
             let ranges =
                 if piece.part == Part::Documents { shared_rows().to_vec() } else { vec![shard_rows(), offset_rows()] };
+            let of_list: Vec<RowWrite> = rows
+                .extract_if(.., |row| piece.part == Part::Documents && backed_up_rows().contains(&row.key))
+                .collect();
             rows.retain(|row| ranges.iter().any(|range| range.contains(&row.key)));
             let damaged = |error| refused(format!("the piece is damaged: {error}"));
             let link_key = take_link_key(&mut rows).map_err(damaged)?;
             let switches = take_kill_switches(&mut rows).map_err(damaged)?;
+            let opt_outs = if self.list.exists() { take_opt_outs(&mut rows).map_err(damaged)? } else { Vec::new() };
             let version = self.definitions.version();
             if version > DefinitionsVersion(0) {
                 if piece.part == Part::Documents && self.has_documents(rows).await? {
@@ -84,6 +101,14 @@ impl Backups for Gateway {
                 Part::Documents => {
                     if let Some(link_key) = link_key {
                         self.restore_link_key(&piece, link_key).await?;
+                    }
+                    self.list.write(of_list.into_iter().map(Into::into).collect()).await?;
+                    for some in opt_outs.chunks(OPT_OUTS_AT_ONCE) {
+                        self.list
+                            .state(
+                                some.iter().map(|(number, said)| statement_of_opt_out(number, said.clone())).collect(),
+                            )
+                            .await?;
                     }
                     self.restore_documents(&piece, rows, chunk.last.then_some(switches)).await
                 }
@@ -120,11 +145,49 @@ impl Gateway {
 
     /// Links in messages that the cluster of the backup has sent are to work here. This one has no documents, so it has sent none.
     async fn restore_link_key(&self, piece: &Piece, link_key: LinkKey) -> Result<(), ClusterError> {
+        if self.list.exists() && self.system.topology().link_key.as_ref() != Some(&link_key) {
+            self.rekey_list(Hasher::new(&link_key)).await?;
+        }
         let restore = |placing: &mut Placing| {
             placing.restore_link_key(link_key);
             Ok(())
         };
         self.system.administer(Call::new(format!("restore {}", piece.backup), &piece.by), restore).await
+    }
+
+    /// The rows of the suppression list at one instant; `None` if the cluster has none.
+    async fn rows_of_list(&self, survivors: bool) -> Result<Option<Rows>, ClusterError> {
+        if !self.list.exists() {
+            return Ok(None);
+        }
+        self.list.catch_up().await.or_else(|error| if survivors { Ok(()) } else { Err(error) })?;
+        Ok(Some(self.list.read(|records, _| Ok(records.range(backed_up_rows()))).await?))
+    }
+
+    /// Moves the entries that were added before the restore, such as a STOP, to the keys that they have under the backup's secret.
+    async fn rekey_list(&self, hasher: Hasher) -> Result<(), ClusterError> {
+        self.list.catch_up().await?;
+        let read = self.list.read(|records, _| {
+            let rows = records.range(backed_up_rows()).take(REKEYED_MAX + 1).collect::<Result<Vec<_>, _>>()?;
+            Ok((rows, suppression_list::records(records, None).take(REKEYED_MAX).collect::<Result<Vec<_>, _>>()?))
+        });
+        let (rows, records) = read.await?;
+        if rows.len() > REKEYED_MAX {
+            return Err(refused(
+                "the suppression list is large already: restore into a new cluster, and import afterwards".to_owned(),
+            ));
+        }
+        let mut changes: Vec<_> = rows.into_iter().map(|row| RowWrite { key: row.key, value: None }.into()).collect();
+        for (_, Record { address, entries, .. }) in records {
+            for (address, suppression::Entry { cause, scope, is_active, at, id, by, detail }) in
+                address.into_iter().cycle().zip(entries)
+            {
+                let action =
+                    if is_active { Action::Suppress(cause, scope) } else { Action::Lift(vec![cause], Some(scope)) };
+                changes.push(hasher.change(Statement { address, action, at: Some(at), id, by, detail }));
+            }
+        }
+        Ok(self.list.write(changes).await.map(drop)?)
     }
 
     /// Only the last piece counts as a publish: until then no node reads any of them. With it come the kill switches, which hold

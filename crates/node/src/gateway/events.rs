@@ -69,8 +69,9 @@ impl Gateway {
             let refused = EventAnswer::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
             return places.into_iter().map(|place| (place, refused.clone())).collect();
         };
-        let odd = self.odd(&events);
+        let (odd, watched) = (self.odd(&events), self.list.watch(&events));
         let mut answers = served.handle.ingest(events, parked).await;
+        self.list.follow_up(&served.replica, watched, &mut answers).await;
         for Odd { index, customer, warnings } in odd {
             if let Some(EventAnswer::Accepted(taken)) = answers.get_mut(index) {
                 for warning in &warnings {

@@ -45,6 +45,8 @@ impl Gateway {
                 let (id, about) = (customer.clone(), answer.send.clone());
                 let read = move |rows: &dyn Records| attempts(rows, &id, &about);
                 answer.attempts = self.read_at(level, customer, read).await?.answer.remove(send).unwrap_or_default();
+                let waiting = self.providers.waiting.all();
+                answer.attempts.extend(answer.send.as_ref().and_then(|send| self.why_waiting(&waiting, send)));
             }
             ExplainSubject::Segment(segment) => {
                 answer.member_since = sections.segments.members.get(segment).copied();

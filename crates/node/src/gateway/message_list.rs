@@ -2,10 +2,12 @@
 
 use std::ops::ControlFlow;
 
+use baton_actors::Waiting;
 use baton_governance::Ledger;
+use baton_model::attempted::Attempted;
 use baton_model::format::Format;
 use baton_model::ids::{SendId, ShardId};
-use baton_model::send::{MessageStatus, Send as SendRecord};
+use baton_model::send::{MessageStatus, Send as SendRecord, SendState};
 use baton_model::text_id::CustomerId;
 use baton_ports::gateway::{AskError, MessageFilter, MessagePage, MessagePlace, SendView};
 use baton_ports::record_store::Records;
@@ -34,6 +36,25 @@ impl Gateway {
     }
 
     pub(super) async fn list_messages(&self, filter: MessageFilter) -> Result<MessagePage, AskError> {
+        let mut page = self.stored_messages(filter).await?;
+        let waiting = self.providers.waiting.all();
+        for view in &mut page.sends {
+            view.attempts.extend(self.why_waiting(&waiting, &view.send));
+        }
+        Ok(page)
+    }
+
+    /// Why a send waits for admission. That is not stored, so it is taken from what the queues here last reported.
+    pub(super) fn why_waiting(&self, waiting: &[Waiting], send: &SendRecord) -> Option<Attempted> {
+        let is_its =
+            |it: &&Waiting| it.channel.as_ref() == Some(&send.kind.channel) && it.category == send.kind.category;
+        let obstacle =
+            &waiting.iter().find(is_its).filter(|_| matches!(send.state, SendState::Released { .. }))?.obstacle;
+        let (provider, answer) = (obstacle.provider.clone().unwrap_or_default(), obstacle.reason.clone());
+        Some(Attempted { at: self.clock.now(), provider, outcome: Attempted::NOT_ASKED, answer, times: 1 })
+    }
+
+    async fn stored_messages(&self, filter: MessageFilter) -> Result<MessagePage, AskError> {
         let Some(customer) = &filter.customer else {
             return Ok(page(self.sends_of_all(&filter).await?, filter.limit, place_by_id));
         };

@@ -2,11 +2,14 @@
 
 use baton_customer::{Command, Customer, was_attempted};
 use baton_model::attempted::Attempted;
+use baton_model::catalogue::ChannelKind;
 use baton_model::format::Format;
 use baton_model::ids::SendId;
 use baton_model::opt_out::{Number, OptOut};
+use baton_model::profile::Profile;
 use baton_model::send::{MessageStatus, Send as SendRecord, SendState};
 use baton_model::text_id::{CustomerId, Owner};
+use baton_model::value::Fields;
 use baton_ports::gateway::{
     AskError, ClusterError, FoundSends, MessageContent, MessageFilter, MessagePage, Messages, OptOutRequest,
     OutcomeReport, Redelivery, ResendRequest, SendView,
@@ -28,7 +31,7 @@ impl Messages for Gateway {
     }
 
     fn report(&self, report: OutcomeReport) -> BoxFuture<'_, Result<(), AskError>> {
-        let OutcomeReport { customer, send, status, at, detail } = report;
+        let OutcomeReport { customer, send, status, at, detail } = report.clone();
         let take = async move {
             if matches!(status, MessageStatus::Undelivered | MessageStatus::Unsubscribed) {
                 self.check_format(Format::PROVIDER_OUTCOMES)?;
@@ -40,14 +43,20 @@ impl Messages for Gateway {
             if status == MessageStatus::Accepted && matches!(record.state, SendState::Accepted { .. }) {
                 return Ok(());
             }
-            // A mail is opened any number of times, and each report would be kept.
+            // A mail is opened, and its link to unsubscribe is followed, any number of times, and each report would be kept.
             let is_known = record.reached(status).is_some_and(|first| at.is_none_or(|at| first <= at));
-            if is_known && matches!(status, MessageStatus::Opened | MessageStatus::Clicked) {
+            if is_known
+                && matches!(status, MessageStatus::Opened | MessageStatus::Clicked | MessageStatus::Unsubscribed)
+            {
                 return Ok(());
             }
             let (channel, shard) = (record.kind.channel.clone(), self.shard_of(&customer));
             let sent_at = record.counted_at().filter(|_| record.reached(status).is_none());
-            let attempted = was_attempted(&record.state) || self.is_attempt_known(&customer, record).await?;
+            let attempted = was_attempted(&record.state) || self.is_attempt_known(&customer, record.clone()).await?;
+            if attempted {
+                let profile = Profile::clone(known.sections().profile);
+                self.suppress_reported(&profile, &record, &report).await?;
+            }
             let at = at.unwrap_or_else(|| self.clock.now());
             self.done(customer, Command::Report { send, status, at, detail, attempted }).await?;
             if let Some(sent_at) = sent_at {
@@ -82,6 +91,10 @@ impl Messages for Gateway {
 
     fn set_opt_out(&self, request: OptOutRequest) -> BoxFuture<'_, Result<(OptOut, bool), ClusterError>> {
         self.write_opt_out(request).boxed()
+    }
+
+    fn completed(&self, phone: &str) -> Option<String> {
+        self.list.destination(ChannelKind::Sms, phone, &Fields::new())?.corrected
     }
 
     fn redeliver(&self, request: Redelivery) -> BoxFuture<'_, Result<Option<(SendView, bool)>, AskError>> {

@@ -111,10 +111,20 @@ impl Placement for Gateway {
                 NodeDuty::Leaves => placing.decommission(*node, by, reason),
                 NodeDuty::Gone => placing.remove(*node).map(|()| Vec::new()),
             };
+            let is_removal = matches!(duty, NodeDuty::Gone);
+            let behind = if is_removal { self.list.nodes_behind().await } else { Vec::new() };
+            if let Some(other) = behind.iter().find(|other| *other != node) {
+                let reason = format!("node {other} has no current copy of the suppression list yet: wait for it");
+                return Err(ClusterError::Refused { reason });
+            }
             if *dry_run {
                 return self.system.place(|placing| decide(placing).inspect(|_| placing.forget())).await;
             }
-            self.system.administer(Call::new(action, by), decide).await
+            let begun = self.system.administer(Call::new(action, by), decide).await?;
+            if is_removal {
+                self.list.until_without(*node).await;
+            }
+            Ok(begun)
         };
         set.boxed()
     }

@@ -14,11 +14,13 @@ use baton_model::event::Event;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{ClusterId, Epoch, SendId};
 use baton_model::language::Language;
+use baton_model::queue::Route;
 use baton_model::send::Category;
+use baton_model::suppression::Subject;
 use baton_model::text_id::{ChannelId, JourneyId, StepId, TemplateId};
 use baton_model::value::{Fields, Value};
 use baton_ports::channel::{Delivery, Email, Form, Note, Outcome, RenderRequest, Rendered, Variables};
-use baton_ports::courier::Courier;
+use baton_ports::courier::{BRIEFLY, Courier, Screening};
 use baton_ports::gateway::{
     AskError, ClusterError, MessageKind, SimulateError, TemplatePreview, TemplateRequest, TestError, TestMessage,
     Tested,
@@ -26,7 +28,6 @@ use baton_ports::gateway::{
 use jiff::Timestamp;
 
 use super::Gateway;
-use crate::courier::NodeCourier;
 use crate::definitions::template_sources;
 use crate::system::audit::Call;
 
@@ -61,13 +62,6 @@ impl Gateway {
         Ok(tokio::task::spawn_blocking(move || draft.written(&templates)).await.map_err(lost)??)
     }
 
-    /// The courier that shards have.
-    fn courier(&self) -> NodeCourier {
-        let (providers, system) = (Arc::clone(&self.providers), Arc::clone(&self.system));
-        let (definitions, links) = (Arc::clone(&self.definitions), self.links.clone());
-        NodeCourier { providers, system, definitions, links, shard_count: self.shard_count }
-    }
-
     /// Sends a message to somebody who is no customer for once.
     pub(super) async fn deliver_test(&self, test: TestMessage) -> Result<Tested, TestError> {
         let TestMessage { template, customer, preview, to, by } = test;
@@ -100,11 +94,22 @@ impl Gateway {
             attempted_at: self.clock.wall_now(),
             message,
         };
-        let (courier, providers) = (self.courier(), known.map(|known| known.providers).unwrap_or_default());
+        let destination = known.as_ref().and_then(|known| self.list.destination(known.kind, &to, &Fields::new()));
+        let subject = Subject { category: delivery.category, topic: None, subscribed_at: None };
+        let screening = Screening { journey: None, destination, subject };
+        let (courier, route) =
+            (self.courier.clone(), Route::urgent(channel, known.map(|known| known.providers).unwrap_or_default()));
         // What has begun ends, also if nobody waits for it any more.
-        let attempt = tokio::spawn(async move { courier.attempt(&channel, &providers, delivery).await });
+        let attempt = tokio::spawn(async move {
+            let Some(mut admission) = courier.admit(route.clone(), 1, BRIEFLY).await.pop() else {
+                return Ok(courier.obstacle(&route).into());
+            };
+            admission.pace().await;
+            admission.attempt(delivery, screening).await
+        });
         let attempted = attempt.await.map_err(|error| AskError::Internal { detail: error.to_string() })?;
-        let outcome = attempted.outcome;
+        let outcome =
+            attempted.map_or_else(|suppressed| Outcome::OptedOut { reason: suppressed.detail }, |it| it.outcome);
         Ok(Tested { outcome: outcome.name(), answer: answer(outcome) })
     }
 }

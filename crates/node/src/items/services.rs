@@ -13,7 +13,6 @@ use baton_model::text_id::{ChannelId, ItemId};
 use baton_model::value::{Fields, Value, weight};
 use baton_ports::channel::{Outcome, Rendered, Request};
 use baton_ports::clock::{Clock, MachineTime};
-use baton_ports::courier::Courier;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;

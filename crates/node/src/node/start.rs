@@ -1,7 +1,7 @@
 //! The start of a node, stage by stage: each needs only what the ones before it give.
 //!
 //! ```text
-//! identity ─▶ web ─▶ room ─▶ disk ─▶ Raft ─▶ system group ─▶ documents ─▶ shards ─▶ servers ─▶ background tasks
+//! identity ─▶ web ─▶ room ─▶ disk ─▶ Raft ─▶ system group ─▶ documents ─▶ suppression list ─▶ shards ─▶ servers ─▶ background tasks
 //! ```
 //!
 //! `web` is the HTTP server of those who run the node: it answers first, because reading the log after a crash may take minutes.
@@ -18,6 +18,7 @@ mod raft;
 mod room;
 mod servers;
 mod shards;
+mod suppression_list;
 mod system_group;
 mod tasks;
 mod web;
@@ -84,13 +85,14 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     let definitions = DefinitionStore::new(Arc::clone(&system), context.clock(), has_links, Arc::clone(&source_means));
     definitions.load().await?;
 
-    let StartedShards { shards, arbiters, providers, items } =
-        shards::start(&context, &disk, &raft, &system, &definitions, providers).await?;
-    let leadership = ShardLeadership { system, shards, clocks };
+    let list = suppression_list::open(&context, &disk, &raft, &system).await?;
+    let StartedShards { shards, arbiters, items, courier } =
+        shards::start(&context, &disk, &raft, &system, &definitions, &list, providers).await?;
+    let leadership = ShardLeadership { system, list, shards, clocks };
     disk.readiness.started(leadership.clone());
 
     let vitals = vitals(&context, &leadership, &disk.readiness, peer_watch);
-    let gateway = gateway::over(&context, &raft.peers, vitals, definitions, &disk, (providers, items), source_means);
+    let gateway = gateway::over(&context, &raft.peers, vitals, definitions, &disk, (courier, items), source_means);
     let asked = Arc::downgrade(&gateway);
     context.metrics.ask_node(move || Some(asked.upgrade()?.vitals.state()));
     let servers = servers::open(&context, &raft, &gateway, &leadership, web)?;

@@ -12,7 +12,6 @@ use baton_model::value::Fields;
 use baton_ports::callbacks::References;
 use baton_ports::channel::{Delivery, Email, HeldTemplate, Note, Rendered};
 use baton_ports::clock::Clock;
-use baton_ports::courier::Courier;
 use baton_recipe::Recipe;
 
 use super::recipes::recipe;

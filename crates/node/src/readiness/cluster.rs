@@ -25,7 +25,7 @@ enum Standing {
 
 /// Everything that is missing.
 pub(super) fn obstacles(known: &ShardLeadership) -> Vec<Obstacle> {
-    let ShardLeadership { system, shards, clocks } = known;
+    let ShardLeadership { system, shards, clocks, .. } = known;
     let topology = system.topology();
     if system.is_removed() {
         let detail = "this node was removed from the cluster, and refuses what it is asked: stop it. To take it back, start it with an \

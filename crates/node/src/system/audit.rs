@@ -73,8 +73,19 @@ pub(super) fn changes(before: &Topology, after: &Topology) -> Vec<Change> {
 
 /// Everything that operators change.
 fn in_words(topology: &Topology) -> BTreeMap<String, String> {
-    let Topology { cluster, nodes, shards, placement, operations, duties, balancer, kill_switches, link_key, keyring } =
-        topology;
+    let Topology {
+        cluster,
+        nodes,
+        shards,
+        placement,
+        operations,
+        duties,
+        balancer,
+        kill_switches,
+        link_key,
+        keyring,
+        list_group: _,
+    } = topology;
     let numbers =
         |nodes: &mut dyn Iterator<Item = NodeId>| nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(" ");
     let places = nodes.values().map(|node| {

@@ -10,12 +10,14 @@ use std::time::Duration;
 
 use baton_consensus::group::leadership::Leadership;
 use baton_consensus::type_config::Member;
+use baton_model::format::Format;
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_placement::balancer::SILENT;
 use baton_placement::layout::Layout;
 use baton_placement::plan::plan;
 use baton_placement::voters::{Candidate, Part, next_voters};
-use baton_storage::records::{NodeRecord, PlacedReplica, ShardRecord, cluster_write, shard_write};
+use baton_storage::records::suppression_list::{ListGroup, group_write};
+use baton_storage::records::{NodeRecord, PlacedReplica, ShardRecord, cluster_write, opt_outs, shard_write};
 
 use super::topology::Topology;
 use super::{SystemGroup, WriteError};
@@ -79,6 +81,28 @@ impl SystemGroup {
         let Some(cluster) = &topology.cluster else { return Ok(()) };
         if topology.shards.is_empty() && topology.nodes.len() >= cluster.nodes_wanted as usize {
             self.place_shards().await?;
+            self.refresh().await?;
+        }
+        let topology = self.topology();
+        if topology.list_group.is_none()
+            && !topology.shards.is_empty()
+            && topology.format() >= Some(Format::SUPPRESSION_LIST)
+        {
+            self.found_suppression_list().await?;
+        }
+        Ok(())
+    }
+
+    /// All nodes vote at first: each has just joined, or just said which format it reads.
+    async fn found_suppression_list(&self) -> Result<(), ReconcileError> {
+        let mut writer = self.writer().await?;
+        let topology = self.read_topology().await?;
+        if topology.list_group.is_none() {
+            // None is written after this: the format has changed.
+            let lacks_opt_outs = !self.read(|records| opt_outs(records, None, 1)).await?.is_empty();
+            let founders = topology.nodes.into_values().collect();
+            let group = ListGroup { founders, first: self.group().replica_id(), lacks_opt_outs };
+            writer.write(vec![group_write(&group)], writer.version()).await?;
         }
         Ok(())
     }

@@ -10,6 +10,7 @@ use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_model::kill_switch::KillSwitches;
 use baton_placement::balancer::Balancer;
 use baton_placement::operation::{Operation, OperationId};
+use baton_storage::records::suppression_list::{self, ListGroup};
 use baton_storage::records::{
     ClusterRecord, DutyRecord, LinkKey, NodeRecord, PlacementRecord, ReadError, ShardRecord, audit_write, balancer,
     cluster, cluster_write, duties, keyring, kill_switches, link_key, nodes, operations, placement, shards,
@@ -44,6 +45,8 @@ pub(crate) struct Topology {
     pub(crate) link_key: Option<LinkKey>,
     /// Who may call.
     pub(crate) keyring: Keyring,
+    /// The Raft group of the suppression list; none below format 8.
+    pub(crate) list_group: Option<ListGroup>,
 }
 
 impl Topology {
@@ -101,6 +104,7 @@ impl SystemGroup {
                 kill_switches,
                 link_key,
                 keyring: keyring(records)?,
+                list_group: suppression_list::group(records)?,
             })
         })
         .await

@@ -103,6 +103,10 @@ pub struct NodeView {
     pub event_warnings: Vec<CountedWarning>,
     /// The providers that it asks in vain.
     pub failing_providers: Vec<FailingProvider>,
+    /// Other reasons why its messages are late or fail, one sentence each.
+    pub delivery_problems: Vec<String>,
+    /// What deserves a look although its messages go out.
+    pub delivery_warnings: Vec<String>,
     /// How it runs; `None` of another node.
     pub running: Option<Running>,
     /// Log entries that it has not got yet, of what the node leads that is asked.

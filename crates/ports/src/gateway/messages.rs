@@ -34,6 +34,11 @@ pub trait Messages: Send + Sync {
     /// system group can.
     fn set_opt_out(&self, request: OptOutRequest) -> BoxFuture<'_, Result<(OptOut, bool), ClusterError>>;
 
+    /// A national phone number with the code of the cluster's default country; `None` if it needs none, or there is none.
+    fn completed(&self, _phone: &str) -> Option<String> {
+        None
+    }
+
     /// Retries or drops a dead send, or retries a failed one. For a failed one, returns its retry and whether that existed already.
     fn redeliver(&self, request: Redelivery) -> BoxFuture<'_, Result<Option<(SendView, bool)>, AskError>>;
 
@@ -61,6 +66,8 @@ pub struct OptOutRequest {
     pub at: Option<Timestamp>,
     /// Who.
     pub by: Owner,
+    /// The same each time that this is said; `None` for a new statement.
+    pub id: Option<String>,
 }
 
 /// Which sends to list.

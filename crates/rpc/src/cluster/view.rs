@@ -47,6 +47,8 @@ fn node_to_pb(view: NodeView) -> pb::Node {
         capacity,
         event_warnings: event_warnings.iter().map(warning_to_pb).collect(),
         failing_providers: failing_providers.into_iter().map(failing_to_pb).collect(),
+        delivery_problems: view.delivery_problems,
+        delivery_warnings: view.delivery_warnings,
         version: running.map(|running| running.version.to_owned()).unwrap_or_default(),
         uptime_seconds: running.map_or(0, |running| running.uptime.as_secs()),
         disk_free_bytes,

@@ -8,11 +8,15 @@ use baton_wire::pb::v1 as pb;
 use super::MessageService;
 use crate::request::{RequestError, check_workspace, instant, owner, wrong};
 use crate::status::Failure;
+use crate::suppressions::statement_id;
 
 impl MessageService {
     pub(super) async fn opt_out_here(&self, request: pb::GetOptOutRequest) -> Result<pb::OptOut, Failure> {
         let pb::GetOptOutRequest { workspace, channel_type, phone } = request;
-        let said = self.messages.opt_out(number(workspace, &channel_type, &phone)?).await?;
+        let said = self
+            .messages
+            .opt_out(number(workspace, &channel_type, &self.messages.completed(&phone).unwrap_or(phone))?)
+            .await?;
         Ok(said.map(to_pb).unwrap_or_default())
     }
 
@@ -20,12 +24,17 @@ impl MessageService {
         &self,
         request: pb::SetOptOutRequest,
     ) -> Result<pb::SetOptOutResponse, Failure> {
-        let pb::SetOptOutRequest { workspace, channel_type, phone, opt_out } = request;
-        let number = number(workspace, &channel_type, &phone)?;
+        let pb::SetOptOutRequest { workspace, channel_type, phone, opt_out, id } = request;
+        let number = number(workspace, &channel_type, &self.messages.completed(&phone).unwrap_or(phone))?;
         let pb::OptOut { stopped, time, by } =
             opt_out.ok_or_else(|| wrong("opt_out", "is missing: write `stopped` and `by`"))?;
-        let request =
-            OptOutRequest { number, is_stopped: stopped, at: instant("opt_out.time", time)?, by: owner(&by)? };
+        let request = OptOutRequest {
+            number,
+            is_stopped: stopped,
+            at: instant("opt_out.time", time)?,
+            by: owner(&by)?,
+            id: statement_id(id)?,
+        };
         let (said, changed) = self.messages.set_opt_out(request).await?;
         Ok(pb::SetOptOutResponse { opt_out: Some(to_pb(said)), changed })
     }

@@ -82,11 +82,11 @@ impl OwnCalls {
 
     /// Says stop or start for a number; `true` if that turns it.
     pub async fn set_opt_out(&self, request: OptOutRequest) -> Result<bool, OwnCallError> {
-        let OptOutRequest { number, is_stopped, at, by } = request;
+        let OptOutRequest { number, is_stopped, at, by, id } = request;
         let opt_out = Some(pb::OptOut { stopped: is_stopped, time: at.map(instant::to_pb), by: by.to_string() });
         // Whoever reads it takes the zeros away again, and none of the number itself.
         let (channel_type, phone) = (number.kind().name().to_owned(), format!("00{}", number.digits()));
-        let request = pb::SetOptOutRequest { workspace: 0, channel_type, phone, opt_out };
+        let request = pb::SetOptOutRequest { workspace: 0, channel_type, phone, opt_out, id: id.unwrap_or_default() };
         Ok(self.messages.set_opt_out(bounded(request)).await?.into_inner().changed)
     }
 

@@ -70,8 +70,17 @@ impl PeerServer {
             let (membership, placement) = (api.membership.clone(), api.placement.clone());
             let (definitions, access) = (api.definitions.clone(), api.access.clone());
             let admission = Admission { cluster, gatekeeper: Arc::clone(&api.entrance.gatekeeper) };
-            let service =
-                PeerService { inbox, membership, placement, definitions, access, way, ending: drain.ending() };
+            let suppressions = api.suppressions.clone();
+            let service = PeerService {
+                inbox,
+                membership,
+                placement,
+                definitions,
+                access,
+                suppressions,
+                way,
+                ending: drain.ending(),
+            };
             let service = PeerServiceServer::new(service);
             let service =
                 service.max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX);

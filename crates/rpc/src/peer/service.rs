@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_consensus::network::transport::{Inbox, TransportError};
 use baton_model::ids::{Epoch, ShardId};
 use baton_net::Origin;
-use baton_ports::gateway::{Access, Configured, Definitions, Membership, Placement};
+use baton_ports::gateway::{Access, Configured, Confirmation, Definitions, Membership, Placement, Suppressions};
 use baton_ports::routing::Route;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
@@ -29,6 +29,7 @@ pub(super) struct PeerService {
     pub(super) placement: Arc<dyn Placement>,
     pub(super) definitions: Arc<dyn Definitions>,
     pub(super) access: Arc<dyn Access>,
+    pub(super) suppressions: Arc<dyn Suppressions>,
     pub(super) way: Way,
     /// Becomes true when the server ends.
     pub(super) ending: watch::Receiver<bool>,
@@ -142,6 +143,24 @@ impl pb::peer_service_server::PeerService for PeerService {
         request: Request<pb::ReportAccessRequest>,
     ) -> Result<Response<pb::AccessReport>, Status> {
         Ok(Response::new(access::to_pb(self.access.report(request.get_ref().probe).await)))
+    }
+
+    async fn confirm(&self, request: Request<pb::ConfirmRequest>) -> Result<Response<pb::ConfirmResponse>, Status> {
+        let Confirmation { index, digest, has_quorum, is_current } =
+            self.suppressions.confirm(request.get_ref().suppression_list).await;
+        Ok(Response::new(pb::ConfirmResponse { index, digest, has_quorum, is_current }))
+    }
+
+    async fn change_suppressions(
+        &self,
+        request: Request<pb::SuppressionChanges>,
+    ) -> Result<Response<pb::SuppressionEffects>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let effects = deadline.bound(self.suppressions.change(request.into_inner().changes)).await??;
+            Ok(pb::SuppressionEffects { effects })
+        })
+        .await
     }
 
     async fn send_test(&self, request: Request<pb::TestMessage>) -> Result<Response<SendTestResponse>, Status> {

@@ -16,6 +16,7 @@ use baton_wire::pb::v1::inbox_service_server::InboxServiceServer;
 use baton_wire::pb::v1::journey_service_server::JourneyServiceServer;
 use baton_wire::pb::v1::message_service_server::MessageServiceServer;
 use baton_wire::pb::v1::source_service_server::SourceServiceServer;
+use baton_wire::pb::v1::suppression_service_server::SuppressionServiceServer;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tonic::body::Body;
@@ -44,6 +45,7 @@ use crate::peer::aside::Aside;
 use crate::server::timed::Timed;
 use crate::services::Services;
 use crate::sources::SourceService;
+use crate::suppressions::SuppressionService;
 
 /// Who asks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,7 +96,7 @@ pub(crate) fn add(
     }
     let own_calls = OwnCalls::new(&services);
     let Services { events, definitions, customers, messages, inboxes, catalogs, approvals, journeys, .. } = services;
-    let Services { sources, cluster, membership, placement, backups, access, .. } = services;
+    let Services { sources, cluster, membership, placement, backups, access, suppressions, .. } = services;
     let Services { entrance, routing, peers, observer, .. } = services;
     let gatekeeper = entrance.gatekeeper;
     let way = Way { routing, peers, port };
@@ -111,6 +113,7 @@ pub(crate) fn add(
         .add(bounded!(MessageServiceServer::new(MessageService { messages, way: way.clone() })))
         .add(inboxes.max_decoding_message_size(inboxes::REQUEST_BYTES_MAX))
         .add(bounded!(CatalogServiceServer::new(CatalogService { catalogs, way: way.clone() })))
+        .add(bounded!(SuppressionServiceServer::new(SuppressionService { suppressions, way: way.clone() })))
         .add(bounded!(ApprovalServiceServer::new(ApprovalService { approvals, way: way.clone() })))
         .add(bounded!(JourneyServiceServer::new(JourneyService { journeys, way: way.clone() })))
         .add(bounded!(SourceServiceServer::new(SourceService { sources, calls: own_calls, way: way.clone() })))

@@ -22,6 +22,7 @@ use baton_wire::pb::v1::inbox_service_server::InboxServiceServer;
 use baton_wire::pb::v1::journey_service_server::JourneyServiceServer;
 use baton_wire::pb::v1::message_service_server::MessageServiceServer;
 use baton_wire::pb::v1::source_service_server::SourceServiceServer;
+use baton_wire::pb::v1::suppression_service_server::SuppressionServiceServer;
 use futures::future::BoxFuture;
 use tonic::body::Body;
 use tonic::codegen::{Service, http};
@@ -45,6 +46,7 @@ use crate::journeys::JourneyService;
 use crate::messages::MessageService;
 use crate::sources::SourceService;
 use crate::status::{Failure, answer};
+use crate::suppressions::SuppressionService;
 
 /// Serves one address until a cluster is founded. After that the address is free for [`super::Server`].
 pub struct FoundingServer {
@@ -83,6 +85,7 @@ impl FoundingServer {
                 .add_service(Absent::<DefinitionServiceServer<DefinitionService>>::new())
                 .add_service(Absent::<CustomerServiceServer<CustomerService>>::new())
                 .add_service(Absent::<CatalogServiceServer<CatalogService>>::new())
+                .add_service(Absent::<SuppressionServiceServer<SuppressionService>>::new())
                 .add_service(Absent::<InboxServiceServer<InboxService>>::new())
                 .add_service(Absent::<SourceServiceServer<SourceService>>::new())
                 .add_service(Absent::<MessageServiceServer<MessageService>>::new());

@@ -82,6 +82,7 @@ pub(super) fn services(gateway: &Arc<Scripted>) -> Services {
         sources: gateway.clone(),
         inboxes: gateway.clone(),
         catalogs: gateway.clone(),
+        suppressions: gateway.clone(),
         cluster: gateway.clone(),
         membership: gateway.clone(),
         placement: gateway.clone(),

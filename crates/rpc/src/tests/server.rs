@@ -72,6 +72,7 @@ async fn reflection_knows_every_service() {
         "baton.v1.JourneyService",
         "baton.v1.MessageService",
         "baton.v1.SourceService",
+        "baton.v1.SuppressionService",
         "grpc.health.v1.Health",
         "grpc.reflection.v1.ServerReflection",
     ];

@@ -8,8 +8,8 @@
 
 use baton_customer::AddressChange;
 use baton_model::address::{Address, AddressKind};
+use baton_model::profile::Profile;
 use baton_model::text_id::CustomerId;
-use baton_model::value::Fields;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard::entry::RowWrite;
 use bytes::Bytes;
@@ -57,8 +57,10 @@ pub fn index_some(
         let range = after.as_ref().map_or_else(|| all.clone(), |last| all.clone().after(key::end_of_customer(last)));
         let Some(first) = records.range(range).next().transpose()? else { return Ok((rows, Indexed::Everybody)) };
         let (customer, _) = key::customer_of(&first.key)?;
-        match traits(records, &customer) {
-            Ok(traits) => rows.extend(Address::all_in(&traits).map(|address| row(&address, &customer, true))),
+        match profile_of(records, &customer) {
+            Ok(Profile { traits, .. }) => {
+                rows.extend(Address::all_in(&traits).map(|address| row(&address, &customer, true)));
+            }
             // One who cannot be read keeps nobody else from being found.
             Err(ReadError::Row { .. }) => {}
             Err(error) => return Err(error),
@@ -77,17 +79,18 @@ pub fn customers_with(records: &dyn Records, address: &Address, max: usize) -> R
         && let Some(row) = rows.next().transpose()?
     {
         let customer = key::read_member(&row.key, prefix_len)?;
-        if Address::in_traits(address.kind(), &traits(records, &customer)?).as_ref() == Some(address) {
+        if Address::in_traits(address.kind(), &profile_of(records, &customer)?.traits).as_ref() == Some(address) {
             found.push(customer);
         }
     }
     Ok(found)
 }
 
-fn traits(records: &dyn Records, customer: &CustomerId) -> Result<Fields, ReadError> {
+/// The profile of a customer; an empty one if there is none.
+pub fn profile_of(records: &dyn Records, customer: &CustomerId) -> Result<Profile, ReadError> {
     let key = key::section(customer, profile::SECTION);
-    let Some(value) = records.get(&key)? else { return Ok(Fields::new()) };
-    Ok(profile::read(&value).map_err(|cause| ReadError::row("customer", &key, cause))?.traits)
+    let Some(value) = records.get(&key)? else { return Ok(Profile::default()) };
+    profile::read(&value).map_err(|cause| ReadError::row("customer", &key, cause))
 }
 
 fn holders_of(address: &Address) -> Vec<u8> {

@@ -84,6 +84,16 @@ pub(crate) enum Kind {
     OptOut = 0x4d,
     /// An item that was uploaded to a catalog, in the system group.
     Item = 0x4e,
+    /// The Raft group of the suppression list, in the system group.
+    ListGroup = 0x4f,
+    /// What is suppressed for an address, in the suppression list.
+    Suppression = 0x50,
+    /// An international number by its national digits, in the suppression list.
+    NationalNumber = 0x51,
+    /// Who registered a push token last, in the suppression list.
+    TokenOwner = 0x52,
+    /// A shard whose customers' bounces and tokens were copied, in the suppression list.
+    CopiedShard = 0x53,
 }
 
 /// Under a customer, what comes before this byte is a section, and what it begins tells of events.

@@ -1,14 +1,15 @@
-//! The numbers that said stop or start, in the system group: every node asks before it sends to one.
+//! The numbers that said stop or start under format 7, in the system group. From format 8 on they move to the suppression list.
 //!
-//! Key: kind 0x4d, the type of channel, 0x00 and the number. Value, layout version 1. A row is never removed: an older stop may come late.
+//! Key: kind 0x4d, the type of channel, 0x00 and the number. Value, layout version 1.
 
+use baton_model::catalogue::ChannelKind;
 use baton_model::opt_out::{Number, OptOut};
-use baton_ports::record_store::Records;
+use baton_ports::record_store::{KeyRange, Records};
 use baton_shard::entry::RowWrite;
 use bytes::Bytes;
 
 use super::cluster::{VERSION, write};
-use super::key::{self, Kind};
+use super::key::{self, Kind, MalformedKey};
 use super::layout::layout_struct;
 use super::{ReadError, layout};
 
@@ -24,6 +25,36 @@ pub fn opt_out(records: &dyn Records, number: &Number) -> Result<Option<OptOut>,
 /// Its row.
 pub fn opt_out_write(number: &Number, said: &OptOut) -> RowWrite {
     write(key_of(number), said)
+}
+
+/// Removes its row.
+pub fn opt_out_forget(number: &Number) -> RowWrite {
+    RowWrite { key: key_of(number), value: None }
+}
+
+/// At most `max` numbers after that one.
+pub fn opt_outs(records: &dyn Records, after: Option<&Number>, max: usize) -> Result<Vec<(Number, OptOut)>, ReadError> {
+    let all = KeyRange::prefix(key::prefix(Kind::OptOut));
+    let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(after)));
+    records.range(range).take(max).map(|row| row.map(|row| read(&row.key, &row.value))?).collect()
+}
+
+/// Takes the numbers out of rows that were read elsewhere.
+pub fn take_opt_outs(rows: &mut Vec<RowWrite>) -> Result<Vec<(Number, OptOut)>, ReadError> {
+    let prefix = key::prefix(Kind::OptOut);
+    let taken = rows.extract_if(.., |row| row.key.starts_with(&prefix));
+    taken.filter_map(|row| Some(read(&row.key, &row.value?))).collect()
+}
+
+fn read(key: &[u8], value: &[u8]) -> Result<(Number, OptOut), ReadError> {
+    let number = || {
+        let (name, digits) = str::from_utf8(key.get(key::prefix(Kind::OptOut).len()..)?).ok()?.split_once('\0')?;
+        let kind = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == name)?;
+        // These zeros are taken away, and none of the number itself.
+        Number::new(kind, &format!("00{digits}"))
+    };
+    let number = number().ok_or_else(|| MalformedKey::new("opt-out", key))?;
+    Ok((number, layout::read_row(VERSION, value).map_err(|cause| ReadError::row("opt-out", key, cause))?))
 }
 
 fn key_of(number: &Number) -> Bytes {

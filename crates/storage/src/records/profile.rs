@@ -22,7 +22,7 @@ const VERSION_UNSIGNED: u8 = 3;
 
 /// The section for nodes that read that format.
 pub(crate) fn write(profile: &Profile, format: Format) -> Bytes {
-    if format >= Unsigned::FORMAT && !profile.unsigned.is_empty() {
+    if format >= Format::UNSIGNED_VALUES && !profile.unsigned.is_empty() {
         return row_by(VERSION_UNSIGNED, |out| {
             profile.put(out);
             profile.unsigned.traits.iter().cloned().collect::<Vec<_>>().put(out);

@@ -1,4 +1,4 @@
-//! What providers with a recipe answer and tell, and which channels have paused by themselves.
+//! How providers do, what those with a recipe answer and tell, and which channels have paused by themselves.
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -7,6 +7,17 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use super::labels::ProviderLabel;
+
+/// How a provider does.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub struct ProviderState {
+    /// For how long it has been failing; 0 while it works.
+    pub failing_seconds: f64,
+    /// The code of its last answer while it fails, such as 535; 0 if it gave none.
+    pub answer_code: u16,
+    /// The messages that wait for it.
+    pub waiting: u64,
+}
 
 /// The metrics of recipes. The name of such a provider needs no escaping.
 #[derive(Debug, Default)]

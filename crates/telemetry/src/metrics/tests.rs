@@ -42,6 +42,8 @@ fn used() -> Metrics {
     metrics.recipes.set_paused("twilio", true);
     metrics.recipes.count("twilio", "report", 4);
     metrics.recipes.set_channel_paused("email", true);
+    metrics.delays.set_provider("relay", (1.5, 2.5), 10);
+    metrics.delays.set_list_age(0.25);
     metrics.ask_node(|| Some(state()));
     metrics
 }
@@ -64,7 +66,7 @@ fn state() -> NodeState {
 }
 
 /// Family, type, unit, help, and one line that it has after [`used`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 56] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 60] = [
     (
         "access_refusals",
         "counter",
@@ -135,6 +137,34 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 56] = [
         "",
         "Whether a channel is held for its bounces or complaints: 1 or 0.",
         "channel_paused{channel=\"email\"} 1",
+    ),
+    (
+        "provider_oldest_transactional_seconds",
+        "gauge",
+        "",
+        "How long the oldest transactional message has waited for a provider.",
+        "provider_oldest_transactional_seconds{provider=\"relay\"} 1.5",
+    ),
+    (
+        "provider_oldest_send_seconds",
+        "gauge",
+        "",
+        "How long the oldest message has waited for a provider.",
+        "provider_oldest_send_seconds{provider=\"relay\"} 2.5",
+    ),
+    (
+        "provider_refusals_in_a_row",
+        "gauge",
+        "",
+        "Messages that a provider has refused since it last accepted one, from ten on.",
+        "provider_refusals_in_a_row{provider=\"relay\"} 10",
+    ),
+    (
+        "suppression_list_age_seconds",
+        "gauge",
+        "",
+        "Time since this node last confirmed that its suppression list and kill switches are current.",
+        "suppression_list_age_seconds 0.25",
     ),
     ("events", "counter", "", "Events answered, by result.", "events_total{result=\"accepted\"} 5"),
     (

@@ -1,44 +1,70 @@
 //! One attempt: the message is rendered, and one provider asked; or its items are read, which comes first. What came of it goes to `settling.rs`.
 
 use std::rc::Rc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::{Asked, Attempt, HttpCall, Permitted};
-use baton_governance::AttemptOutcome;
+use baton_governance::{AttemptOutcome, destination};
 use baton_journey::definitions::Definitions;
 use baton_model::catalogue::ChannelKind;
 use baton_model::ids::Epoch;
 use baton_model::inbox::InboxMessage;
+use baton_model::queue::Route;
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::suppression::{Destination, Subject};
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_model::value::{Fields, Value};
 use baton_ports::channel::{Delivery, Form, Note, Outcome, RenderRequest, Rendered, Request, Variables};
+use baton_ports::clock::MachineTime;
+use baton_ports::courier::{self, Admission, BRIEFLY, Obstacle, Screening};
 use baton_ports::items::ItemsError;
+use tokio::time::timeout;
 
+use super::admissions::Admitted;
 use super::outbox::WaitingSend;
 use super::settling::AttemptEnd;
 use crate::ports::ShardPorts;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 
+/// How old the checks of a permit may be when its request begins. An opt-out or exit that is decided later is acknowledged later, so no
+/// request begins more than a second after it.
+const PERMIT_AGE_MAX: Duration = Duration::from_millis(750);
+
 impl ShardActor {
-    /// Makes the attempt that was permitted.
+    /// Makes the attempt that was permitted. While the test clock is stepped, the admission comes after the permit.
     pub(super) fn attempt(
         &mut self,
         context: &Rc<ShardContext>,
         mut waiting: WaitingSend,
         permitted: Box<Permitted>,
+        admitted: Option<Admitted>,
         ctx: &mut Context<Self>,
     ) {
-        let (ports, epoch, attempt) = (self.ports.clone(), context.epoch, permitted.attempt);
-        let customer = waiting.customer.clone();
-        let kind = kind(context.library.borrow().current(), &permitted.channel);
+        let (attempt, is_unrepeatable) = (permitted.attempt, permitted.record_first);
+        let job = Job {
+            ports: self.ports.clone(),
+            epoch: context.epoch,
+            customer: waiting.customer.clone(),
+            kind: kind(context.library.borrow().current(), &permitted.channel),
+            permit_times: admitted.as_ref().map(|admitted| (admitted.decided_at, context.machine_now())),
+        };
         waiting.permit = self.walk.is_some().then(|| permitted.clone());
-        let made = async move { make_attempt(&ports, epoch, customer, kind, *permitted).await };
-        let task = self.ports.runtime.spawn(made).into_actor(self);
+        let made = async move {
+            let mut admission = admitted.map(|admitted| admitted.admission);
+            let attempted = job.run(*permitted, &mut admission).await;
+            // After a crash any other send is attempted again, so it need not keep its slot.
+            (attempted, admission.filter(|_| is_unrepeatable))
+        };
+        let (task, context) = (self.ports.runtime.spawn(made).into_actor(self), Rc::clone(context));
         ctx.spawn(task.map(move |result, actor, ctx| {
-            let attempted = result.unwrap_or_else(|error| AttemptOutcome::InDoubt(lost(&error)).into());
+            let (attempted, admission) =
+                result.unwrap_or_else(|error| (AttemptOutcome::InDoubt(lost(&error)).into(), None));
+            if let Some(admission) = admission.filter(|_| actor.walk.is_none()) {
+                context.admissions.spend(waiting.send, admission);
+            }
             actor.attempted(attempt, waiting, attempted, ctx);
         }));
     }
@@ -67,6 +93,11 @@ impl ShardActor {
                 self.retry_later(waiting, after);
                 self.continue_walk(ctx);
                 return;
+            }
+            // Its history says once that its items cannot be read.
+            AttemptOutcome::NotAsked(_) if attempt.number == 0 && waiting.turned_away > 1 => {
+                self.deliveries.attempts.borrow_mut().give_up(waiting.send);
+                return self.retry_later(waiting, after);
             }
             AttemptOutcome::Failed(reason) | AttemptOutcome::InDoubt(reason) if last => {
                 AttemptOutcome::Exhausted { reason, in_doubt: waiting.in_doubt }
@@ -97,55 +128,133 @@ fn lost(error: &tokio::task::JoinError) -> Reason {
     Reason::new(ReasonCode::Internal, format!("the attempt did not end: {error}"))
 }
 
-/// Renders and attempts, on the network runtime.
-async fn make_attempt(
-    ports: &ShardPorts,
+/// What an attempt needs beside its permit, on the network runtime.
+struct Job {
+    ports: ShardPorts,
     epoch: Epoch,
     customer: CustomerId,
     kind: Option<ChannelKind>,
-    permitted: Permitted,
-) -> Attempted {
-    if permitted.lacks_items {
-        return prepare(ports, &permitted).await.into();
+    /// When the permit was decided, and when it was applied.
+    permit_times: Option<(MachineTime, MachineTime)>,
+}
+
+impl Job {
+    async fn run(self, permitted: Permitted, admission: &mut Option<Box<dyn Admission>>) -> Attempted {
+        let Self { ports, .. } = &self;
+        if permitted.lacks_items {
+            return prepare(ports, &permitted).await.into();
+        }
+        let (route, screening) = (route(&permitted), self.screening(&permitted));
+        let delivery = match self.delivery(permitted, screening.destination.as_ref()) {
+            Ok(delivery) => delivery,
+            Err(ended) => return ended.into(),
+        };
+        let began = ports.clock.machine_now();
+        if admission.is_none() {
+            *admission = ports.courier.admit(route.clone(), 1, BRIEFLY).await.pop();
+        }
+        let attempted = match admission {
+            Some(admission) => self.request(admission.as_mut(), delivery, screening).await,
+            None => Ok(ports.courier.obstacle(&route).into()),
+        };
+        let name = attempted.as_ref().map_or("failed", |attempted| attempted.outcome.name());
+        ports.observer.attempted(&route.channel, name, ports.clock.machine_now().since(began));
+        attempted.map_or_else(|suppressed| AttemptOutcome::Refused(suppressed).into(), told)
     }
-    let channel = permitted.channel.clone();
-    let providers = permitted.providers.clone();
-    let (send, attempt) = (permitted.send, permitted.attempt.number);
-    let (category, device, tracking) = (permitted.category, permitted.device.clone(), permitted.tracking.clone());
-    let rendered = if let Some(HttpCall { method, url, headers, body }) = permitted.call.clone() {
-        Ok(Rendered::Request(Request { method, url, headers, body }))
-    } else {
-        let unsubscribe = permitted.topic.as_ref().and_then(|topic| ports.links.link(&customer, topic));
-        ports.renderer.render(&RenderRequest { unsubscribe, ..render_request(&customer, kind, permitted) })
-    };
-    let message = match rendered {
-        Ok(Rendered::Note(note)) if kind == Some(ChannelKind::Inbox) => {
-            let outcome = filed(note);
-            ports.observer.attempted(&channel, if outcome.is_taken() { "accepted" } else { "failed" }, Duration::ZERO);
-            return outcome.into();
+
+    fn screening(&self, permitted: &Permitted) -> Screening {
+        let Permitted { journey, address, country_traits: traits, category, topic, subscribed_at, .. } = permitted;
+        let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
+        let destination =
+            self.kind.and_then(|kind| destination::of(kind, address, traits, settings.default_country.as_deref()));
+        let subject = Subject { category: *category, topic: topic.clone(), subscribed_at: *subscribed_at };
+        Screening { journey: Some(journey.clone()), destination, subject }
+    }
+
+    /// Renders the message. The error is how the attempt ends without a provider.
+    fn delivery(
+        &self,
+        mut permitted: Permitted,
+        destination: Option<&Destination>,
+    ) -> Result<Delivery, AttemptOutcome> {
+        let Self { ports, epoch, customer, kind, .. } = self;
+        let (send_id, attempt, channel) = (permitted.send, permitted.attempt.number, permitted.channel.clone());
+        let (category, device, tracking) = (permitted.category, permitted.device.take(), permitted.tracking.take());
+        let rendered = if let Some(HttpCall { method, url, headers, body }) = permitted.call.take() {
+            Ok(Rendered::Request(Request { method, url, headers, body }))
+        } else {
+            let address = destination.map(|destination| &destination.address);
+            let unsubscribe =
+                permitted.topic.as_ref().and_then(|topic| ports.links.link(customer, topic, send_id, address));
+            permitted.address = destination.and_then(|known| known.corrected.clone()).unwrap_or(permitted.address);
+            ports.renderer.render(&RenderRequest { unsubscribe, ..render_request(customer, *kind, permitted) })
+        };
+        let message = match rendered {
+            Ok(Rendered::Note(note)) if *kind == Some(ChannelKind::Inbox) => {
+                let outcome = filed(note);
+                ports.observer.attempted(
+                    &channel,
+                    if outcome.is_taken() { "accepted" } else { "failed" },
+                    Duration::ZERO,
+                );
+                return Err(outcome);
+            }
+            Ok(message) => message,
+            Err(error) => return Err(AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, error.to_string()))),
+        };
+        let (epoch, customer_id, attempted_at) = (*epoch, customer.clone(), ports.clock.wall_now());
+        Ok(Delivery {
+            send_id,
+            epoch,
+            attempt,
+            customer_id,
+            channel,
+            category,
+            device,
+            tracking,
+            attempted_at,
+            message,
+        })
+    }
+
+    async fn request(
+        &self,
+        admission: &mut dyn Admission,
+        delivery: Delivery,
+        screening: Screening,
+    ) -> Result<courier::Attempted, Reason> {
+        admission.pace().await;
+        if !self.is_permit_current().await {
+            let reason = "the node was delayed after the permit, so it checks the message again".to_owned();
+            return Ok(Obstacle { provider: None, reason }.into());
         }
-        Ok(message) => message,
-        Err(error) => {
-            return AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, error.to_string())).into();
-        }
-    };
-    let attempted_at = ports.clock.wall_now();
-    let delivery = Delivery {
-        send_id: send,
-        epoch,
-        attempt,
-        customer_id: customer,
+        admission.attempt(Delivery { attempted_at: self.ports.clock.wall_now(), ..delivery }, screening).await
+    }
+
+    /// Whether the customer can have decided nothing against the message long ago. After a slow commit that holds only if this node still
+    /// leads: it may have been paused, and another leader may have acknowledged an opt-out meanwhile.
+    async fn is_permit_current(&self) -> bool {
+        let Some((decided_at, applied_at)) = self.permit_times else { return true };
+        let is_recent = |at| self.ports.clock.machine_now().since(at) < PERMIT_AGE_MAX;
+        let replica = &self.ports.replica;
+        let leads = async || {
+            let confirmed = timeout(PERMIT_AGE_MAX, replica.confirm_leadership()).await;
+            matches!(confirmed, Ok(Ok(()))) && replica.gate().epoch == self.epoch
+        };
+        is_recent(decided_at) || (leads().await && is_recent(applied_at))
+    }
+}
+
+fn route(permitted: &Permitted) -> Route {
+    let Permitted { category, channel, providers, device, .. } = permitted;
+    let platform = device.as_ref().map(|device| device.kind.clone());
+    Route {
+        category: *category,
         channel: channel.clone(),
-        category,
-        device,
-        tracking,
-        attempted_at,
-        message,
-    };
-    let began = ports.clock.machine_now();
-    let attempted = ports.courier.attempt(&channel, &providers, delivery).await;
-    ports.observer.attempted(&channel, attempted.outcome.name(), ports.clock.machine_now().since(began));
-    told(attempted)
+        providers: providers.clone(),
+        platform,
+        was_turned_away: true,
+    }
 }
 
 /// Reads the items of a message. They are stored before its first attempt, so that each shows the same.
@@ -168,7 +277,7 @@ fn filed(Note { title, body, data, .. }: Note) -> AttemptOutcome {
 }
 
 /// What the customer is told of it.
-fn told(attempted: baton_ports::courier::Attempted) -> Attempted {
+fn told(attempted: courier::Attempted) -> Attempted {
     let is_asked = !matches!(attempted.outcome, Outcome::NotAsked { .. });
     let asked_provider = attempted.provider.clone().filter(|_| is_asked).unwrap_or_default();
     let (mut asked, mut wait) = (Asked { provider: asked_provider, ..Asked::default() }, None);

@@ -10,9 +10,9 @@ use baton_model::ids::SendId;
 use super::outbox::WaitingSend;
 use crate::config::ActorsConfig;
 
-/// The longest wait of a send about which no provider could be asked: short, so that a throttled provider always finds
-/// somebody waiting; long enough that sends without a provider cost next to nothing.
-const TURNED_AWAY_WAIT_MAX: Duration = Duration::from_mins(1);
+/// The longest wait of a send that a provider turned away without judging it. A single send that probes a paused account adds to its
+/// customer's history each time, and is late by this much at most once the account is fixed.
+const TURNED_AWAY_WAIT_MAX: Duration = Duration::from_mins(5);
 
 /// The wait before the next attempt at a send, and no shorter than the provider asked for.
 pub(super) fn backoff(config: &ActorsConfig, waiting: &WaitingSend, asked: Option<Duration>) -> Duration {

@@ -28,16 +28,16 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// Who is silent for so long has died. Meanwhile no message of the shard goes out.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// For so long an attempt of somebody else is waited for: somewhat longer than providers may take by default.
-const WAIT_MAX: Duration = Duration::from_secs(15);
+/// An attempt is waited for as long as its node reports it in flight, and for so long after that node has fallen silent.
+const SILENT_ATTEMPT_MAX: Duration = Duration::from_secs(15);
 
 /// What an epoch has to do with attempts of earlier ones on other nodes.
 #[derive(Default)]
 pub(super) struct Inheritance {
     /// The others were asked for the first time, and not all have answered: until then no send is attempted.
     is_unknown: bool,
-    /// Sends that another node attempts.
-    elsewhere: BTreeSet<SendId>,
+    /// Sends that another node attempts, and when it last said so.
+    elsewhere: BTreeMap<SendId, MachineTime>,
     /// Sends of which an end was taken over.
     taken: BTreeSet<SendId>,
 }
@@ -50,7 +50,7 @@ impl Inheritance {
 
     /// Whether another node attempts the send.
     pub(super) fn is_attempted_elsewhere(&self, send: SendId) -> bool {
-        self.elsewhere.contains(&send)
+        self.elsewhere.contains_key(&send)
     }
 }
 
@@ -96,7 +96,7 @@ impl ShardActor {
 
     /// The epoch is over: whoever opens the next one asks anew.
     pub(in crate::shard) fn end_inheritance(&mut self) {
-        for send in std::mem::take(&mut self.deliveries.inheritance).elsewhere {
+        for send in std::mem::take(&mut self.deliveries.inheritance).elsewhere.into_keys() {
             self.deliveries.attempts.borrow_mut().give_up(send);
         }
     }
@@ -110,7 +110,7 @@ impl ShardActor {
             }
             let (held, waited) = (held.unwrap_or_default(), asked_in.machine_now().since(since));
             if held.is_all || actor.deliveries.inheritance.is_known() || waited >= SILENCE_MAX {
-                actor.take_held(&asked_in, held, waited < WAIT_MAX, ctx);
+                actor.take_held(&asked_in, held, ctx);
             }
             if !actor.deliveries.inheritance.is_known() || !actor.deliveries.inheritance.elsewhere.is_empty() {
                 ctx.run_later(ASK_AGAIN_AFTER, move |actor, ctx| {
@@ -122,23 +122,24 @@ impl ShardActor {
         }));
     }
 
-    /// Takes what the others said. If `may_last`, attempts that are in flight are waited for.
-    fn take_held(&mut self, context: &Rc<ShardContext>, held: HeldElsewhere, may_last: bool, ctx: &mut Context<Self>) {
+    /// Takes what the others said. Attempts that are in flight are waited for.
+    fn take_held(&mut self, context: &Rc<ShardContext>, held: HeldElsewhere, ctx: &mut Context<Self>) {
         let HeldElsewhere { attempts, is_all } = held;
-        let in_flight = attempts.iter().filter(|held| may_last && held.end.is_none()).map(|held| held.send);
+        let now = context.machine_now();
+        let in_flight = attempts.iter().filter(|held| held.end.is_none()).map(|held| (held.send, now));
         let before = std::mem::replace(&mut self.deliveries.inheritance.elsewhere, in_flight.collect());
-        for send in &self.deliveries.inheritance.elsewhere {
+        for send in self.deliveries.inheritance.elsewhere.keys() {
             // Where there is an end of an earlier attempt, that is told first.
             let _ = self.deliveries.attempts.borrow_mut().begin(*send, QueueId::Unnamed);
         }
-        let ends = self.newest_ends(attempts, context.machine_now());
-        let is_over = |send: &SendId| !self.deliveries.inheritance.is_attempted_elsewhere(*send);
-        let (ended, gone): (BTreeSet<_>, BTreeSet<_>) =
-            before.into_iter().filter(is_over).partition(|send| ends.contains_key(send));
-        for send in gone {
-            if may_last && !is_all {
+        let ends = self.newest_ends(attempts, now);
+        let is_over = |(send, _): &(SendId, MachineTime)| !self.deliveries.inheritance.is_attempted_elsewhere(*send);
+        let (ended, gone): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            before.into_iter().filter(is_over).partition(|(send, _)| ends.contains_key(send));
+        for (send, reported_at) in gone {
+            if !is_all && now.since(reported_at) < SILENT_ATTEMPT_MAX {
                 // Somebody is silent who spoke of it before.
-                self.deliveries.inheritance.elsewhere.insert(send);
+                self.deliveries.inheritance.elsewhere.insert(send, reported_at);
             } else {
                 self.deliveries.attempts.borrow_mut().give_up(send);
                 self.deliveries.outbox.forget(send, true);
@@ -147,7 +148,7 @@ impl ShardActor {
         self.deliveries.inheritance.is_unknown = false;
         for (send, end) in ends {
             if !self.deliveries.inheritance.taken.contains(&send)
-                && (ended.contains(&send) || self.is_newest_end(send, &end))
+                && (ended.contains_key(&send) || self.is_newest_end(send, &end))
             {
                 self.deliveries.inheritance.taken.insert(send);
                 self.keep_outcome(end, ctx);

@@ -6,17 +6,21 @@
 
 mod queue;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use actix::SpawnHandle;
-use baton_customer::Permitted;
+use baton_customer::{Permitted, Plan};
 use baton_governance::AttemptOutcome;
 use baton_model::ids::SendId;
-use baton_model::queue::{QueueId, Queues};
+use baton_model::queue::{QueueId, Queues, Route};
+use baton_model::send::Category;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
+use baton_ports::courier::Obstacle;
 use baton_storage::records::Queued;
+use jiff::Timestamp;
 
+use crate::ports::Waiting;
 use queue::Queue;
 
 /// A send that waits for an attempt.
@@ -101,6 +105,49 @@ impl Outbox {
         }
     }
 
+    /// The same for a send that was not admitted at once.
+    pub(crate) fn release_to_lane(&mut self, queue: QueueId, waiting: WaitingSend, plan: Plan) {
+        if !self.queues.values().any(|known| known.has(waiting.send)) {
+            self.release(queue, waiting.clone(), true);
+            self.line_up(waiting, plan);
+        }
+    }
+
+    /// A send waits for admission, unless it was withdrawn meanwhile.
+    pub(crate) fn line_up(&mut self, waiting: WaitingSend, plan: Plan) {
+        if let Some(queue) = self.queues.values_mut().find(|queue| queue.has(waiting.send)) {
+            let route = Route { was_turned_away: waiting.turned_away > 0, ..plan.route };
+            queue.line_up(waiting, route, plan.deadline);
+        }
+    }
+
+    /// The lanes that are not among those, the most urgent category first.
+    pub(crate) fn lanes_except(&self, those: &BTreeSet<(QueueId, Route)>) -> Vec<(QueueId, Route)> {
+        let lanes = self.queues.iter().rev().flat_map(|(id, queue)| queue.lanes().map(move |(route, ..)| (id, route)));
+        let others = lanes.filter(|lane| those.iter().all(|(id, route)| (id, route) != *lane));
+        others.map(|(id, route)| (id.clone(), route.clone())).collect()
+    }
+
+    /// How many sends wait in a lane.
+    pub(crate) fn lane_len(&self, queue: &QueueId, route: &Route) -> usize {
+        self.queues.get(queue).map_or(0, |queue| queue.lane_len(route))
+    }
+
+    /// The first send of a lane.
+    pub(crate) fn next_in_lane(&mut self, queue: &QueueId, route: &Route) -> Option<WaitingSend> {
+        self.queues.get_mut(queue)?.next_in_lane(route)
+    }
+
+    /// Has the customers of sends in lanes asked again whose deadline is before `now`: those sends expire.
+    pub(crate) fn expire(&mut self, now: Timestamp) {
+        self.queues.values_mut().for_each(|queue| queue.leave_lanes(now));
+    }
+
+    /// Has the customers of all sends in lanes asked again: their routes may have changed.
+    pub(crate) fn leave_lanes(&mut self) {
+        self.expire(Timestamp::MAX);
+    }
+
     /// A send left the outbox.
     pub(crate) fn withdraw(&mut self, send: SendId) {
         self.queues.retain(|_, queue| {
@@ -111,7 +158,7 @@ impl Outbox {
 
     /// The queues that may have a send to attempt at `now`, the most urgent category first.
     pub(crate) fn ready(&self, now: MachineTime) -> Vec<QueueId> {
-        let ready = self.queues.iter().rev().filter(|(_, queue)| queue.is_backed_up() || queue.is_retry_due(now));
+        let ready = self.queues.iter().rev().filter(|(_, queue)| queue.has_ready() || queue.is_retry_due(now));
         ready.map(|(id, _)| id.clone()).collect()
     }
 
@@ -149,16 +196,32 @@ impl Outbox {
         self.queues.values().flat_map(Queue::sends)
     }
 
-    /// How many sends wait for another attempt, by the provider that they wait for.
-    pub(crate) fn waiting(&self) -> BTreeMap<String, usize> {
-        let mut waiting = BTreeMap::<String, usize>::new();
-        for provider in self.queues.values().flat_map(Queue::retries).filter_map(|retry| retry.waits_for.as_deref()) {
-            match waiting.get_mut(provider) {
-                Some(count) => *count += 1,
-                None => drop(waiting.insert(provider.to_owned(), 1)),
+    /// What waits in each lane, and for another attempt at each provider.
+    pub(crate) fn waiting(&self, now: MachineTime, obstacle: impl Fn(&Route) -> Obstacle) -> Vec<Waiting> {
+        let mut all = Vec::new();
+        for (id, queue) in &self.queues {
+            for (route, first, sends) in queue.lanes() {
+                all.push(Waiting {
+                    obstacle: obstacle(route),
+                    channel: Some(route.channel.clone()),
+                    category: route.category,
+                    sends,
+                    oldest: now.since(first.since),
+                });
             }
+            let mut retries = BTreeMap::<&str, (usize, MachineTime)>::new();
+            for retry in queue.retries() {
+                let Some(provider) = &retry.waits_for else { continue };
+                let (sends, since) = retries.entry(provider).or_insert((0, retry.since));
+                (*sends, *since) = (*sends + 1, retry.since.min(*since));
+            }
+            let category = if let QueueId::Named(category, _) = id { *category } else { Category::Service };
+            all.extend(retries.into_iter().map(|(provider, (sends, since))| {
+                let obstacle = Obstacle { provider: Some(provider.to_owned()), reason: String::new() };
+                Waiting { obstacle, channel: None, category, sends, oldest: now.since(since) }
+            }));
         }
-        waiting
+        all
     }
 
     /// When the first retry of each queue is due.

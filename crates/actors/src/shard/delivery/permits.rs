@@ -29,7 +29,10 @@ impl ShardActor {
     ) {
         let waiting = WaitingSend::new(send, customer.clone(), context.machine_now());
         let is_attempted = self.deliveries.attempts.borrow().has(send);
-        self.deliveries.outbox.release(queue, waiting.clone(), is_attempted);
+        match context.admissions.take_plan(send).filter(|_| !is_attempted) {
+            Some(plan) => self.deliveries.outbox.release_to_lane(queue, waiting.clone(), plan),
+            None => self.deliveries.outbox.release(queue, waiting.clone(), is_attempted),
+        }
         if let Some(permit) = permit {
             self.permit_answered(context, waiting, permit, ctx);
         }
@@ -44,7 +47,8 @@ impl ShardActor {
         self.send(context, &customer, command, reply, ctx);
     }
 
-    /// A permit is here, or there is none. Of an epoch that is over it is given back: else the send would seem to have been attempted.
+    /// A permit is here, or there is none, or the send is to wait for admission.
+    /// Of an epoch that is over it is given back: else the send would seem to have been attempted.
     pub(in crate::shard) fn permit_answered(
         &mut self,
         context: &Rc<ShardContext>,
@@ -53,14 +57,21 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         let (send, leads) = (waiting.send, self.leads_with(context));
+        let (plan, admitted) = (context.admissions.take_plan(send), context.admissions.take_admitted(send));
+        if let Some(plan) = plan.filter(|_| leads) {
+            self.deliveries.attempts.borrow_mut().give_up(send);
+            return self.deliveries.outbox.line_up(waiting, plan);
+        }
         match fate {
             Fate::Applied(Answer::Permit(PermitAnswer::Given(permitted)), _)
                 if leads && !self.transfers.is_in_progress() =>
             {
-                self.attempt(context, waiting, permitted, ctx);
+                self.attempt(context, waiting, permitted, admitted, ctx);
             }
             Fate::Applied(Answer::Permit(PermitAnswer::Given(permitted)), _)
-            | Fate::Unknown(Answer::Permit(PermitAnswer::Given(permitted))) => {
+            | Fate::Unknown(Answer::Permit(PermitAnswer::Given(permitted)))
+                if permitted.attempt.number > 0 =>
+            {
                 let reason =
                     Reason::new(ReasonCode::Internal, "leadership of its shard was lost before the attempt began");
                 let outcome = AttemptOutcome::NotAsked(reason);
@@ -70,6 +81,8 @@ impl ShardActor {
             fate => {
                 self.deliveries.attempts.borrow_mut().give_up(send);
                 match fate {
+                    // Its items were to be read.
+                    Fate::Applied(Answer::Permit(PermitAnswer::Given(_)), _) => self.retry_later(waiting, None),
                     // Held: released again later. Ended or unknown: the decision withdrew the row, or there is nothing to send.
                     Fate::Applied(..) if leads => self.deliveries.outbox.forget(send, false),
                     // Its row is read again when the customer is tried again.

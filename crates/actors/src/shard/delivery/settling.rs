@@ -134,6 +134,9 @@ impl ShardActor {
     }
 
     fn outcome_told(&mut self, send: SendId, fate: &Fate, ctx: &mut Context<Self>) {
+        if let Some(context) = self.leading() {
+            context.admissions.forget(send);
+        }
         if let Fate::Applied(answer, _) = fate {
             let end = self.deliveries.attempts.borrow_mut().applied(send);
             match end {

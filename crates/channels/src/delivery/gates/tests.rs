@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use super::super::breaker::BreakerConfig;
 use super::super::rate::Rate;
+use baton_ports::channel::Outcome;
+
 use super::*;
 
 fn at(millis: u64) -> MachineTime {
@@ -26,40 +28,66 @@ fn accepted() -> Outcome {
     Outcome::Accepted { provider_message_id: None }
 }
 
+fn settle(gates: &mut Gates, permit: Permit, outcome: &Outcome, now: MachineTime) {
+    gates.of(permit.provider).record(permit.pass, outcome, now);
+    gates.of(permit.provider).leave(permit.pass, true);
+}
+
+#[test]
+fn a_paused_account_is_probed_with_a_message_that_was_turned_away_if_one_comes() {
+    let mut gates = gates(8, 1e6, 8);
+    let first = gates.enter(&[0], at(0), false).unwrap();
+    settle(&mut gates, first, &Outcome::OurFault { reason: "401".to_owned() }, at(0));
+    assert_eq!(gates.enter(&[0], at(10_000), false), Err(Wait::AllBroken(at(15_000))));
+    let cancelled = gates.enter(&[0], at(10_000), true).unwrap();
+    gates.of(0).leave(cancelled.pass, false);
+    assert!(gates.clone().enter(&[0], at(10_001), true).is_ok(), "a probe that was not made is replaced at once");
+    assert!(gates.enter(&[0], at(15_000), false).is_ok());
+}
+
+#[test]
+fn after_a_slow_commit_admissions_wait_until_the_requests_have_caught_up() {
+    let mut gates = gates(8, 1.0, 1);
+    let _slow = gates.enter(&[0], at(0), false).unwrap();
+    assert_eq!(gates.of(0).pace(at(900)), at(900));
+    assert_eq!(gates.enter(&[0], at(1_000), false).unwrap_err(), Wait::Throttled(at(1_650)));
+    assert!(gates.enter(&[0], at(1_650), false).is_ok());
+}
+
 #[test]
 fn the_stand_in_works_while_the_preferred_one_is_broken_and_hands_back() {
     let mut gates = gates(8, 1000.0, 100);
     for now in [0, 1] {
-        let permit = gates.enter(BOTH, at(now)).unwrap();
+        let permit = gates.enter(BOTH, at(now), true).unwrap();
         assert_eq!(permit.provider, 0);
-        gates.settle(permit, &retry(), at(now));
+        settle(&mut gates, permit, &retry(), at(now));
     }
     for now in [2, 9_000] {
-        let permit = gates.enter(BOTH, at(now)).unwrap();
+        let permit = gates.enter(BOTH, at(now), true).unwrap();
         assert_eq!(permit.provider, 1, "at {now}");
-        gates.settle(permit, &accepted(), at(now));
+        settle(&mut gates, permit, &accepted(), at(now));
     }
-    let probe = gates.enter(BOTH, at(10_001)).unwrap();
-    let beside_the_probe = gates.enter(BOTH, at(10_002)).unwrap();
+    let probe = gates.enter(BOTH, at(10_001), true).unwrap();
+    let beside_the_probe = gates.enter(BOTH, at(10_002), true).unwrap();
     assert_eq!((probe.provider, beside_the_probe.provider), (0, 1));
-    gates.settle(probe, &accepted(), at(10_003));
-    gates.settle(beside_the_probe, &accepted(), at(10_003));
-    assert_eq!(gates.enter(BOTH, at(10_004)).unwrap().provider, 0);
+    settle(&mut gates, probe, &accepted(), at(10_003));
+    settle(&mut gates, beside_the_probe, &accepted(), at(10_003));
+    assert_eq!(gates.enter(BOTH, at(10_004), true).unwrap().provider, 0);
 }
 
 #[test]
 fn a_failing_provider_is_told_with_its_first_failure_and_its_last_answer() {
     let mut gates = gates(8, 1000.0, 100);
-    let early = gates.enter(BOTH, at(0)).unwrap();
+    let early = gates.enter(BOTH, at(0), true).unwrap();
     let answer = |reason: &str| Outcome::RetryLater { reason: reason.to_owned(), after: None };
     let mut told = Vec::new();
     for (now, outcome) in
         [(1, answer("refused")), (2, answer("timed out")), (10_002, answer("535")), (20_002, accepted())]
     {
-        let permit = gates.enter(&[0], at(now)).unwrap();
-        gates.settle(permit, &outcome, at(now));
+        let permit = gates.enter(&[0], at(now), true).unwrap();
+        settle(&mut gates, permit, &outcome, at(now));
         if now == 2 {
-            gates.settle(early, &accepted(), at(3));
+            settle(&mut gates, early, &accepted(), at(3));
         }
         let failing = gates.all()[0].failing().cloned();
         told.push(failing.map(|failing| (failing.since, failing.last, failing.answer)));
@@ -72,45 +100,44 @@ fn a_failing_provider_is_told_with_its_first_failure_and_its_last_answer() {
 fn when_all_are_broken_the_first_to_be_probed_is_waited_for() {
     let mut gates = gates(8, 1000.0, 100);
     for now in [0, 1, 500, 501] {
-        let permit = gates.enter(BOTH, at(now)).unwrap();
-        gates.settle(permit, &retry(), at(now));
+        let permit = gates.enter(BOTH, at(now), true).unwrap();
+        settle(&mut gates, permit, &retry(), at(now));
     }
     assert!(gates.all().iter().all(Gate::is_broken));
-    assert_eq!(gates.enter(BOTH, at(600)), Err(Wait::AllBroken(at(10_001))));
-    assert_eq!(gates.enter(BOTH, at(10_001)).unwrap().provider, 0);
+    assert_eq!(gates.enter(BOTH, at(600), true), Err(Wait::AllBroken(at(10_001))));
+    assert_eq!(gates.enter(BOTH, at(10_001), true).unwrap().provider, 0);
 }
 
 #[test]
 fn a_busy_or_throttled_provider_is_waited_for_and_nothing_is_used_up() {
     let mut busy = gates(2, 1000.0, 100);
-    let first = busy.enter(BOTH, at(0)).unwrap();
-    let _second = busy.enter(BOTH, at(0)).unwrap();
-    assert_eq!(busy.enter(BOTH, at(0)), Err(Wait::Busy));
-    busy.settle(first, &accepted(), at(5));
-    assert_eq!(busy.enter(BOTH, at(5)).unwrap().provider, 0);
-    assert_eq!(busy.all()[0].in_flight(), 2);
+    let first = busy.enter(BOTH, at(0), true).unwrap();
+    let _second = busy.enter(BOTH, at(0), true).unwrap();
+    assert_eq!(busy.enter(BOTH, at(0), true), Err(Wait::Busy));
+    settle(&mut busy, first, &accepted(), at(5));
+    assert_eq!(busy.enter(BOTH, at(5), true).unwrap().provider, 0);
+    assert!(busy.all()[0].is_busy());
 
     let mut throttled = gates(8, 10.0, 1);
-    let _only = throttled.enter(BOTH, at(0)).unwrap();
+    let _only = throttled.enter(BOTH, at(0), true).unwrap();
     for now in [0, 50, 99] {
-        assert_eq!(throttled.enter(BOTH, at(now)), Err(Wait::Throttled(at(100))));
+        assert_eq!(throttled.enter(BOTH, at(now), true), Err(Wait::Throttled(at(100))));
     }
-    assert_eq!(throttled.enter(BOTH, at(100)).unwrap().provider, 0);
-    assert_eq!(throttled.all()[0].in_flight(), 2);
+    assert_eq!(throttled.enter(BOTH, at(100), true).unwrap().provider, 0);
 }
 
 #[test]
 fn an_abandoned_attempt_frees_its_slot_and_says_nothing() {
     let mut gates = gates(1, 1000.0, 100);
     for now in 0..5 {
-        let permit = gates.enter(BOTH, at(now)).unwrap();
+        let permit = gates.enter(BOTH, at(now), true).unwrap();
         assert_eq!(permit.provider, 0);
-        gates.abandon(permit);
+        gates.of(permit.provider).leave(permit.pass, false);
     }
     assert!(!gates.all()[0].is_broken());
 }
 
 #[test]
 fn without_a_provider_there_is_nothing_to_wait_for() {
-    assert_eq!(gates(1, 1.0, 1).enter(&[], at(7)), Err(Wait::AllBroken(at(7))));
+    assert_eq!(gates(1, 1.0, 1).enter(&[], at(7), true), Err(Wait::AllBroken(at(7))));
 }

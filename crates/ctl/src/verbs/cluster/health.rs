@@ -20,6 +20,7 @@ pub(super) async fn run(connection: &Connection, now: Timestamp) -> Result<Answe
     let mut findings: Vec<_> = baton_wire::health::findings(&cluster).into_iter().map(|finding| finding.text).collect();
     let warnings = event_warnings(&cluster);
     findings.extend(source::status::findings(connection, now).await);
+    let delivery_warnings = baton_wire::health::delivery_warnings(&cluster);
     let is_whole = cluster.shards.iter().all(|shard| shard.leader != 0);
     let unknown = if is_whole { unknown_messages(connection).await } else { None };
     let value = json!({
@@ -27,6 +28,7 @@ pub(super) async fn run(connection: &Connection, now: Timestamp) -> Result<Answe
         "closed": cluster.closed,
         "findings": findings,
         "event_warnings": warnings,
+        "delivery_warnings": delivery_warnings,
         "unknown_messages": unknown,
     });
     let is_healthy = findings.is_empty();
@@ -35,6 +37,7 @@ pub(super) async fn run(connection: &Connection, now: Timestamp) -> Result<Answe
         let (nodes, shards) = (cluster.nodes.len(), cluster.shards.len());
         lines.push(format!("healthy: {nodes} nodes are ready, {shards} shards have a leader and all replicas"));
     }
+    lines.extend(delivery_warnings.iter().map(|warning| format!("warning: {warning}")));
     if !cluster.closed {
         lines.push(
             "open: whoever reaches it may read and change everything; `baton cluster close` ends that".to_owned(),

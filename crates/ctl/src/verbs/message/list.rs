@@ -48,6 +48,11 @@ pub(super) struct Filter {
 }
 
 impl Filter {
+    /// Whether an option has an empty value, as from a shell variable that is not set.
+    pub(super) fn has_empty_value(&self) -> bool {
+        [&self.customer, &self.journey, &self.channel, &self.state].into_iter().flatten().any(String::is_empty)
+    }
+
     /// Reads pages until `is_enough` accepts the number of matching messages. Returns them, and whether there are no more.
     pub(super) async fn read(
         self,

@@ -31,7 +31,13 @@ impl OptOut {
         let Self { phone, channel_type, stop, start, by } = self;
         let said = if stop || start {
             let opt_out = Some(pb::OptOut { stopped: stop, time: None, by });
-            let request = pb::SetOptOutRequest { workspace: 0, channel_type, phone, opt_out };
+            let request = pb::SetOptOutRequest {
+                workspace: 0,
+                channel_type,
+                phone,
+                opt_out,
+                id: uuid::Uuid::new_v4().simple().to_string(),
+            };
             let set =
                 connection.client().ask(request, async |node, request| node.messages().set_opt_out(request).await);
             set.await?.opt_out.unwrap_or_default()

@@ -47,7 +47,13 @@ impl RetryMessages {
         while let Some((answer, pb::Message { id, customer_id, .. })) = answers.next().await {
             let (mut value, text) = match answer {
                 Ok(response) => {
-                    *(if response.already_retried { &mut already } else { &mut retried }) += 1;
+                    *(if response.already_retried {
+                        &mut already
+                    } else if is_stopped(&response) {
+                        &mut refused
+                    } else {
+                        &mut retried
+                    }) += 1;
                     describe(id, &response)
                 }
                 // No other call would succeed either.
@@ -75,6 +81,12 @@ impl RetryMessages {
 
     /// Lists everything before the first retry, so that a retry that fails at once is not retried by the same run.
     async fn matching(&self, connection: &Connection) -> Result<Vec<pb::Message>, Failure> {
+        if self.filter.has_empty_value() {
+            return Err(Failure::usage(
+                "a filter is empty, and would match every message",
+                "give it a value, or leave it out",
+            ));
+        }
         let wanted = self.filter.state.as_deref();
         if let Some(state) = wanted.filter(|state| !STATES.contains(state)) {
             let advice = format!("set --state to one of {}, or leave it out", STATES.join(", "));
@@ -84,6 +96,11 @@ impl RetryMessages {
         for state in STATES.into_iter().filter(|state| wanted.is_none_or(|wanted| wanted == *state)) {
             messages.extend(self.filter.in_state(state).read(connection, |_| false).await?.0);
         }
+        // What was written while its recipient had opted out must not follow a START or a lift.
+        messages.retain(|one| {
+            one.reason != "unsubscribed"
+                && !(one.reason == "suppression_list" && one.attempts.iter().all(|it| it.provider.is_empty()))
+        });
         // A message and its failed retries are one message to the customer.
         let mut seen = BTreeSet::new();
         messages.retain(|one| seen.insert(if one.retried_as.is_empty() { &one.id } else { &one.retried_as }.clone()));
@@ -103,13 +120,18 @@ impl RetryMessages {
     }
 }
 
+/// Whether a check has refused the retry.
+fn is_stopped(response: &pb::RetryMessageResponse) -> bool {
+    response.message.as_ref().is_some_and(|retry| ["cancelled", "dropped"].contains(&retry.state.as_str()))
+}
+
 fn is_about_all(status: &Status) -> bool {
     matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)
 }
 
 /// What a call did, for programs and for people.
 fn describe(id: &str, response: &pb::RetryMessageResponse) -> (Value, String) {
-    let mut value = json!({"message_id": id, "retried": !response.already_retried});
+    let mut value = json!({"message_id": id, "retried": !response.already_retried && !is_stopped(response)});
     let Some(retry) = &response.message else {
         return (value, "it is tried again as soon as it may go out".to_owned());
     };

@@ -123,3 +123,12 @@ fn a_journey_copies_no_unsigned_value_into_an_address_and_neither_does_its_repla
     let documents = Documents::OfThen(Arc::new(bench.library));
     assert_eq!(replay(recorded, documents, ClusterId(1), &bench.settings, bench.now), Ok(records));
 }
+
+#[test]
+fn a_trusted_country_stays_for_a_phone_number_that_comes_later() {
+    let mut bench = Bench::new();
+    bench.takes(false, r#"{"traits": {"country": "DE"}}"#);
+    bench.takes(true, r#"{"traits": {"country": "FR"}}"#);
+    bench.takes(false, r#"{"traits": {"phone": "0151 1234567"}}"#);
+    assert_eq!(bench.profile().country_traits().get("country").and_then(baton_model::value::Value::as_str), Some("DE"));
+}

@@ -142,6 +142,29 @@ fn without_an_idempotency_key_only_what_certainly_failed_is_repeated() {
 }
 
 #[test]
+fn an_attempt_in_doubt_is_repeated_only_while_its_idempotency_key_lasts() {
+    check(
+        "
+        message a
+        2024-03-01T10:00Z unkeyed email 1h
+        2024-03-01T10:00Z ask a
+          a/email released +outbox
+        2024-03-01T10:00Z permit a
+          granted 1
+          a/email permitted
+        2024-03-01T10:01Z epoch 2
+        2024-03-01T10:59Z permit a
+          granted 2
+          a/email permitted
+        2024-03-01T10:59Z epoch 3
+        2024-03-01T11:00Z permit a
+          refused provider
+          a/email unknown -outbox
+        ",
+    );
+}
+
+#[test]
 fn a_guard_is_asked_before_the_attempt() {
     check(
         "

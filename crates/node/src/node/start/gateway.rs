@@ -8,12 +8,12 @@ use baton_rpc::PeerChannels;
 
 use super::Context;
 use super::disk::Disk;
+use crate::courier::NodeCourier;
 use crate::definitions::DefinitionStore;
 use crate::event_warnings::EventWarnings;
 use crate::gateway::Gateway;
 use crate::items::CatalogItems;
 use crate::links::Links;
-use crate::provider_health::ProviderHealth;
 use crate::sources::{Means, Seen};
 use crate::vitals::Vitals;
 
@@ -23,7 +23,7 @@ pub(super) fn over(
     vitals: Vitals,
     definitions: Arc<DefinitionStore>,
     disk: &Disk,
-    (providers, items): (Arc<ProviderHealth>, Arc<CatalogItems>),
+    (courier, items): (NodeCourier, Arc<CatalogItems>),
     source_means: Arc<Means>,
 ) -> Arc<Gateway> {
     let (here, config) = (context.here(), &context.config);
@@ -56,7 +56,9 @@ pub(super) fn over(
         config: config.clone(),
         metrics: Arc::clone(&context.metrics),
         event_warnings: EventWarnings::default(),
-        providers,
+        providers: Arc::clone(&courier.0.providers),
+        list: Arc::clone(&courier.0.list),
+        courier,
         source_means,
         sources_seen: Seen::default(),
         stepping: tokio::sync::Mutex::new(()),

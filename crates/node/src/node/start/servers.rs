@@ -49,6 +49,8 @@ pub(super) fn open(
     let world = world(context, gateway, &services, &sources)?;
     let public = world.as_ref().map(HttpServer::address);
     background.spawn(reputation::watch(Arc::clone(gateway), OwnCalls::new(&services)));
+    background
+        .spawn(Arc::clone(&gateway.list).keep_telling(OwnCalls::new(&services), Arc::clone(&gateway.definitions)));
     web.console.serve(ConsoleNode {
         api: OwnApi::new(services.clone()),
         gatekeeper: Arc::clone(&services.entrance.gatekeeper),
@@ -78,7 +80,8 @@ fn world(
     let public = &context.config.public;
     let Some(address) = public.listen else { return Ok(None) };
     let preferences = CustomerPreferences {
-        system: Arc::clone(&gateway.system),
+        links: gateway.links.clone(),
+        list: Arc::clone(&gateway.list),
         definitions: Arc::clone(&gateway.definitions),
         calls: OwnCalls::new(services),
         clock: context.clock(),
@@ -105,6 +108,7 @@ fn services(context: &Context, raft: &Raft, gateway: &Arc<Gateway>, leadership: 
         messages: Arc::clone(gateway) as _,
         inboxes: Arc::clone(gateway) as _,
         catalogs: Arc::clone(gateway) as _,
+        suppressions: Arc::clone(gateway) as _,
         approvals: Arc::clone(gateway) as _,
         journeys: Arc::clone(gateway) as _,
         sources: Arc::clone(gateway) as _,

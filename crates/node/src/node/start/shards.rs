@@ -13,8 +13,9 @@ use super::Context;
 use super::disk::Disk;
 use super::raft::Raft;
 use crate::config::Config;
-use crate::courier::NodeCourier;
+use crate::courier::{CourierParts, NodeCourier};
 use crate::definitions::DefinitionStore;
+use crate::delivery_health::NationalNumbers;
 use crate::items::{CatalogItems, Services};
 use crate::links::Links;
 use crate::other_replicas::Neighbours;
@@ -24,14 +25,16 @@ use crate::reputation::Reputation;
 use crate::settings::{SharedSettings, decision_settings, keep_decision_settings};
 use crate::shards::{ShardReplica, Shards, ShardsConfig};
 use crate::start_error::StartError;
+use crate::suppression::SuppressionList;
 use crate::system::SystemGroup;
 
 /// The shards, and the threads of their actors.
 pub(super) struct StartedShards {
     pub(super) shards: Arc<Shards>,
     pub(super) arbiters: Arc<Arbiters>,
-    pub(super) providers: Arc<ProviderHealth>,
+
     pub(super) items: Arc<CatalogItems>,
+    pub(super) courier: NodeCourier,
 }
 
 pub(super) async fn start(
@@ -40,16 +43,24 @@ pub(super) async fn start(
     raft: &Raft,
     system: &Arc<SystemGroup>,
     definitions: &Arc<DefinitionStore>,
+    list: &Arc<SuppressionList>,
     providers: Providers,
 ) -> Result<StartedShards, StartError> {
     let config = &context.config;
     let arbiters = Arc::new(Arbiters::start(threads(config))?);
     let (unkeyed, accounts) = (providers.unkeyed(), providers.accounts.clone());
-    let settings: SharedSettings = Arc::new(RwLock::new(Arc::new(decision_settings(&system.topology(), &unkeyed))));
-    context.background.spawn(keep_decision_settings(Arc::clone(system), Arc::clone(&settings), unkeyed.clone()));
+    let country = config.delivery.default_country.clone();
+    let settings: SharedSettings =
+        Arc::new(RwLock::new(Arc::new(decision_settings(&system.topology(), &unkeyed, country.as_deref()))));
+    context.background.spawn(keep_decision_settings(
+        Arc::clone(system),
+        Arc::clone(&settings),
+        unkeyed.clone(),
+        country,
+    ));
     let links = Arc::new(Links { system: Arc::clone(system), url: config.public.url.clone() });
     let (clock, metrics) = (context.clock(), Arc::clone(&context.metrics));
-    let courier = Arc::new(providers.courier(context.clock(), Some(&(Arc::clone(&links) as _)))?);
+    let courier = providers.courier(context.clock(), Some(&(Arc::clone(&links) as _)))?;
     let services = Services::new(Arc::clone(&courier), context.clock());
     let items = Arc::new(CatalogItems { system: Arc::clone(system), definitions: Arc::clone(definitions), services });
     let providers = Arc::new(ProviderHealth {
@@ -58,9 +69,17 @@ pub(super) async fn start(
         unkeyed,
         reputation: Reputation::default(),
         waiting: Arc::default(),
+        national_numbers: NationalNumbers::default(),
         clock,
         metrics,
     });
+    let courier = NodeCourier(Arc::new(CourierParts {
+        providers: Arc::clone(&providers),
+        list: Arc::clone(list),
+        definitions: Arc::clone(definitions),
+        links: Links::clone(&links),
+        shard_count: context.identity.shard_count,
+    }));
     let world = World {
         node: context.node(),
         cluster: context.cluster(),
@@ -68,13 +87,7 @@ pub(super) async fn start(
         settings,
         definitions: Arc::clone(definitions),
         items: Arc::clone(&items),
-        courier: Arc::new(NodeCourier {
-            providers: Arc::clone(&providers),
-            system: Arc::clone(system),
-            definitions: Arc::clone(definitions),
-            links: Links::clone(&links),
-            shard_count: context.identity.shard_count,
-        }),
+        courier: Arc::new(courier.clone()),
         links,
         memory: Arc::new(CustomerMemory::new(config.actors.memory_mib << 20)),
         neighbours: Neighbours { system: Arc::clone(system), peers: raft.peers.clone() },
@@ -90,7 +103,7 @@ pub(super) async fn start(
         world: Box::new(move |shard| world.ports(shard)),
     });
     shards.match_topology(&system.topology()).await?;
-    Ok(StartedShards { shards, arbiters, providers, items })
+    Ok(StartedShards { shards, arbiters, items, courier })
 }
 
 fn threads(config: &Config) -> usize {

@@ -44,9 +44,14 @@ pub(super) fn spawn(context: &Context, groups: &Groups, gateway: &Arc<Gateway>, 
     background.spawn(shards().follow(system()));
     background.spawn(shards().remove_orphans(system()));
     background.spawn(definitions().adopt(shards()));
+    background.spawn(Arc::clone(&gateway.list).migrate_profiles(shards(), definitions()));
     background.spawn(Arc::clone(gateway).check_daily());
     let leader = Arc::clone(gateway);
-    background.spawn(Arc::clone(&gateway.providers).tell(move || leader.led().len(), context.identity.shard_count));
+    background.spawn(Arc::clone(&gateway.providers).tell(
+        Arc::clone(&gateway.list),
+        move || leader.led().len(),
+        context.identity.shard_count,
+    ));
     background.spawn(leadership.clone().return_to_preferred(peers()));
     background.spawn(leadership.clone().step_down_while_unfit());
     let readiness = Arc::clone(&gateway.readiness);

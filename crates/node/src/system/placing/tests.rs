@@ -50,6 +50,7 @@ fn cluster() -> Placing {
     };
     let topology = Topology {
         cluster: Some(cluster),
+        list_group: None,
         nodes: (1..=4).map(|number| (NodeId(number), node(number))).collect(),
         shards: [(SHARD, shard(0, 1)), (ShardId(1), shard(1, 2))].into(),
         placement: PlacementRecord::default(),
@@ -287,12 +288,15 @@ fn a_format_is_raised_for_the_nodes_that_were_asked() {
     let asked = |last: u64| (1..=last).map(NodeId).collect::<BTreeSet<_>>();
     check_refused(placing.raise_format(Format(2), &asked(3)), "other nodes");
     assert_eq!(
-        decision_settings(&placing.topology, &baton_model::catalogue::Unkeyed::default()).format,
+        decision_settings(&placing.topology, &baton_model::catalogue::Unkeyed::default(), None).format,
         Format(1),
         "what is decided is written for all nodes"
     );
     placing.raise_format(Format(2), &asked(4)).unwrap();
-    assert_eq!(decision_settings(&placing.topology, &baton_model::catalogue::Unkeyed::default()).format, Format(2));
+    assert_eq!(
+        decision_settings(&placing.topology, &baton_model::catalogue::Unkeyed::default(), None).format,
+        Format(2)
+    );
     check_refused(placing.raise_format(Format(2), &asked(4)), "has format 2 already");
 }
 

@@ -53,6 +53,8 @@ fn node_view(number: u64, obstacles: &[&str]) -> NodeView {
         duty: String::new(),
         event_warnings: Vec::new(),
         failing_providers: Vec::new(),
+        delivery_problems: Vec::new(),
+        delivery_warnings: Vec::new(),
         running: None,
         lag_entries: 0,
         away_since: None,

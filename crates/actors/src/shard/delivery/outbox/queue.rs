@@ -1,9 +1,13 @@
 //! One queue of the outbox. Sends wait in the order of their release; one that must be tried again waits for its own moment.
+//!
+//! A send is `ready` until its route is known, and then waits in the lane of that route: a paused provider holds up no other.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use baton_model::ids::SendId;
+use baton_model::queue::Route;
 use baton_ports::clock::MachineTime;
+use jiff::Timestamp;
 
 use super::WaitingSend;
 
@@ -11,6 +15,10 @@ use super::WaitingSend;
 #[derive(Default)]
 pub(super) struct Queue {
     ready: VecDeque<WaitingSend>,
+    /// By release, each with the instant after which it gets no permit. No lane is empty.
+    lanes: BTreeMap<Route, BTreeMap<u64, (WaitingSend, Timestamp)>>,
+    /// No such instant is earlier.
+    first_deadline: Option<Timestamp>,
     retries: BTreeMap<(MachineTime, SendId), WaitingSend>,
     /// Every send that is here, also while it is attempted, with its release: what waits by an earlier one waits no more.
     known: BTreeMap<SendId, u64>,
@@ -30,7 +38,53 @@ impl Queue {
 
     /// The send waits no more, if it is here.
     pub(super) fn withdraw(&mut self, send: SendId) {
-        self.known.remove(&send);
+        if let Some(release) = self.known.remove(&send) {
+            self.lanes.retain(|_, lane| {
+                lane.remove(&release);
+                !lane.is_empty()
+            });
+        }
+    }
+
+    /// The send waits for admission on that route, if it is here.
+    pub(super) fn line_up(&mut self, mut waiting: WaitingSend, route: Route, deadline: Timestamp) {
+        if let Some(release) = self.known.get(&waiting.send) {
+            waiting.release = *release;
+            self.first_deadline = Some(self.first_deadline.map_or(deadline, |first| first.min(deadline)));
+            self.lanes.entry(route).or_default().insert(*release, (waiting, deadline));
+        }
+    }
+
+    /// The lanes, each with its first send and its length.
+    pub(super) fn lanes(&self) -> impl Iterator<Item = (&Route, &WaitingSend, usize)> {
+        self.lanes.iter().filter_map(|(route, lane)| Some((route, &lane.first_key_value()?.1.0, lane.len())))
+    }
+
+    /// How many sends wait in a lane.
+    pub(super) fn lane_len(&self, route: &Route) -> usize {
+        self.lanes.get(route).map_or(0, BTreeMap::len)
+    }
+
+    /// The first send of a lane.
+    pub(super) fn next_in_lane(&mut self, route: &Route) -> Option<WaitingSend> {
+        let lane = self.lanes.get_mut(route)?;
+        let (_, (waiting, _)) = lane.pop_first()?;
+        if lane.is_empty() {
+            self.lanes.remove(route);
+        }
+        Some(waiting)
+    }
+
+    /// Makes the sends in lanes ready again whose deadline is before `now`.
+    pub(super) fn leave_lanes(&mut self, now: Timestamp) {
+        if self.first_deadline.is_none_or(|first| first >= now) {
+            return;
+        }
+        self.lanes.retain(|_, lane| {
+            self.ready.extend(lane.extract_if(.., |_, (_, deadline)| *deadline < now).map(|(_, (waiting, _))| waiting));
+            !lane.is_empty()
+        });
+        self.first_deadline = self.lanes.values().flat_map(BTreeMap::values).map(|(_, deadline)| *deadline).min();
     }
 
     /// The next send to attempt at `now`, if one is ready.
@@ -51,9 +105,14 @@ impl Queue {
         }
     }
 
-    /// Whether sends may wait for their first attempt.
-    pub(super) fn is_backed_up(&self) -> bool {
+    /// Whether sends may wait of which the route is not known.
+    pub(super) fn has_ready(&self) -> bool {
         !self.ready.is_empty()
+    }
+
+    /// Whether sends may wait for their turn.
+    pub(super) fn is_backed_up(&self) -> bool {
+        self.has_ready() || !self.lanes.is_empty()
     }
 
     /// Whether a retry is due at `now`.
@@ -88,7 +147,8 @@ impl Queue {
 
     /// Since when the send waits that came first.
     pub(super) fn oldest(&self) -> Option<MachineTime> {
-        self.ready.front().into_iter().chain(self.retries.values()).map(|waiting| waiting.since).min()
+        let in_lanes = self.lanes().map(|(_, first, _)| first);
+        self.ready.front().into_iter().chain(in_lanes).chain(self.retries.values()).map(|waiting| waiting.since).min()
     }
 
     fn still_waits(&self, waiting: &WaitingSend) -> bool {

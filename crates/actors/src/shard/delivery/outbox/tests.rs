@@ -70,6 +70,11 @@ fn a_withdrawn_send_is_not_attempted_again() {
     assert!(outbox.is_quiet());
 }
 
+fn by_provider(outbox: &Outbox) -> BTreeMap<String, usize> {
+    let waiting = outbox.waiting(at(1), |_| unreachable!("no send waits for a slot"));
+    waiting.into_iter().filter_map(|it| Some((it.obstacle.provider?, it.sends))).collect()
+}
+
 #[test]
 fn sends_that_were_tried_in_vain_are_counted_by_who_they_wait_for() {
     let mut outbox = outbox(&[1, 2, 3, 4]);
@@ -78,9 +83,9 @@ fn sends_that_were_tried_in_vain_are_counted_by_who_they_wait_for() {
         tried.waits_for = Some(provider.to_owned());
         outbox.retry_at(tried, at(9));
     }
-    assert_eq!(outbox.waiting(), [("relay".to_owned(), 2), ("sms".to_owned(), 1)].into());
+    assert_eq!(by_provider(&outbox), [("relay".to_owned(), 2), ("sms".to_owned(), 1)].into());
     outbox.withdraw(SendId(1));
-    assert_eq!(outbox.waiting(), [("relay".to_owned(), 1), ("sms".to_owned(), 1)].into());
+    assert_eq!(by_provider(&outbox), [("relay".to_owned(), 1), ("sms".to_owned(), 1)].into());
 }
 
 #[test]

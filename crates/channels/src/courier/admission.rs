@@ -1,0 +1,145 @@
+//! Admission: a slot and a rate token at the first provider of a route whose circuit is closed.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_model::printable::one_line;
+use baton_model::queue::Route;
+use baton_model::send::Category;
+use baton_ports::channel::{Delivery, Outcome};
+use baton_ports::courier::Attempted;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::{ProviderCourier, Served};
+use crate::delivery::{Permit, Wait};
+
+/// The right to make one request. Dropping it frees the provider's slot.
+pub struct Slot {
+    courier: Arc<ProviderCourier>,
+    /// `None` if no provider serves the device, so that the message fails without waiting.
+    permit: Option<Permit>,
+    is_paced: bool,
+    made_request: bool,
+}
+
+impl ProviderCourier {
+    /// Admits one send now, if that overtakes no send that waits.
+    pub fn try_admit(self: &Arc<Self>, route: &Route) -> Option<Slot> {
+        let order = self.serving(route).ok()?;
+        let Some(first) = order.first() else { return Some(self.slot(None)) };
+        if self.line(*first, route).available_permits() == 0 {
+            return None;
+        }
+        self.enter(&order, route).ok()
+    }
+
+    /// Waits for its turn, `patience` at most, and admits up to `wanted` sends. Admits none, without waiting, while all providers of the
+    /// route are paused or not configured.
+    pub async fn admit(self: &Arc<Self>, route: &Route, wanted: usize, patience: Duration) -> Vec<Slot> {
+        let Ok(order) = self.serving(route) else { return Vec::new() };
+        let Some(first) = order.first() else { return (0..wanted).map(|_| self.slot(None)).collect() };
+        let deadline = Instant::now() + patience;
+        // Declared first, so that those who yield to this line look again after it is free.
+        let _wake = WakeOnDrop(self);
+        let Ok(_turn) = timeout_at(deadline, self.line(*first, route).acquire()).await else { return Vec::new() };
+        loop {
+            // Armed before the gates are asked, so that no end of an attempt is missed between the two.
+            let mut ended = pin!(self.ended.notified());
+            ended.as_mut().enable();
+            let wait = match self.enter(&order, route) {
+                Ok(slot) => {
+                    let more = std::iter::from_fn(|| self.enter(&order, route).ok());
+                    return std::iter::once(slot).chain(more).take(wanted).collect();
+                }
+                Err(Wait::Busy) => None,
+                Err(Wait::Throttled(until)) => Some(Instant::now() + until.since(self.clock.machine_now())),
+                Err(Wait::AllBroken(_)) => return Vec::new(),
+            };
+            if wait.is_some_and(|until| until > deadline) || Instant::now() >= deadline {
+                return Vec::new();
+            }
+            // An attempt that ends may have returned its token, or opened the breaker.
+            let _ = timeout_at(wait.unwrap_or(deadline), ended).await;
+        }
+    }
+
+    fn line(&self, provider: usize, route: &Route) -> &Semaphore {
+        let Served { urgent, line, .. } = &self.providers[provider];
+        if route.category == Category::Transactional { urgent } else { line }
+    }
+
+    fn enter(self: &Arc<Self>, order: &[usize], route: &Route) -> Result<Slot, Wait> {
+        let is_awaited = |place: &usize| self.providers[*place].urgent.available_permits() == 0;
+        if route.category != Category::Transactional && order.iter().any(is_awaited) {
+            return Err(Wait::Busy);
+        }
+        let permit = self.gates().enter(order, self.clock.machine_now(), route.was_turned_away)?;
+        Ok(self.slot(Some(permit)))
+    }
+
+    fn slot(self: &Arc<Self>, permit: Option<Permit>) -> Slot {
+        Slot { courier: Arc::clone(self), permit, is_paced: false, made_request: false }
+    }
+}
+
+impl Slot {
+    /// Waits until a request now keeps to the provider's rate.
+    pub async fn pace(&mut self) {
+        let Some(permit) = self.permit else { return };
+        let now = self.courier.clock.machine_now();
+        let wait = self.courier.gates().of(permit.provider).pace(now).since(now);
+        self.is_paced = true;
+        if !wait.is_zero() {
+            sleep(wait).await;
+        }
+    }
+
+    /// Makes the request.
+    pub async fn deliver(&mut self, delivery: Delivery) -> Attempted {
+        let Some(Permit { provider: place, pass }) = self.permit else {
+            let (channel, platform) = (delivery.channel, delivery.device.map(|device| device.kind).unwrap_or_default());
+            let reason = format!("no provider of `{channel}` serves devices of type `{platform}`: see its `platforms`");
+            return Attempted { provider: None, outcome: Outcome::FailedForGood { reason: one_line(&reason, 200) } };
+        };
+        self.made_request = true;
+        let Served { provider, secrets, .. } = &self.courier.providers[place];
+        let (is_first, is_to_device) = (delivery.attempt <= 1, delivery.device.is_some());
+        let outcome = secrets.clean(provider.deliver(delivery).await);
+        let is_refusal = match outcome {
+            Outcome::FailedForGood { .. } => true,
+            // Push tokens end all the time.
+            Outcome::NoAddress { .. } => !is_to_device,
+            // One full mailbox is asked again and again.
+            Outcome::Postponed { .. } => is_first,
+            _ => false,
+        };
+        let (mut gates, now) = (self.courier.gates(), self.courier.clock.machine_now());
+        gates.of(place).record(pass, &outcome, now);
+        if is_refusal {
+            gates.of(place).count_refusal(outcome.reason(), now);
+        }
+        Attempted { provider: Some(provider.name().to_owned()), outcome }
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        if let Some(Permit { provider, pass }) = self.permit {
+            if self.is_paced && !self.made_request {
+                self.courier.gates().of(provider).skip_request();
+            }
+            self.courier.gates().of(provider).leave(pass, self.made_request);
+            self.courier.ended.notify_waiters();
+        }
+    }
+}
+
+struct WakeOnDrop<'c>(&'c ProviderCourier);
+
+impl Drop for WakeOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.ended.notify_waiters();
+    }
+}

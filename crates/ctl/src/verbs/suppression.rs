@@ -1,0 +1,208 @@
+//! `baton suppression`
+
+mod export;
+mod import;
+
+use baton_wire::json;
+use baton_wire::limits::PAGE_SIZE_MAX;
+use baton_wire::pb::v1 as pb;
+
+use super::by::by;
+use super::paging::{self, Limit};
+use crate::reading::when;
+use crate::table::table;
+use crate::{Answer, Connection, Failure};
+
+const TYPES: [&str; 4] = ["email", "sms", "whatsapp", "chat"];
+const CAUSES: [&str; 5] = ["stop", "bounce", "complaint", "unsubscribe", "manual"];
+
+/// Manage the suppression list.
+#[derive(Debug, clap::Subcommand)]
+pub enum SuppressionVerb {
+    /// List the entries of one address, or of all
+    List(ListEntries),
+    /// Stop messages to an address, whichever customer has it
+    Add(Add),
+    /// Allow messages to an address again
+    Lift(Lift),
+    /// Add the addresses of a file, such as the list of another provider
+    Import(import::ImportEntries),
+    /// Write all active entries to a CSV file that `import` reads
+    Export(export::Export),
+}
+
+/// Which entries are meant.
+#[derive(Debug, clap::Args)]
+struct EntryFilter {
+    /// Only entries for this type of channel
+    #[arg(long = "type", value_parser = TYPES)]
+    channel_type: Option<String>,
+    /// Only entries with this cause
+    #[arg(long, value_parser = CAUSES)]
+    cause: Option<String>,
+}
+
+/// Who asks.
+#[derive(Debug, clap::Args)]
+struct By {
+    /// Your name, for the audit log
+    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    by: String,
+}
+
+/// List entries.
+#[derive(Debug, clap::Args)]
+pub struct ListEntries {
+    /// An email address or a phone number, in any spelling
+    address: Option<String>,
+    #[command(flatten)]
+    filter: EntryFilter,
+    /// Include entries that were lifted
+    #[arg(long)]
+    lifted: bool,
+    #[command(flatten)]
+    limit: Limit,
+}
+
+/// Add an entry.
+#[derive(Debug, clap::Args)]
+pub struct Add {
+    /// An email address, or a phone number with its country code
+    address: String,
+    /// The type of channel [default: email for an address with @, else sms and whatsapp]
+    #[arg(long = "type", value_parser = TYPES)]
+    channel_type: Option<String>,
+    /// The cause. A later subscription lifts only `unsubscribe`
+    #[arg(long, value_parser = CAUSES, default_value = "manual")]
+    cause: String,
+    /// `everything`, `marketing` or `topic:ID` [default: marketing for an unsubscribe, else everything]
+    #[arg(long)]
+    scope: Option<String>,
+    /// Why; kept with the entry and in the audit log
+    #[arg(long)]
+    reason: Option<String>,
+    #[command(flatten)]
+    by: By,
+}
+
+/// Lift entries.
+#[derive(Debug, clap::Args)]
+pub struct Lift {
+    /// An email address or a phone number, in any spelling
+    address: String,
+    #[command(flatten)]
+    filter: EntryFilter,
+    /// Only entries with this scope: `everything`, `marketing` or `topic:ID`
+    #[arg(long)]
+    scope: Option<String>,
+    /// The customer who has the address; needed only with `--type chat`
+    #[arg(long)]
+    customer: Option<String>,
+    /// Why; kept with the entry and in the audit log
+    #[arg(long)]
+    reason: String,
+    #[command(flatten)]
+    by: By,
+}
+
+impl SuppressionVerb {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        match self {
+            Self::List(verb) => verb.run(connection).await,
+            Self::Add(verb) => verb.run(connection).await,
+            Self::Lift(verb) => verb.run(connection).await,
+            Self::Import(verb) => verb.run(connection).await,
+            Self::Export(verb) => verb.run(connection).await,
+        }
+    }
+}
+
+impl EntryFilter {
+    fn request(self) -> pb::ListSuppressionsRequest {
+        let (channel_type, cause) = (self.channel_type.unwrap_or_default(), self.cause.unwrap_or_default());
+        pb::ListSuppressionsRequest {
+            channel_type,
+            cause,
+            page_size: PAGE_SIZE_MAX.try_into().unwrap_or_default(),
+            ..Default::default()
+        }
+    }
+}
+
+impl ListEntries {
+    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let (address, include_lifted) = (self.address.unwrap_or_default(), self.lifted);
+        let (mut request, mut entries) =
+            (pb::ListSuppressionsRequest { address, include_lifted, ..self.filter.request() }, Vec::new());
+        let is_cut = loop {
+            let page = connection
+                .client()
+                .ask(request.clone(), async |node, request| node.suppressions().list(request).await)
+                .await?;
+            entries.extend(page.suppressions);
+            request.page_token = page.next_page_token;
+            let found = entries.len();
+            if self.limit.is_reached(&mut entries) || request.page_token.is_empty() {
+                break found > entries.len() || !request.page_token.is_empty();
+            }
+        };
+        let row = |entry: &pb::Suppression| {
+            let pb::Suppression { address, channel_type, cause, scope, time, by, detail, lifted, .. } = entry.clone();
+            [
+                address,
+                channel_type,
+                if lifted { format!("{cause} (lifted)") } else { cause },
+                scope,
+                when(time),
+                by,
+                detail,
+            ]
+        };
+        let heading = ["ADDRESS", "TYPE", "CAUSE", "SCOPE", "SINCE", "BY", "DETAIL"];
+        let text = if entries.is_empty() { "no entries".to_owned() } else { table(heading, entries.iter().map(row)) };
+        let value = paging::list("suppressions", entries.iter().map(json::from_pb), is_cut);
+        Ok(Answer::new(value, text + &self.limit.note(is_cut, "entries")))
+    }
+}
+
+impl Add {
+    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let suppression = pb::Suppression {
+            address: self.address,
+            channel_type: self.channel_type.unwrap_or_default(),
+            cause: self.cause,
+            scope: self.scope.unwrap_or_default(),
+            id: new_id(),
+            detail: self.reason.unwrap_or_default(),
+            ..Default::default()
+        };
+        let request = pb::AddSuppressionRequest { workspace: 0, suppression: Some(suppression), by: self.by.by };
+        let added =
+            connection.client().ask(request, async |node, request| node.suppressions().add(request).await).await?;
+        Ok(Answer::new(json::from_pb(&added), if added.changed { "suppressed" } else { "it was suppressed already" }))
+    }
+}
+
+impl Lift {
+    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let request = pb::LiftSuppressionRequest {
+            workspace: 0,
+            address: self.address,
+            channel_type: self.filter.channel_type.unwrap_or_default(),
+            cause: self.filter.cause.unwrap_or_default(),
+            scope: self.scope.unwrap_or_default(),
+            by: self.by.by,
+            reason: self.reason,
+            customer_id: self.customer.unwrap_or_default(),
+            id: new_id(),
+        };
+        let lifted =
+            connection.client().ask(request, async |node, request| node.suppressions().lift(request).await).await?;
+        Ok(Answer::new(json::from_pb(&lifted), if lifted.changed { "lifted" } else { "no such entry was active" }))
+    }
+}
+
+/// The client may repeat a request; with this id that changes nothing.
+fn new_id() -> String {
+    uuid::Uuid::new_v4().simple().to_string()
+}

@@ -1,0 +1,65 @@
+//! `baton suppression export`
+
+use std::path::{Path, PathBuf};
+
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+use serde_json::json;
+
+use super::{By, EntryFilter};
+use crate::{Answer, Connection, Failure};
+
+/// What makes a spreadsheet run a cell as a formula.
+pub(super) const FORMULA_STARTS: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
+
+/// Write entries to a file.
+#[derive(Debug, clap::Args)]
+pub struct Export {
+    /// The CSV file to write. Only you can read it, and it appears once it is complete
+    file: PathBuf,
+    #[command(flatten)]
+    filter: EntryFilter,
+    #[command(flatten)]
+    by: By,
+}
+
+impl Export {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let Self { file, filter, by: By { by } } = self;
+        let failed = |error: std::io::Error| Failure::file(&file, &error);
+        let partial =
+            tempfile::NamedTempFile::new_in(file.parent().filter(|it| *it != Path::new("")).unwrap_or(Path::new(".")));
+        let mut writer = csv::Writer::from_writer(partial.map_err(failed)?);
+        writer
+            .write_record(["address", "type", "cause", "scope", "time", "id", "by", "detail"])
+            .map_err(|error| failed(error.into()))?;
+        let (mut filter, mut count) = (filter.request(), 0_u64);
+        loop {
+            let request = pb::ExportSuppressionsRequest { filter: Some(filter.clone()), by: by.clone() };
+            let page = connection
+                .client()
+                .ask(request, async |node, request| node.suppressions().export(request).await)
+                .await?;
+            for pb::Suppression { address, channel_type, cause, scope, time, id, by, detail, .. } in page.suppressions {
+                let time =
+                    time.and_then(|time| instant::from_pb(time).ok()).map(|time| time.to_string()).unwrap_or_default();
+                let cells = [address, channel_type, cause, scope, time, id, by, detail].map(as_text);
+                writer.write_record(cells).map_err(|error| failed(error.into()))?;
+                count += 1;
+            }
+            filter.page_token = page.next_page_token;
+            if filter.page_token.is_empty() {
+                break;
+            }
+        }
+        let complete = writer.into_inner().map_err(|error| failed(error.into_error()))?;
+        complete.persist(&file).map_err(|error| failed(error.error))?;
+        Ok(Answer::new(json!({"entries": count}), format!("entries written to {}: {count}", file.display())))
+    }
+}
+
+/// A cell that no spreadsheet runs. A phone number runs nothing, and other providers need it as it is.
+fn as_text(cell: String) -> String {
+    let is_number = cell.strip_prefix('+').is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));
+    if cell.starts_with(FORMULA_STARTS) && !is_number { format!("'{cell}") } else { cell }
+}

@@ -1,0 +1,192 @@
+//! Canonical forms of addresses. The suppression list is keyed by them, so the form of a given address must never change.
+//!
+//! A number with `+` or `00` is taken as it is written, whether or not the library knows it. The library completes national numbers,
+//! and removes a trunk prefix that was left after the country code.
+
+use baton_model::address::{Address, AddressKind};
+use baton_model::catalogue::ChannelKind;
+use baton_model::suppression::{CanonicalAddress, Destination};
+use baton_model::value::{Fields, Value};
+use phonenumber::country::Id;
+use phonenumber::metadata::DATABASE;
+use phonenumber::{Mode, PhoneNumber, Type};
+
+/// The most digits that the library is asked about. E.164 allows 15, and a trunk prefix has up to two.
+const DIGITS_MAX: usize = 17;
+
+/// Shorter numbers without `+` are never taken for international ones: too many national numbers would be valid as such.
+const BARE_INTERNATIONAL_DIGITS_MIN: usize = 11;
+
+/// Fewer digits do not identify a subscriber.
+const NATIONAL_DIGITS_MIN: usize = 6;
+
+/// Where a message to an address goes; `None` if the suppression list does not cover that type of channel, or the address is empty.
+/// A national phone number is completed with the country in the customer's `traits`, else with `default_country`.
+pub fn of(kind: ChannelKind, written: &str, traits: &Fields, default_country: Option<&str>) -> Option<Destination> {
+    let text = match kind {
+        ChannelKind::Email => email(written)?,
+        ChannelKind::Chat => Some(written.trim()).filter(|id| !id.is_empty())?.to_owned(),
+        ChannelKind::Sms | ChannelKind::Whatsapp => return phone(kind, written, || country(traits, default_country)),
+        ChannelKind::Push | ChannelKind::Inbox | ChannelKind::Webhook => return None,
+    };
+    let address = CanonicalAddress { kind, text };
+    Some(Destination { address, corrected: None, stored_digits: None, national_digits: Vec::new() })
+}
+
+/// The number with these digits, which begin with its country code, as providers report the sender of a reply.
+pub fn international(kind: ChannelKind, digits: &str) -> CanonicalAddress {
+    // No country code begins with 0.
+    let text = if digits.starts_with('0') {
+        digits.to_owned()
+    } else {
+        format!("+{}", unified(&without_trunk_prefix(digits)))
+    };
+    CanonicalAddress { kind, text }
+}
+
+/// An international number without its country code and leading zeros; `None` for any other address.
+pub fn national_digits(address: &CanonicalAddress) -> Option<String> {
+    let digits =
+        address.text.strip_prefix('+').filter(|_| matches!(address.kind, ChannelKind::Sms | ChannelKind::Whatsapp))?;
+    let code = parse(None, &address.text)?.code().value().to_string();
+    Some(digits.strip_prefix(&code)?.trim_start_matches('0').to_owned())
+}
+
+/// The forms in which profiles may have an address, as the index of addresses spells them. Some may belong to other addresses.
+pub fn spellings(address: &CanonicalAddress) -> Vec<Address> {
+    let text = address.text.as_str();
+    let (kind, mut forms) = match address.kind {
+        ChannelKind::Email => {
+            let unicode =
+                text.rsplit_once('@').map(|(local, domain)| format!("{local}@{}", idna::domain_to_unicode(domain).0));
+            (AddressKind::Email, Vec::from_iter(unicode))
+        }
+        ChannelKind::Sms | ChannelKind::Whatsapp => {
+            let mut forms = Vec::from_iter(whatsapp_variant(text.trim_start_matches('+')));
+            if let Some(national) = national_digits(address) {
+                let code = text.trim_end_matches(&national);
+                forms.extend([format!("{code}0{national}"), format!("0{national}"), format!("8{national}"), national]);
+            }
+            (AddressKind::Phone, forms)
+        }
+        _ => return Vec::new(),
+    };
+    forms.push(text.to_owned());
+    let mut spellings: Vec<Address> = forms.iter().filter_map(|form| Address::new(kind, form)).collect();
+    spellings.sort();
+    spellings.dedup();
+    spellings
+}
+
+/// Whether numbers can be completed for that country (ISO 3166-1 alpha-2).
+pub fn is_country(country: &str) -> bool {
+    id(country).is_some()
+}
+
+fn email(written: &str) -> Option<String> {
+    // `Ada <ada@example.org>`
+    let bare = written.rsplit_once('<').map_or(written, |(_, address)| address.trim_end().trim_end_matches('>'));
+    let lower = Address::new(AddressKind::Email, bare)?;
+    let Some((local, domain)) = lower.as_str().rsplit_once('@') else { return Some(lower.as_str().to_owned()) };
+    let domain = domain.trim_end_matches('.');
+    let punycode = if domain.is_ascii() { None } else { idna::domain_to_ascii(domain).ok() };
+    Some(format!("{local}@{}", punycode.as_deref().unwrap_or(domain)))
+}
+
+fn phone(kind: ChannelKind, written: &str, country: impl FnOnce() -> Option<Id>) -> Option<Destination> {
+    let number = without_extension(written);
+    let stored = Address::new(AddressKind::Phone, number)?.as_str().to_owned();
+    let lead = &number[number.find(|letter: char| letter == '+' || letter.is_ascii_digit())?..];
+    let has_code = lead.starts_with('+') || lead.starts_with("00");
+    let complete = if has_code { Some(without_trunk_prefix(&stored)) } else { completed(&stored, country()) };
+    let Some(digits) = complete else {
+        // Trunk prefixes have up to two digits.
+        let candidates = (0..=2).filter_map(|prefix| stored.get(prefix..)).map(|rest| rest.trim_start_matches('0'));
+        let mut national_digits: Vec<String> =
+            candidates.filter(|digits| digits.len() >= NATIONAL_DIGITS_MIN).map(str::to_owned).collect();
+        national_digits.dedup();
+        let corrected = (number != written).then(|| number.trim().to_owned());
+        let address = CanonicalAddress { kind, text: stored };
+        return Some(Destination { address, corrected, stored_digits: None, national_digits });
+    };
+    let corrected = (!has_code || digits != stored || number != written).then(|| format!("+{digits}"));
+    let canonical = unified(&digits);
+    let stored_digits = Some(stored).filter(|stored| *stored != canonical);
+    let address = CanonicalAddress { kind, text: format!("+{canonical}") };
+    Some(Destination { address, corrected, stored_digits, national_digits: Vec::new() })
+}
+
+/// The number up to a word or a separator that follows its digits, as in `+1 415 555 0107 ext. 12`.
+fn without_extension(written: &str) -> &str {
+    let first_digit = written.find(|letter: char| letter.is_ascii_digit()).unwrap_or(0);
+    let end = written[first_digit..].find(|letter: char| letter.is_alphabetic() || "#,;".contains(letter));
+    end.map_or(written, |end| &written[..first_digit + end])
+}
+
+/// The digits of a number that is written without `+`, with its country code; `None` if that is not known.
+fn completed(digits: &str, country: Option<Id>) -> Option<String> {
+    let may_have_code = digits.len() >= BARE_INTERNATIONAL_DIGITS_MIN && !digits.starts_with('0');
+    let with_code = || valid(None, &format!("+{}", unified(digits))).map(|_| digits.to_owned());
+    let Some(national) = country.and_then(|country| valid(Some(country), digits)) else {
+        return may_have_code.then(with_code)?;
+    };
+    // Some countries have fixed lines of any length, so nearly every international number is also one of theirs.
+    let is_mobile =
+        |number: PhoneNumber| matches!(number.number_type(&DATABASE), Type::Mobile | Type::FixedLineOrMobile);
+    let may_be_foreign = may_have_code && !parse(None, &format!("+{national}")).is_some_and(is_mobile);
+    may_be_foreign.then(with_code).flatten().or(Some(national))
+}
+
+/// `+49 0151 …` is dialled without the 0.
+fn without_trunk_prefix(digits: &str) -> String {
+    // Country codes have up to three digits. Most numbers need no parsing, which is slow beside the rest of an attempt.
+    let may_have_one = digits.bytes().skip(1).take(3).any(|digit| digit == b'0');
+    may_have_one.then(|| valid(None, &format!("+{digits}"))).flatten().unwrap_or_else(|| digits.to_owned())
+}
+
+/// One form for the numbers that chat providers spell differently: Mexican mobile numbers without their former 1, and Brazilian ones with
+/// their ninth digit.
+fn unified(digits: &str) -> String {
+    match digits.as_bytes() {
+        [b'5', b'2', b'1', rest @ ..] if rest.len() == 10 => format!("52{}", &digits[3..]),
+        [b'5', b'5', _, _, b'6'..=b'9', rest @ ..] if rest.len() == 7 => format!("{}9{}", &digits[..4], &digits[4..]),
+        _ => digits.to_owned(),
+    }
+}
+
+/// The other form of a number that [`unified`] gives.
+fn whatsapp_variant(digits: &str) -> Option<String> {
+    match digits.as_bytes() {
+        [b'5', b'2', rest @ ..] if rest.len() == 10 => Some(format!("521{}", &digits[2..])),
+        [b'5', b'5', _, _, b'9', rest @ ..] if rest.len() == 8 => Some(format!("{}{}", &digits[..4], &digits[5..])),
+        _ => None,
+    }
+}
+
+/// The digits of the E.164 form, if the number is valid.
+fn valid(country: Option<Id>, number: &str) -> Option<String> {
+    let number = parse(country, number).filter(PhoneNumber::is_valid)?;
+    Some(number.format().mode(Mode::E164).to_string().trim_start_matches('+').to_owned())
+}
+
+fn parse(country: Option<Id>, number: &str) -> Option<PhoneNumber> {
+    (number.trim_start_matches('+').len() <= DIGITS_MAX).then(|| phonenumber::parse(country, number).ok())?
+}
+
+/// A locale does not count, because people everywhere use `en-US`.
+fn country(traits: &Fields, default_country: Option<&str>) -> Option<Id> {
+    let text = |name: &str| traits.get(name).and_then(Value::as_str);
+    let of_address = traits.get("address").and_then(|address| address.at(["country"])).and_then(Value::as_str);
+    match of_address.or(text("country")).filter(|stated| !stated.trim().is_empty()) {
+        // A country that is spelled out is not known, and is not the default one either.
+        Some(stated) => id(stated),
+        None => default_country.and_then(id),
+    }
+}
+
+fn id(country: &str) -> Option<Id> {
+    country.trim().to_ascii_uppercase().parse().ok()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,79 @@
+//! Addresses as people store them.
+
+use super::*;
+
+fn destination(written: &str, traits: &[(&str, &str)], default_country: Option<&str>) -> Destination {
+    let traits = traits.iter().map(|(name, text)| ((*name).to_owned(), Value::from(*text))).collect();
+    of(ChannelKind::Sms, written, &traits, default_country).unwrap()
+}
+
+#[test]
+fn a_number_has_one_canonical_form() {
+    for (written, country, canonical, corrected) in [
+        ("+49 151 0000-0001", "", "+4915100000001", None),
+        ("0049 (0)151 00000001", "US", "+4915100000001", None),
+        ("+49 0151 12345678", "", "+4915112345678", Some("+4915112345678")),
+        ("+39 06 6982 1234", "", "+390669821234", None),
+        ("+999 0123", "", "+9990123", None),
+        ("+1 415 555 0107 ext. 12", "", "+14155550107", Some("+14155550107")),
+        ("(415) 555-0132", "us", "+14155550132", Some("+14155550132")),
+        ("1-415-555-0132", "US", "+14155550132", Some("+14155550132")),
+        ("0151 12345678", "DE", "+4915112345678", Some("+4915112345678")),
+        ("07400 123456", "GB", "+447400123456", Some("+447400123456")),
+        ("4915112345678", "", "+4915112345678", Some("+4915112345678")),
+        ("4915112345678", "DE", "+4915112345678", Some("+4915112345678")),
+        ("33612345678", "DE", "+33612345678", Some("+33612345678")),
+        ("13122345678", "CN", "+8613122345678", Some("+8613122345678")),
+        ("+52 1 55 1234 5678", "", "+525512345678", None),
+        ("+55 31 8888-0001", "", "+5531988880001", None),
+        ("+55 31 3888-0001", "", "+553138880001", None),
+        ("(202) 555-0123", "", "2025550123", None),
+        ("0151 12345678", "US", "015112345678", None),
+    ] {
+        let found = destination(written, &[("country", country)], None);
+        assert_eq!((found.address.text.as_str(), found.corrected.as_deref()), (canonical, corrected), "{written}");
+    }
+}
+
+#[test]
+fn a_stated_country_comes_before_the_default_and_a_locale_does_not_count() {
+    let check = |traits: &[(&str, &str)], default_country, expected: &str| {
+        assert_eq!(destination("9876543210", traits, default_country).address.text, expected, "{traits:?}");
+    };
+    check(&[("country", "IN")], Some("US"), "+919876543210");
+    check(&[("locale", "en-US")], Some("IN"), "+919876543210");
+    check(&[("locale", "en-US")], None, "9876543210");
+    check(&[("country", "Nepal")], Some("IN"), "9876543210");
+}
+
+#[test]
+fn a_reply_matches_a_number_without_a_country_by_its_national_digits() {
+    for (stored, sender) in [
+        ("(415) 555-0132", "14155550132"),
+        ("0151 12345678", "4915112345678"),
+        ("06 30 123 4567", "36301234567"),
+        ("06 6982 1234", "390669821234"),
+    ] {
+        let of_sender = national_digits(&international(ChannelKind::Sms, sender)).unwrap();
+        assert!(destination(stored, &[], None).national_digits.contains(&of_sender), "{stored}");
+    }
+}
+
+#[test]
+fn profiles_are_searched_for_every_usual_spelling() {
+    let has = |sender, stored| {
+        spellings(&international(ChannelKind::Whatsapp, sender))
+            .contains(&Address::new(AddressKind::Phone, stored).unwrap())
+    };
+    assert!(has("553188880001", "+5531988880001") && has("5531988880001", "+553188880001"));
+    assert!(has("5215512345678", "+525512345678") && has("525512345678", "+5215512345678"));
+    assert!(has("14155550132", "(415) 555-0132") && has("4915112345678", "0151 12345678"));
+}
+
+#[test]
+fn an_email_address_is_lower_case_with_a_punycode_domain() {
+    for written in [" Zoë@Bücher.Example ", "Zoë <zoë@xn--bcher-kva.example>", "zoë@bücher.example."] {
+        let found = of(ChannelKind::Email, written, &Fields::new(), None).unwrap();
+        assert_eq!(found.address.text, "zoë@xn--bcher-kva.example", "{written}");
+    }
+}

@@ -1,0 +1,93 @@
+//! Statements in the order of their arrival, and which messages they forbid.
+
+use super::*;
+
+fn at(second: i64) -> Timestamp {
+    Timestamp::from_second(second).unwrap()
+}
+
+fn scope(name: &str) -> Scope {
+    match name {
+        "everything" => Scope::Everything,
+        "marketing" => Scope::Marketing,
+        topic => Scope::Topic(topic.parse().unwrap()),
+    }
+}
+
+/// Each statement is `ID SECOND ACTION [SCOPE]`; `-` for the second means that it has no time.
+fn record(statements: &[&str]) -> Record {
+    let mut record = Record::default();
+    for (statement, now) in statements.iter().zip(100..) {
+        let words: Vec<&str> = statement.split(' ').collect();
+        let action = match words[2] {
+            "STOP" | "START" => Action::of_keyword(words[2] == "STOP"),
+            "subscribe" => Action::Lift(vec![Cause::Unsubscribe], Some(scope(words[3]))),
+            "lift" => Action::Lift(Cause::ALL.to_vec(), None),
+            cause => Action::Suppress(Cause::ALL.into_iter().find(|it| it.name() == cause).unwrap(), scope(words[3])),
+        };
+        let address = CanonicalAddress { kind: ChannelKind::Sms, text: "+4915100000001".to_owned() };
+        let (id, time) = (words[0].to_owned(), words[1].parse().ok().map(at));
+        record.apply(&Statement { address, action, at: time, id, by: String::new(), detail: String::new() }, at(now));
+    }
+    record
+}
+
+/// Which of a receipt, a service message without a topic, and marketing about news and offers may go out.
+fn allowed(record: &Record, subscribed_at: Option<i64>) -> String {
+    let messages = [
+        ("receipt", Category::Transactional, Some("news")),
+        ("service", Category::Service, None),
+        ("news", Category::Marketing, Some("news")),
+        ("offers", Category::Marketing, Some("offers")),
+    ];
+    let is_allowed = |(name, category, topic): &(&str, Category, Option<&str>)| {
+        let subscribed_at = subscribed_at.filter(|_| *name == "news").map(at);
+        let topic = topic.map(|topic| topic.parse().unwrap());
+        record.forbidding(&Subject { category: *category, topic, subscribed_at }).is_none()
+    };
+    messages.into_iter().filter(is_allowed).map(|(name, ..)| name).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn the_newest_statement_wins_and_a_redelivered_one_changes_nothing() {
+    let all = "receipt service news offers";
+    let table: [(&[&str], &str); 14] = [
+        (&["a - STOP"], ""),
+        (&["a - STOP", "b - START"], all),
+        (&["a - START", "b - STOP", "a - START"], ""),
+        (&["a - STOP", "b - START", "a - STOP"], all),
+        (&["a 20 STOP", "b 10 START"], ""),
+        (&["a 20 START", "b 10 STOP"], all),
+        (&["a 10 bounce everything", "b - START"], all),
+        (&["a 10 manual everything", "b - START"], ""),
+        (&["a 10 complaint everything", "b 20 subscribe news"], ""),
+        (&["a 10 bounce everything", "b - lift", "a 10 bounce everything"], all),
+        (&["a 10 unsubscribe news"], "receipt service offers"),
+        (&["a 10 unsubscribe marketing", "b 20 subscribe news"], "receipt service news"),
+        (&["a 20 unsubscribe marketing", "b 10 subscribe news"], "receipt service"),
+        (&["a 10 subscribe news", "b 10 unsubscribe marketing"], "receipt service"),
+    ];
+    for (statements, expected) in table {
+        assert_eq!(allowed(&record(statements), None), expected, "{statements:?}");
+    }
+}
+
+#[test]
+fn a_customers_own_subscription_overrides_only_an_older_unsubscribe_from_its_topic() {
+    assert_eq!(allowed(&record(&["a 10 unsubscribe marketing"]), Some(20)), "receipt service news");
+    assert_eq!(allowed(&record(&["a 30 unsubscribe marketing"]), Some(20)), "receipt service");
+    assert_eq!(allowed(&record(&["a 10 STOP"]), Some(20)), "");
+}
+
+#[test]
+fn a_full_record_loses_no_opt_out() {
+    let statements: Vec<String> = (0..=ENTRIES_MAX).map(|number| format!("{number} - unsubscribe t{number}")).collect();
+    let record = record(&statements.iter().map(String::as_str).collect::<Vec<_>>());
+    assert_eq!((record.entries.len(), record.seen.len()), (ENTRIES_MAX + 1, SEEN_MAX));
+    assert_eq!(allowed(&record, None), "receipt service");
+}
+
+#[test]
+fn lifting_what_was_never_suppressed_stores_nothing() {
+    assert_eq!(record(&["a - lift"]), Record::default());
+}

@@ -1,0 +1,235 @@
+//! The suppression list, as operators and other nodes use it. A request is recorded in the audit log before it is carried out.
+
+use baton_model::audit::Change;
+use baton_model::catalogue::ChannelKind;
+use baton_model::format::Format;
+use baton_model::suppression::{Action, Cause, Destination, Record, Statement};
+use baton_model::text_id::Owner;
+use baton_model::value::Fields;
+use baton_ports::gateway::{
+    ClusterError, Confirmation, LiftRequest, NewSuppression, SuppressionFilter, SuppressionPage, Suppressions,
+    WrittenAddress,
+};
+use baton_ports::record_store::Records;
+use baton_storage::records::ReadError;
+use baton_storage::records::suppression_list::{self as rows, ListKey};
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+
+use super::Gateway;
+use crate::system::audit::Call;
+
+/// The most records that one page looks at, and the entries at which it ends: a response stays small and quick.
+const SCANNED_MAX: usize = 20_000;
+const ENTRIES_MAX: usize = 2_000;
+
+/// The newest entries of the audit log among which an import is recognised as one that is recorded already.
+const AUDIT_RECENT: usize = 50;
+
+/// The digits of a phone number with its country code (ITU-T E.164).
+const DIGITS: std::ops::RangeInclusive<usize> = 5..=15;
+
+impl Suppressions for Gateway {
+    fn list(
+        &self,
+        filter: SuppressionFilter,
+        exported_by: Option<Owner>,
+    ) -> BoxFuture<'_, Result<SuppressionPage, ClusterError>> {
+        let list = async move {
+            self.check_list()?;
+            if let Some(by) = exported_by {
+                self.audit_list("export", &by, Vec::new()).await?;
+            }
+            self.list.catch_up().await?;
+            let Some(text) = filter.address.clone() else {
+                return Ok(self.list.read(move |records, _| page(records, &filter)).await?);
+            };
+            let destinations = self.destinations(&WrittenAddress { text, kind: filter.kind });
+            let found = self.list.read(move |records, hasher| {
+                destinations.iter().map(|one| hasher.records(records, one)).collect::<Result<Vec<_>, _>>()
+            });
+            let records = found.await?.into_iter().flatten().filter_map(|record| matching(record, &filter)).collect();
+            Ok(SuppressionPage { records, next: None })
+        };
+        list.boxed()
+    }
+
+    fn add(
+        &self,
+        entries: Vec<NewSuppression>,
+        by: Owner,
+        import: Option<String>,
+    ) -> BoxFuture<'_, Result<Vec<Result<bool, String>>, ClusterError>> {
+        let add = async move {
+            self.check_list()?;
+            if import.is_some() && self.readiness.disk_is_low() {
+                return Err(ClusterError::Unavailable { reason: "the disk is almost full".to_owned() });
+            }
+            let usual_id = import.clone().unwrap_or_else(new_id);
+            let parsed: Vec<_> = entries.into_iter().map(|entry| self.statements(entry, &usual_id, &by)).collect();
+            let statements: Vec<Statement> = parsed.iter().flatten().flatten().cloned().collect();
+            match import {
+                Some(name) => self.audit_import(&name, &by).await?,
+                None if statements.is_empty() => {}
+                None => self.audit_list("add", &by, statements.iter().map(audited).collect()).await?,
+            }
+            let mut turned = self.list.state(statements).await?.into_iter();
+            let mut is_turned =
+                |own: Vec<Statement>| turned.by_ref().take(own.len()).filter(|turned| *turned).count() > 0;
+            Ok(parsed.into_iter().map(|statements| statements.map(&mut is_turned)).collect())
+        };
+        add.boxed()
+    }
+
+    fn lift(&self, request: LiftRequest) -> BoxFuture<'_, Result<bool, ClusterError>> {
+        let LiftRequest { address, cause, scope, customer, id, by, reason } = request;
+        let lift = async move {
+            self.check_list()?;
+            self.list.catch_up().await?;
+            let (destinations, id) = (self.destinations(&address), id.unwrap_or_else(new_id));
+            let mut addresses: Vec<_> = destinations.iter().map(|destination| destination.address.clone()).collect();
+            // A number may also be listed by the digits that were written. Others with the same national digits are other people's.
+            let own = destinations.into_iter().map(|one| Destination { national_digits: Vec::new(), ..one });
+            let found = self.list.read(move |records, hasher| {
+                own.map(|one| hasher.records(records, &one)).collect::<Result<Vec<_>, _>>()
+            });
+            addresses.extend(found.await?.into_iter().flatten().filter_map(|record| record.address));
+            addresses.sort();
+            addresses.dedup();
+            let action = Action::Lift(cause.map_or_else(|| Cause::ALL.to_vec(), |cause| vec![cause]), scope);
+            let statement = |address| Statement {
+                address,
+                action: action.clone(),
+                at: None,
+                id: id.clone(),
+                by: by.to_string(),
+                detail: reason.clone(),
+            };
+            let statements: Vec<Statement> = addresses.iter().cloned().map(statement).collect();
+            self.audit_list("lift", &by, statements.iter().map(audited).collect()).await?;
+            let is_turned = self.list.state(statements).await?.contains(&true);
+            for address in addresses {
+                self.list.tell_lifted(address, customer.clone()).await?;
+            }
+            Ok(is_turned)
+        };
+        lift.boxed()
+    }
+
+    fn confirm(&self, of_list: bool) -> BoxFuture<'_, Confirmation> {
+        self.list.confirmation(of_list).boxed()
+    }
+
+    fn change(&self, changes: Bytes) -> BoxFuture<'_, Result<Bytes, ClusterError>> {
+        async move { Ok(self.list.write_encoded(&changes).await?) }.boxed()
+    }
+}
+
+impl Gateway {
+    fn check_list(&self) -> Result<(), ClusterError> {
+        self.check_format(Format::SUPPRESSION_LIST).map_err(|error| ClusterError::Refused { reason: error.to_string() })
+    }
+
+    fn destinations(&self, WrittenAddress { text, kind }: &WrittenAddress) -> Vec<Destination> {
+        let kinds = match kind {
+            Some(kind) => vec![*kind],
+            None if text.contains('@') => vec![ChannelKind::Email],
+            None => vec![ChannelKind::Sms, ChannelKind::Whatsapp],
+        };
+        kinds.into_iter().filter_map(|kind| self.list.destination(kind, text, &Fields::new())).collect()
+    }
+
+    /// The statements of a new entry. The error is why its address would match nobody.
+    fn statements(&self, entry: NewSuppression, usual_id: &str, by: &Owner) -> Result<Vec<Statement>, String> {
+        let NewSuppression { address: written, cause, scope, at, id, detail } = entry;
+        let is_valid = |Destination { address, .. }: &Destination| match address.kind {
+            ChannelKind::Email => {
+                let is_part = |part: &str| !part.is_empty() && !part.contains([' ', ',', ';', '@']);
+                address.text.split_once('@').is_some_and(|(local, domain)| is_part(local) && is_part(domain))
+            }
+            ChannelKind::Chat => true,
+            _ => address.text.strip_prefix('+').is_some_and(|digits| DIGITS.contains(&digits.len())),
+        };
+        let destinations = self.destinations(&written);
+        if destinations.is_empty() || !destinations.iter().all(is_valid) {
+            let instead = "write one email address, or one phone number with `+` and its country code";
+            return Err(format!("`{}` is not valid: {instead}", written.text));
+        }
+        let (action, id) = (Action::Suppress(cause, scope), id.unwrap_or_else(|| usual_id.to_owned()));
+        let statement = |Destination { address, .. }| Statement {
+            address,
+            action: action.clone(),
+            at,
+            id: id.clone(),
+            by: by.to_string(),
+            detail: detail.clone(),
+        };
+        Ok(destinations.into_iter().map(statement).collect())
+    }
+
+    /// An import of millions has thousands of parts, which would push everything else out of the audit log.
+    async fn audit_import(&self, name: &str, by: &Owner) -> Result<(), ClusterError> {
+        let recent = self
+            .system
+            .audit(None, AUDIT_RECENT)
+            .await
+            .map_err(|error| ClusterError::Unavailable { reason: error.to_string() })?;
+        let verb = format!("import {name}");
+        if recent
+            .iter()
+            .any(|entry| entry.by == by.as_str() && entry.action.strip_prefix("suppression ") == Some(&verb))
+        {
+            return Ok(());
+        }
+        self.audit_list(&verb, by, Vec::new()).await
+    }
+
+    async fn audit_list(&self, verb: &str, by: &Owner, changes: Vec<Change>) -> Result<(), ClusterError> {
+        let noted = self.system.note(Call::new(format!("suppression {verb}"), by.as_str()), changes).await;
+        noted.map_err(|error| ClusterError::Unavailable { reason: error.to_string() })
+    }
+}
+
+/// The id of a statement that cannot be delivered again.
+pub(crate) fn new_id() -> String {
+    uuid::Uuid::new_v4().simple().to_string()
+}
+
+fn audited(Statement { address, action, detail, .. }: &Statement) -> Change {
+    let done = match action {
+        Action::Suppress(cause, scope) => format!("suppressed for {scope} ({})", cause.name()),
+        Action::Lift(causes, scope) => {
+            let cause = if let [only] = causes[..] { only.name() } else { "every cause" };
+            format!(
+                "lifted for {} ({cause})",
+                scope.as_ref().map_or_else(|| "every scope".to_owned(), ToString::to_string)
+            )
+        }
+    };
+    let after = if detail.is_empty() { done } else { format!("{done}: {detail}") };
+    Change { what: format!("{} {}", address.kind.name(), address.text), before: String::new(), after }
+}
+
+fn page(records: &dyn Records, filter: &SuppressionFilter) -> Result<SuppressionPage, ReadError> {
+    let (mut page, mut entries, mut last) = (SuppressionPage::default(), 0, None);
+    for (scanned, row) in rows::records(records, filter.after.map(ListKey)).enumerate() {
+        if page.records.len() == filter.limit || entries >= ENTRIES_MAX || scanned == SCANNED_MAX {
+            page.next = last;
+            break;
+        }
+        let (key, record) = row?;
+        last = Some(key.0);
+        page.records.extend(matching(record, filter).inspect(|record| entries += record.entries.len()));
+    }
+    Ok(page)
+}
+
+/// The record with only the entries that match; `None` if none does.
+fn matching(mut record: Record, filter: &SuppressionFilter) -> Option<Record> {
+    record.entries.retain(|entry| {
+        (entry.is_active || filter.includes_lifted) && filter.cause.is_none_or(|cause| cause == entry.cause)
+    });
+    let is_of_kind = filter.kind.is_none_or(|kind| record.address.as_ref().is_some_and(|address| address.kind == kind));
+    (is_of_kind && !record.entries.is_empty()).then_some(record)
+}

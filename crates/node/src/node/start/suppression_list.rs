@@ -1,0 +1,28 @@
+//! This node's replica of the suppression list, and what keeps it going.
+
+use std::sync::Arc;
+
+use super::Context;
+use super::disk::Disk;
+use super::raft::Raft;
+use crate::start_error::StartError;
+use crate::suppression::SuppressionList;
+use crate::system::SystemGroup;
+
+pub(super) async fn open(
+    context: &Context,
+    disk: &Disk,
+    raft: &Raft,
+    system: &Arc<SystemGroup>,
+) -> Result<Arc<SuppressionList>, StartError> {
+    let default_country = context.config.delivery.default_country.clone();
+    let list = SuppressionList::new(Arc::clone(system), context.peers(), context.clock(), default_country);
+    // Beside the shards, not the system group: it has millions of rows.
+    list.start(&raft.groups, &disk.customers).await?;
+    let background = &context.background;
+    background.spawn(Arc::clone(&list).keep_group(raft.groups.clone(), Arc::clone(&disk.customers)));
+    background.spawn(Arc::clone(&list).keep_writing());
+    background.spawn(Arc::clone(&list).keep_current());
+    background.spawn(Arc::clone(&list).migrate_opt_outs());
+    Ok(list)
+}

@@ -1,0 +1,146 @@
+//! Copies into the list what was stored before format 8, or comes from an older backup: the numbers that replied STOP, which are in the
+//! system group, and the bounces, complaints, unsubscribes by link and push tokens, which are in profiles.
+//!
+//! Each statement keeps its time, so copying it again, or after a newer one, changes nothing. Until it is copied it applies where it is.
+
+mod profiles;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_governance::destination;
+use baton_model::catalogue::Catalogue;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::opt_out::{Number, OptOut};
+use baton_model::suppression::{Action, Cause, Scope, Statement};
+use baton_model::text_id::CustomerId;
+use baton_ports::replica::{read_rows, read_rows_ahead};
+use baton_storage::records::suppression_list::{self as rows, ListGroup, TokenOwner};
+use baton_storage::records::{opt_out_forget, opt_outs, restored};
+use tokio::time::sleep;
+
+use self::profiles::{Stored, read_page};
+use super::group::leads;
+use super::{ListError, SuppressionList};
+use crate::definitions::DefinitionStore;
+use crate::shards::{ServedShard, Shards};
+
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// Numbers or customers that are copied in one batch.
+const AT_ONCE: usize = 500;
+
+/// By then no node still sends on a confirmation from before the copy was complete.
+const FORGET_AFTER: Duration = Duration::from_secs(10);
+
+/// Who states what a profile says.
+const BY: &str = "migration";
+
+impl SuppressionList {
+    /// Copies the numbers of the system group whenever this node leads it, and then removes them there.
+    pub(crate) async fn migrate_opt_outs(self: Arc<Self>) {
+        loop {
+            sleep(LOOK_EVERY).await;
+            let Some(group) = self.system.topology().list_group.clone().filter(|_| leads(self.system.group())) else {
+                continue;
+            };
+            let done =
+                if group.lacks_opt_outs { self.copy_opt_outs(group).await } else { self.forget_opt_outs().await };
+            match done {
+                Ok(true) => return,
+                Ok(false) => {}
+                Err(error) => tracing::warn!(%error, "opt-outs are moved to the suppression list later"),
+            }
+        }
+    }
+
+    /// Copies from the profiles of each shard that this node leads, once for each shard and restore.
+    pub(crate) async fn migrate_profiles(self: Arc<Self>, shards: Arc<Shards>, definitions: Arc<DefinitionStore>) {
+        let mut copied = BTreeSet::new();
+        loop {
+            sleep(LOOK_EVERY).await;
+            // A restore brings the documents last, and only they say which type a channel has.
+            if self.group().is_none() || definitions.version() == DefinitionsVersion(0) {
+                continue;
+            }
+            let library = definitions.newest();
+            for served in shards.all().into_iter().filter(|served| served.handle.status().leading) {
+                if !copied.contains(&served.shard) {
+                    match self.copy_shard(&served, &library.current().catalogue).await {
+                        Ok(()) => drop(copied.insert(served.shard)),
+                        Err(error) => {
+                            tracing::warn!(shard = %served.shard, %error, "bounces are copied to the suppression list later");
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    async fn copy_opt_outs(&self, group: ListGroup) -> Result<bool, ListError> {
+        let mut after: Option<Number> = None;
+        loop {
+            let page = self
+                .system
+                .read(move |records| opt_outs(records, after.as_ref(), AT_ONCE))
+                .await
+                .map_err(ListError::of)?;
+            let Some((last, _)) = page.last() else { break };
+            after = Some(last.clone());
+            self.state(page.into_iter().map(|(number, said)| statement_of_opt_out(&number, said)).collect()).await?;
+        }
+        let mut writer = self.system.writer().await.map_err(ListError::of)?;
+        let row = rows::group_write(&ListGroup { lacks_opt_outs: false, ..group });
+        writer.write(vec![row], writer.version()).await.map_err(ListError::of)?;
+        tracing::info!("the numbers that replied STOP are in the suppression list");
+        Ok(false)
+    }
+
+    async fn forget_opt_outs(&self) -> Result<bool, ListError> {
+        sleep(FORGET_AFTER).await;
+        loop {
+            let page = self.system.read(|records| opt_outs(records, None, AT_ONCE)).await.map_err(ListError::of)?;
+            if page.is_empty() {
+                return Ok(true);
+            }
+            let mut writer = self.system.writer().await.map_err(ListError::of)?;
+            let rows = page.iter().map(|(number, _)| opt_out_forget(number)).collect();
+            writer.write(rows, writer.version()).await.map_err(ListError::of)?;
+        }
+    }
+
+    async fn copy_shard(&self, served: &ServedShard, catalogue: &Catalogue) -> Result<(), ListError> {
+        let (shard, replica) = (served.shard, || Arc::clone(&served.replica));
+        let backup =
+            read_rows(replica(), |records| restored(records)).await.map_err(ListError::of)?.map_err(ListError::of)?;
+        let done = rows::copied_write(shard, backup.as_deref());
+        if self.read(move |records, _| rows::is_copied(records, shard, backup.as_deref())).await? {
+            return Ok(());
+        }
+        let mut after: Option<CustomerId> = None;
+        loop {
+            let page = read_rows_ahead(replica(), move |records| read_page(records, after.as_ref()));
+            let page = page.await.map_err(ListError::of)?.map_err(ListError::of)?;
+            let Some(last) = page.last() else { return self.write(vec![done.into()]).await.map(drop) };
+            after = Some(last.id.clone());
+            self.state(page.iter().flat_map(|stored| stored.statements(self, catalogue)).collect()).await?;
+            let devices = page
+                .iter()
+                .flat_map(|Stored { id, profile, .. }| profile.devices.iter().map(move |device| (id, device)));
+            let claims = devices.map(|(customer, (token, device))| {
+                (token.clone(), TokenOwner { customer: customer.clone(), at: device.seen_at })
+            });
+            let claims = claims.collect();
+            self.claim(claims).await?;
+        }
+    }
+}
+
+/// What a row of the system group says about a number.
+pub(crate) fn statement_of_opt_out(number: &Number, OptOut { is_stopped, at, by }: OptOut) -> Statement {
+    let action =
+        if is_stopped { Action::of_keyword(true) } else { Action::Lift(vec![Cause::Stop], Some(Scope::Everything)) };
+    let address = destination::international(number.kind(), number.digits());
+    Statement { address, action, at: Some(at), id: format!("{BY} {at}"), by, detail: String::new() }
+}

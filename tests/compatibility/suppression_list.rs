@@ -1,0 +1,41 @@
+//! The rows of the suppression list, of format 8, and the changes that nodes send each other.
+
+use baton_model::catalogue::ChannelKind;
+use baton_model::ids::ShardId;
+use baton_model::suppression::{Action, CanonicalAddress, Cause, Scope, Statement};
+use baton_shard::entry::RowWrite;
+use baton_storage::records::suppression_list::{self as rows, Change, ListKey, TokenOwner};
+use jiff::Timestamp;
+
+use crate::golden::golden;
+use crate::{stored, text};
+
+#[test]
+fn entries_and_token_owners_are_written_and_read_as_ever() {
+    let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
+    let address = CanonicalAddress { kind: ChannelKind::Sms, text: "+49301".to_owned() };
+    let state = |action| {
+        let (id, by, detail) = ("SM1".to_owned(), "twilio".to_owned(), "why".to_owned());
+        let statement = Statement { address: address.clone(), action, at: Some(at), id, by, detail };
+        Change::State { key: ListKey(1), national: Some(ListKey(2)), statement }
+    };
+    let scopes = [Scope::Everything, Scope::Marketing, Scope::Topic("offers".parse().unwrap())].into_iter().cycle();
+    let mut changes: Vec<_> =
+        Cause::ALL.into_iter().zip(scopes).map(|(cause, scope)| state(Action::Suppress(cause, scope))).collect();
+    let owner = TokenOwner { customer: "ana".parse().unwrap(), at };
+    changes.push(state(Action::Lift(vec![Cause::Unsubscribe], Some(Scope::Everything))));
+    changes.extend([Change::Claim(ListKey(3), owner.clone()), rows::copied_write(ShardId(4), Some("backup")).into()]);
+    let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
+
+    let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (written, _) = rows::apply(stored(&folders[0], "items-1.txt").as_ref(), changes, at).unwrap();
+    let written: Vec<_> = written.iter().chain([&sent]).map(text).collect();
+    assert_eq!(written, golden("suppression-list-1.txt", &written));
+    let read = stored(&folders[1], "suppression-list-1.txt");
+    let record = rows::record(read.as_ref(), ListKey(1)).unwrap().unwrap();
+    let active: Vec<_> = record.entries.iter().filter(|entry| entry.is_active).map(|entry| entry.cause).collect();
+    assert_eq!((record.address, active), (Some(address), Cause::ALL.to_vec()));
+    assert_eq!(rows::with_national_digits(read.as_ref(), ListKey(2)).unwrap(), [ListKey(1)]);
+    assert_eq!(rows::token_owner(read.as_ref(), ListKey(3)).unwrap(), Some(owner));
+    assert!(rows::is_copied(read.as_ref(), ShardId(4), Some("backup")).unwrap());
+}
