@@ -151,6 +151,23 @@ tests:
           - {labels: '{alertname="BatonProviderAnswersUnread", provider="resend"}', value: 1}
           - {labels: '{alertname="BatonChannelPaused"}', value: 1}
 
+  - name: late queues, a campaign that only takes its time, refusals, and a node whose suppression list is not current
+    interval: 1m
+    input_series:
+      - {series: 'baton_provider_oldest_transactional_seconds{instance="a", provider="relay"}', values: "0+60x10"}
+      - {series: 'baton_provider_oldest_send_seconds{instance="a", provider="twilio"}', values: "4000x10"}
+      - {series: 'baton_provider_oldest_send_seconds{instance="a", provider="resend"}', values: "0+60x10"}
+      - {series: 'baton_provider_refusals_in_a_row{instance="a", provider="fcm"}', values: "0x7 12x3"}
+      - {series: 'baton_suppression_list_age_seconds{instance="a"}', values: "0+60x10"}
+    promql_expr_test:
+      - expr: count by (alertname, provider) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="BatonTransactionalMessagesLate", provider="relay"}', value: 1}
+          - {labels: '{alertname="BatonProviderQueueLate", provider="twilio"}', value: 1}
+          - {labels: '{alertname="BatonProviderRefusesEverything", provider="fcm"}', value: 1}
+          - {labels: '{alertname="BatonSuppressionListNotCurrent"}', value: 1}
+
   - name: a source that fails for long, one that does for a moment, and one that has lost records
     interval: 1m
     input_series:

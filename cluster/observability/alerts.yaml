@@ -154,6 +154,34 @@ groups:
         annotations:
           summary: "The provider {{ $labels.provider }} gives answers that no line of its recipe takes"
           read: "docs/operations.md#a-provider-fails"
+      - alert: BatonTransactionalMessagesLate
+        expr: max by (job, cluster, provider) (baton_provider_oldest_transactional_seconds) > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A transactional message has waited {{ $value | humanizeDuration }} for the provider {{ $labels.provider }}"
+          read: "docs/operations.md#messages-wait"
+      - alert: BatonProviderQueueLate
+        expr: max by (job, cluster, provider) (baton_provider_oldest_send_seconds) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A message has waited {{ $value | humanizeDuration }} for the provider {{ $labels.provider }}"
+          read: "docs/operations.md#messages-wait"
+      - alert: BatonProviderRefusesEverything
+        expr: max by (job, cluster, provider) (baton_provider_refusals_in_a_row) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The provider {{ $labels.provider }} refuses one message after another: `baton cluster health` has its answer"
+          read: "docs/operations.md#a-provider-fails"
+      - alert: BatonSuppressionListNotCurrent
+        expr: baton_suppression_list_age_seconds > 10
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} holds messages back, because it cannot confirm its suppression list"
+          read: "docs/operations.md#messages-wait"
       - alert: BatonChannelPaused
         expr: max by (job, cluster, channel) (baton_channel_paused) > 0
         labels: {severity: critical}
