@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use baton_local_cluster::{Config, LocalCluster, NodeError, StartError};
+use tests::caller::Caller;
 use tokio::process::Command;
 use toml::Table;
 
@@ -86,4 +87,26 @@ async fn a_token_that_was_renewed_lets_nobody_join_any_more() {
     cluster.node_mut(2).start().unwrap();
     cluster.wait_until_ready(WAIT).await.unwrap();
     cluster.stop().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_is_not_removed_before_its_successor_has_the_suppression_list() {
+    let _turn = turn().await;
+    let mut config = Config::new(baton(), 2);
+    (config.shard_count, config.later) = (2, 1);
+    let mut cluster = LocalCluster::start(config).await.unwrap();
+    let [first, second] = [1, 2].map(|number| Caller::to(cluster.node(number).endpoint()));
+    let list = tempfile::Builder::new().suffix(".csv").tempfile().unwrap();
+    let rows = (0..20_000).map(|number| format!("reader{number}@example.org"));
+    std::fs::write(&list, std::iter::once("email".to_owned()).chain(rows).collect::<Vec<_>>().join("\n")).unwrap();
+    first.does(&format!("suppression import {}", list.path().display())).await;
+    first.does("cluster throttle --snapshot-mib-per-second 1").await;
+    cluster.node_mut(2).start().unwrap();
+    for step in ["decommission 1 --wait=60s", "remove 1"] {
+        eventually(step, async || first.tries(&format!("cluster {step}")).await.ok()).await;
+    }
+    cluster.node_mut(1).stop().await.unwrap();
+    let listed =
+        eventually("the list answers", async || second.tries("suppression list reader19999@example.org").await.ok());
+    assert!(listed.await.contains("manual"));
 }

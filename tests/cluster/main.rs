@@ -29,6 +29,7 @@ mod joining;
 mod live_edits;
 mod load;
 mod moves;
+mod observer;
 mod old_disks;
 mod once;
 mod operators_day;

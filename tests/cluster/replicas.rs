@@ -39,19 +39,16 @@ impl Replicas {
     pub(crate) fn compare(nodes: &[Node]) -> Self {
         let disks: Vec<Disk> = nodes.iter().map(Disk::read).collect();
         let groups: BTreeSet<&String> = disks.iter().flat_map(|disk| disk.groups.keys()).collect();
-        assert_eq!(groups.len(), SHARDS as usize, "{groups:?}");
+        assert_eq!(groups.len(), SHARDS as usize + 1, "the shards and the suppression list: {groups:?}");
         let mut rows = 0;
         for group in groups {
             let holders =
                 nodes.iter().zip(&disks).filter_map(|(node, disk)| Some((node.number(), disk.groups.get(group)?)));
             let holders: Vec<(usize, &Rows)> = holders.collect();
             let (first, others) = holders.split_first().unwrap();
-            assert_eq!(
-                holders.len(),
-                REPLICAS,
-                "{group} is on {:?}",
-                holders.iter().map(|(node, _)| node).collect::<Vec<_>>()
-            );
+            let nodes: Vec<_> = holders.iter().map(|(node, _)| node).collect();
+            // The list is on every node, and stays on the disk of one that was removed.
+            assert!(nodes.len() == REPLICAS || (is_list(group) && nodes.len() > REPLICAS), "{group} is on {nodes:?}");
             for (node, other) in others {
                 let differing = differing(first.1, other);
                 assert!(differing.is_empty(), "{group}: nodes {} and {node} differ in {differing:?}", first.0);
@@ -67,6 +64,11 @@ impl fmt::Display for Replicas {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} rows are the same on all nodes; snapshots that each installed: {:?}", self.rows, self.snapshots)
     }
+}
+
+/// Whether the group is that of the suppression list.
+fn is_list(group: &str) -> bool {
+    group.ends_with(&u32::MAX.to_string())
 }
 
 /// The keys that only one has, or both with other values; the first ones.
@@ -96,7 +98,8 @@ impl Disk {
                 newest.insert(group, (generation, name));
             }
         }
-        let snapshots = newest.values().map(|(generation, _)| generation - 1).sum();
+        let snapshots =
+            newest.iter().filter(|(group, _)| !is_list(group)).map(|(_, (generation, _))| generation - 1).sum();
         let rows = |(_, name): (u64, KeyspaceName)| -> Rows {
             let rows = store.open(&name).unwrap().range(KeyRange::all());
             rows.map(|row| row.map(|row| (row.key, row.value)).unwrap()).filter(|(key, _)| key[0] >= KIND_MIN).collect()

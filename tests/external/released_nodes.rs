@@ -10,8 +10,10 @@ use baton_local_cluster::{Config, LocalCluster};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::binary::baton;
+use tests::caller::Caller;
 use tests::events::identify;
 use tests::waiting::eventually;
+use tokio::sync::watch;
 
 use crate::Skipped;
 
@@ -36,6 +38,9 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
     let mut round = 0;
     let mut slowest = Duration::ZERO;
+    let operator = Caller::to(cluster.endpoints().join(","));
+    let (stop, stopping) = watch::channel(false);
+    let load = tokio::spawn(keep_loading(operator.clone(), stopping));
     everybody_says(&client, &mut round).await;
     for number in 1..=3 {
         fs::write(folder.path().join(format!("replaced-{number}")), "").unwrap();
@@ -53,6 +58,10 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
         cluster.node_mut(number % 3 + 1).start().unwrap();
         cluster.wait_until_ready(READY_MAX).await.unwrap();
     }
+    eventually("the list exists", async || operator.tries("suppression list").await.ok()).await;
+    stop.send_replace(true);
+    let opt_outs = load.await.unwrap();
+    check_load(&operator, opt_outs).await;
     for customer in (0..CUSTOMERS).map(name) {
         let request = pb::GetCustomerRequest { customer_id: customer.clone(), ..Default::default() };
         let known = client.ask(request, async |node, request| node.customers().get(request).await).await.unwrap();
@@ -64,9 +73,45 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
     let closing = tests::closing::close_under_load(&mut cluster).await;
     cluster.stop().await.unwrap();
     Ok(format!(
-        "{} events were taken in {round} rounds, and {closing} while it was closed; the slowest end took {slowest:?}",
+        "{opt_outs} opt-outs held; {} events were taken in {round} rounds, and {closing} while it was closed; the slowest end took {slowest:?}",
         round * CUSTOMERS
     ))
+}
+
+/// Sends an event and an opt-out after the other until it is stopped. Returns how many of each were acknowledged.
+async fn keep_loading(operator: Caller, stop: watch::Receiver<bool>) -> usize {
+    let (client, mut count) = (operator.client(), 0);
+    while !*stop.borrow() {
+        let event = identify(&format!("reader-{count}"), "traits", &json!({"phone": phone(count)}));
+        let has_event = client.ingest(vec![event]).await.iter().all(is_taken);
+        if has_event && operator.tries(&format!("message opt-out {} --stop", phone(count))).await.is_ok() {
+            count += 1;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    count
+}
+
+/// Every event of the load is in its profile, and every opt-out is in the suppression list.
+async fn check_load(operator: &Caller, count: usize) {
+    assert!(count >= 10, "only {count} opt-outs were acknowledged");
+    eventually("every opt-out is in the list", async || {
+        let listed = operator.does(&format!("suppression list --limit {}", 4 * count)).await;
+        (0..count).all(|number| listed.contains(&phone(number))).then_some(())
+    })
+    .await;
+    for number in 0..count {
+        let known = operator.does(&format!("customer get reader-{number}")).await;
+        assert!(known.contains(&phone(number)), "{known}");
+    }
+}
+
+fn phone(number: usize) -> String {
+    format!("+491511234{number:04}")
+}
+
+fn is_taken(answer: &Answer) -> bool {
+    matches!(answer, Answer::Accepted(_) | Answer::Duplicate)
 }
 
 /// Each customer sends an event, and each event is taken.
@@ -75,7 +120,7 @@ async fn everybody_says(client: &Client, round: &mut usize) {
     let said = json!({"said": format!("round-{round}")});
     let events: Vec<pb::Event> =
         (0..CUSTOMERS).map(|customer| identify(&name(customer), &format!("round-{round}"), &said)).collect();
-    let is_taken = |answer: &Answer| matches!(answer, Answer::Accepted(_) | Answer::Duplicate);
+
     eventually("every event is taken", async || client.ingest(events.clone()).await.iter().all(is_taken).then_some(()))
         .await;
 }

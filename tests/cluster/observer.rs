@@ -1,0 +1,169 @@
+//! A campaign under faults, judged from outside: only by what the providers received and what the API answered.
+//!
+//! A feature that adds a way to opt out adds a [`Route`](opt_outs::Route). One that adds a promise adds a check to [`verdict`].
+
+mod campaign;
+mod opt_outs;
+mod providers;
+mod verdict;
+
+use std::time::Duration;
+
+use baton_wire::pb::v1 as pb;
+use serde_json::{Value, json};
+use tests::caller::Caller;
+use tests::events::track;
+use tests::waiting::eventually;
+use tokio::time::{Instant, sleep};
+
+use self::campaign::{Campaign, Medium};
+use self::providers::Providers;
+use self::verdict::Faults;
+use crate::arena::{Arena, READY_MAX};
+
+/// Long enough for the other nodes to elect new leaders and to send.
+const FAULT: Duration = Duration::from_secs(5);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_message_is_lost_or_doubled_and_every_opt_out_holds() {
+    let providers = Providers::start().await;
+    let mut arena = Arena::start_with(|config| providers.configure(config)).await;
+    let campaign = Campaign::prepare(&arena, &providers).await;
+    let launch_and_disturb = async {
+        campaign.launch().await;
+        disturb(&mut arena).await
+    };
+    let (opt_outs, faults) = tokio::join!(opt_outs::run(&campaign, &providers), launch_and_disturb);
+    let mut violations = opt_outs::untried(&opt_outs);
+    for medium in Medium::ALL {
+        let account = campaign.account(medium).await;
+        violations.extend(verdict::judge(medium, &providers.arrivals(medium), &account, &opt_outs, &faults));
+    }
+    assert!(violations.is_empty(), "{violations:#?}");
+    arena.finish().await;
+}
+
+/// Kills, pauses, partitions and restarts the node that leads the most shards.
+async fn disturb(arena: &mut Arena) -> Faults {
+    let busiest = async |arena: &mut Arena| {
+        arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
+        sleep(FAULT / 2).await;
+        arena.everybody_agrees().await.busiest().0
+    };
+    let node = busiest(arena).await;
+    arena.cluster.node_mut(node).kill().await.unwrap();
+    sleep(FAULT).await;
+    arena.cluster.node_mut(node).start().unwrap();
+
+    let node = busiest(arena).await;
+    arena.cluster.node_mut(node).pause().await.unwrap();
+    let paused_at = Instant::now();
+    sleep(FAULT).await;
+    arena.cluster.node_mut(node).resume().unwrap();
+    let pause = paused_at..Instant::now();
+
+    let node = busiest(arena).await;
+    arena.cluster.links().isolate(node).await;
+    sleep(FAULT).await;
+    arena.cluster.links().heal().unwrap();
+
+    let node = busiest(arena).await;
+    arena.cluster.node_mut(node).restart().await.unwrap();
+    arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
+    // An orderly restart is not a crash: it may leave nothing unknown.
+    Faults { crashes: 3, pause }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_stays_in_flight_while_its_shard_changes_leader() {
+    // Longer than a new leader waits for a node that is silent.
+    let providers = Providers::answering_after(Duration::from_secs(20)).await;
+    let mut arena = Arena::start_with(|config| providers.configure(config)).await;
+    let campaign = Campaign::prepare_for(&arena, 1).await;
+    let customer = campaign::customer(0);
+    arena.client.ingest(vec![track(&customer, "sale", "Sale", &json!({}))]).await;
+    eventually("the request has arrived", async || providers.arrivals(Medium::Sms).pop()).await;
+
+    let shard = crate::arena::shard_of(&customer);
+    let (before, operator) = (arena.everybody_agrees().await, &campaign.operator);
+    let status: Value = serde_json::from_str(&operator.does("cluster status -o json").await).unwrap();
+    let leader = &status["shards"][shard as usize]["leader"];
+    let other = status["nodes"].as_array().unwrap().iter().map(|node| &node["id"]).find(|id| *id != leader).unwrap();
+    operator.does(&format!("cluster transfer {shard} --to {other} --wait=60s")).await;
+    assert!(arena.everybody_agrees().await.epoch(shard) > before.epoch(shard));
+
+    let request = pb::ListMessagesRequest { customer_id: customer, channel: "sms".to_owned(), ..Default::default() };
+    let state = eventually("the message has ended", async || {
+        let listed = arena.client.ask(request.clone(), async |node, request| node.messages().list(request).await);
+        Some(listed.await.ok()?.messages.pop()?.state).filter(|state| state != "attempting")
+    });
+    assert_eq!((state.await.as_str(), providers.arrivals(Medium::Sms).len()), ("accepted", 1));
+}
+
+const CODE: &str = "{kind: Journey, id: code, category: transactional, entry: {event: code}, \
+    steps: [{id: send, message: {channel: sms, template: sale}}]}";
+
+/// Starts a journey, and returns the state of its message once it has ended or has waited for [`FAULT`].
+async fn state_after(node: &Caller, customer: &str, event: &str, journey: &str) -> String {
+    let (client, end) = (node.client(), Instant::now() + FAULT);
+    assert!(client.ingest(vec![track(customer, event, event, &json!({}))]).await.iter().all(campaign::is_taken));
+    let (customer_id, journey) = (customer.to_owned(), journey.to_owned());
+    let request = pb::ListMessagesRequest { customer_id, journey, ..Default::default() };
+    eventually("the message is listed", async || {
+        let listed = client.ask(request.clone(), async |node, request| node.messages().list(request).await);
+        let state = listed.await.ok()?.messages.pop()?.state;
+        (Instant::now() > end || !["released", "attempting"].contains(&state.as_str())).then_some(state)
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_returns_sends_nothing_to_who_opted_out_meanwhile() {
+    const RECIPIENTS: usize = 12;
+    let providers = Providers::start().await;
+    let mut arena = Arena::start_with(|config| providers.configure(config)).await;
+    let campaign = Campaign::prepare_for(&arena, RECIPIENTS).await;
+    arena.cluster.node_mut(3).kill().await.unwrap();
+    for recipient in 0..RECIPIENTS {
+        let stop = format!("message opt-out {} --stop", Medium::Sms.address(recipient));
+        eventually("it is acknowledged", async || campaign.operator.tries(&stop).await.ok()).await;
+    }
+    arena.cluster.node_mut(3).start().unwrap();
+    arena.leadership_is_even().await;
+    arena.publish("code.yaml", CODE.to_owned()).await;
+    for recipient in 0..RECIPIENTS {
+        assert_eq!(state_after(&campaign.operator, &campaign::customer(recipient), "code", "code").await, "failed");
+    }
+    assert!(providers.arrivals(Medium::Sms).is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_transactional_messages_go_out_while_the_list_has_no_quorum() {
+    let providers = Providers::start().await;
+    let mut arena = Arena::start_with(|config| {
+        (config.nodes, config.shard_count) = (5, 1);
+        providers.configure(config);
+    })
+    .await;
+    let campaign = Campaign::prepare_for(&arena, 2).await;
+    arena.publish("code.yaml", CODE.to_owned()).await;
+    campaign.operator.does(&format!("suppression add {}", Medium::Sms.address(1))).await;
+    // All five come to vote. Two of the shard's three replicas are a quorum for it, and none for the list.
+    sleep(FAULT).await;
+    let status: Value = serde_json::from_str(&campaign.operator.does("cluster status -o json").await).unwrap();
+    let kept = &status["shards"][0]["replicas"].as_array().unwrap()[..2];
+    let kept = status["nodes"].as_array().unwrap().iter().filter(|node| kept.contains(&node["id"]));
+    let kept: Vec<_> = kept.map(|node| format!("http://{}", node["address"].as_str().unwrap())).collect();
+    for node in arena.cluster.nodes_mut().iter_mut().filter(|node| !kept.contains(&node.endpoint())) {
+        node.kill().await.unwrap();
+    }
+    let operator = Caller::to(kept.join(","));
+    let says_why =
+        async || operator.tries("cluster health").await.err().filter(|said| said.contains("only transactional"));
+    eventually("health says why", says_why).await;
+    let [reached, suppressed] = [0, 1].map(campaign::customer);
+    assert_eq!(state_after(&operator, &reached, "code", "code").await, "accepted");
+    assert_eq!(state_after(&operator, &suppressed, "code", "code").await, "failed");
+    assert_eq!(state_after(&operator, &reached, "Sale", "sms").await, "released");
+    assert_eq!(providers.arrivals(Medium::Sms).len(), 1);
+}

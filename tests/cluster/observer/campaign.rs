@@ -1,0 +1,180 @@
+//! One SMS and one mail for each of many recipients, and what the API says about them.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use baton_client::{Answer, Client};
+use baton_wire::pb::v1 as pb;
+use serde_json::{Value, json};
+use tests::caller::Caller;
+use tests::events::{identify, track};
+use tests::waiting::eventually;
+use tokio::time::{sleep, timeout};
+
+use super::opt_outs;
+use super::providers::Providers;
+use crate::arena::Arena;
+
+/// Enough to keep the providers busy through all faults.
+pub(super) const RECIPIENTS: usize = 900;
+
+/// The text of the campaign.
+pub(super) const SALE: &str = "Sale";
+
+/// How long the campaign may take after the last fault.
+const DRAIN_MAX: Duration = Duration::from_mins(2);
+
+const DOCUMENTS: &str = "
+{kind: Channel, id: sms, type: sms, providers: [twilio]}
+---
+{kind: Channel, id: email, type: email, providers: [relay], at_most_once: true}
+---
+{kind: Topic, id: offers, default: subscribed}
+---
+{kind: Template, id: sale, subject: Sale, text: Sale}
+---
+{kind: Template, id: welcome, subject: Welcome, text: Welcome}
+---
+{kind: Journey, id: welcome, category: service, topic: offers, entry: {event: Joined}, steps: [{id: send, message: {channel: email, template: welcome}}]}
+---
+{kind: Journey, id: sms, category: service, topic: offers, entry: {event: Sale}, steps: [{id: send, message: {channel: sms, template: sale}}]}
+---
+{kind: Journey, id: email, category: service, topic: offers, entry: {event: Sale}, steps: [{id: send, message: {channel: email, template: sale}}]}
+";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Medium {
+    Sms,
+    Email,
+}
+
+impl Medium {
+    pub(super) const ALL: [Self; 2] = [Self::Sms, Self::Email];
+
+    /// The id of its channel and of its journey.
+    pub(super) fn id(self) -> &'static str {
+        match self {
+            Self::Sms => "sms",
+            Self::Email => "email",
+        }
+    }
+
+    pub(super) fn address(self, recipient: usize) -> String {
+        match self {
+            Self::Sms => format!("+491511234{recipient:04}"),
+            Self::Email => format!("reader{recipient:04}@example.org"),
+        }
+    }
+
+    /// The inverse of [`address`](Self::address).
+    pub(super) fn recipient(self, address: &str) -> usize {
+        let numbered = match self {
+            Self::Sms => address,
+            Self::Email => address.split_once('@').unwrap().0,
+        };
+        numbered[numbered.len() - 4..].parse().unwrap()
+    }
+}
+
+/// What the API says once all messages on one medium have ended.
+pub(super) struct Account {
+    /// The state of each recipient's message.
+    pub(super) states: BTreeMap<usize, String>,
+    pub(super) sent: usize,
+    pub(super) unknown: usize,
+}
+
+pub(super) struct Campaign {
+    pub(super) operator: Caller,
+    pub(super) client: Client,
+    /// The logs of the nodes, which name their public addresses.
+    pub(super) logs: Vec<PathBuf>,
+}
+
+impl Campaign {
+    /// Publishes the journeys and introduces that many recipients.
+    pub(super) async fn prepare_for(arena: &Arena, recipients: usize) -> Self {
+        arena.publish("campaign.yaml", DOCUMENTS.to_owned()).await;
+        let operator = Caller::to(arena.cluster.endpoints().join(","));
+        let logs = arena.cluster.nodes().iter().map(|node| node.log().to_owned()).collect();
+        let campaign = Self { client: operator.client(), operator, logs };
+        campaign.ingest((0..recipients).map(|recipient| introduce(&customer(recipient), recipient)).collect()).await;
+        campaign
+    }
+
+    /// The same for all recipients. Those who will opt out through a mail get one.
+    pub(super) async fn prepare(arena: &Arena, providers: &Providers) -> Self {
+        let campaign = Self::prepare_for(arena, RECIPIENTS).await;
+        let readers: Vec<_> =
+            opt_outs::plan().filter_map(|(recipient, route)| Some((recipient, route.reader(recipient)?))).collect();
+        let welcome = |(recipient, reader): &(usize, String)| {
+            [introduce(reader, *recipient), track(reader, "joined", "Joined", &json!({}))]
+        };
+        campaign.ingest(readers.iter().flat_map(welcome).collect()).await;
+        eventually("the welcome mails arrive", async || (providers.links().len() == readers.len()).then_some(())).await;
+        campaign
+    }
+
+    /// Recipients enter in the order of their numbers, so their messages go out in about that order.
+    pub(super) async fn launch(&self) {
+        let events: Vec<_> = (0..RECIPIENTS).map(|it| track(&customer(it), "sale", "Sale", &json!({}))).collect();
+        for batch in events.chunks(50) {
+            self.ingest(batch.to_vec()).await;
+        }
+    }
+
+    /// Waits until every message has ended and is counted.
+    pub(super) async fn account(&self, medium: Medium) -> Account {
+        let settled = async {
+            loop {
+                if let Some(account) = self.settled(medium).await {
+                    return account;
+                }
+                sleep(Duration::from_millis(500)).await;
+            }
+        };
+        timeout(DRAIN_MAX, settled).await.unwrap_or_else(|_| panic!("the {medium:?} campaign does not end"))
+    }
+
+    async fn settled(&self, medium: Medium) -> Option<Account> {
+        let stats = self.operator.tries(&format!("journey stats {} -o json", medium.id())).await.ok()?;
+        let stats: Value = serde_json::from_str(&stats).unwrap();
+        let rows = stats["rows"].as_array()?;
+        let count =
+            |name: &str| usize::try_from(rows.iter().filter_map(|row| row[name].as_u64()).sum::<u64>()).unwrap();
+        if count("decided") < RECIPIENTS || count("underway") > 0 {
+            return None;
+        }
+        let journey = medium.id().to_owned();
+        let (mut request, mut states) = (pb::ListMessagesRequest { journey, ..Default::default() }, BTreeMap::new());
+        loop {
+            let page = self.client.ask(request.clone(), async |node, request| node.messages().list(request).await);
+            let page = page.await.ok()?;
+            let recipient = |customer: &str| customer.trim_start_matches("recipient-").parse().unwrap();
+            states.extend(page.messages.into_iter().map(|it| (recipient(&it.customer_id), it.state)));
+            request.page_token = page.next_page_token;
+            if request.page_token.is_empty() {
+                return Some(Account { states, sent: count("sent"), unknown: count("unknown") });
+            }
+        }
+    }
+
+    async fn ingest(&self, events: Vec<pb::Event>) {
+        let answers = self.client.ingest(events).await;
+        assert!(answers.iter().all(is_taken), "{answers:?}");
+    }
+}
+
+pub(super) fn is_taken(answer: &Answer) -> bool {
+    matches!(answer, Answer::Accepted(_) | Answer::Duplicate)
+}
+
+pub(super) fn customer(recipient: usize) -> String {
+    format!("recipient-{recipient}")
+}
+
+fn introduce(customer: &str, recipient: usize) -> pb::Event {
+    let traits = json!({"phone": Medium::Sms.address(recipient), "email": Medium::Email.address(recipient)});
+    identify(customer, "traits", &traits)
+}

@@ -1,0 +1,166 @@
+//! Recipients who opt out shortly before their messages are due, each by another route.
+
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use baton_wire::pb::v1 as pb;
+use futures::future::join_all;
+use ring::hmac;
+use serde_json::json;
+use tests::curl::{curl, public_address};
+use tests::events::track;
+use tokio::time::{Instant, sleep};
+
+use super::campaign::{Campaign, Medium, RECIPIENTS, customer, is_taken};
+use super::providers::{PER_SECOND, PUBLIC_URL, Providers, TWILIO_TOKEN};
+
+/// How often a recipient tries before giving up.
+const TRIES: usize = 8;
+
+/// A recipient opts out when the campaign is so many recipients before them: a few seconds.
+const HEAD_START: usize = 3 * PER_SECOND;
+
+/// By then a campaign that has not come so far never will.
+const CAMPAIGN_MAX: Duration = Duration::from_mins(2);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Route {
+    StopReply,
+    OptOutCommand,
+    SuppressionAdd,
+    SuppressionImport,
+    SubscriptionEvent,
+    OneClick,
+    PreferencePage,
+    Bounce,
+    /// Another customer with the same address complains.
+    ComplaintOfTwin,
+    /// Another customer with the same address unsubscribes.
+    OneClickOfTwin,
+}
+
+/// An opt-out that Baton has acknowledged.
+#[derive(Debug)]
+pub(super) struct OptOut {
+    pub(super) recipient: usize,
+    pub(super) route: Route,
+    pub(super) acknowledged_at: Instant,
+}
+
+impl Route {
+    const ALL: [Self; 10] = [
+        Self::StopReply,
+        Self::OptOutCommand,
+        Self::SuppressionAdd,
+        Self::SuppressionImport,
+        Self::SubscriptionEvent,
+        Self::OneClick,
+        Self::PreferencePage,
+        Self::Bounce,
+        Self::ComplaintOfTwin,
+        Self::OneClickOfTwin,
+    ];
+
+    pub(super) fn covers(self, medium: Medium) -> bool {
+        match self {
+            Self::StopReply | Self::OptOutCommand | Self::SuppressionAdd => medium == Medium::Sms,
+            Self::SuppressionImport | Self::Bounce | Self::ComplaintOfTwin | Self::OneClickOfTwin => {
+                medium == Medium::Email
+            }
+            Self::SubscriptionEvent | Self::OneClick | Self::PreferencePage => true,
+        }
+    }
+
+    /// The customer whose welcome mail this route needs.
+    pub(super) fn reader(self, recipient: usize) -> Option<String> {
+        match self {
+            Self::OneClick | Self::PreferencePage | Self::Bounce => Some(customer(recipient)),
+            Self::ComplaintOfTwin | Self::OneClickOfTwin => Some(format!("twin-{recipient}")),
+            _ => None,
+        }
+    }
+
+    /// Tries once, and returns whether Baton acknowledged it.
+    async fn take(self, recipient: usize, campaign: &Campaign, providers: &Providers, node: usize) -> bool {
+        let (phone, email) = (Medium::Sms.address(recipient), Medium::Email.address(recipient));
+        let command = async |words: String| campaign.operator.tries(&words).await.is_ok();
+        let post = async |path: &str, words: &[&str]| {
+            let url = format!("http://{}{path}", public_address(&campaign.logs[node]));
+            curl(&[&[url.as_str(), "--max-time", "3"], words].concat(), b"").await.status == 200
+        };
+        match self {
+            Self::StopReply => {
+                let (signature, form) = stop_reply(&phone);
+                post("/providers/twilio", &["--header", &signature, "--data", &form]).await
+            }
+            Self::OptOutCommand => command(format!("message opt-out {phone} --stop")).await,
+            Self::SuppressionAdd => command(format!("suppression add {}", phone.replace('+', "00"))).await,
+            Self::SuppressionImport => {
+                let file = tempfile::Builder::new().suffix(".csv").tempfile().unwrap();
+                std::fs::write(&file, format!("Email\n{}\n", email.to_uppercase())).unwrap();
+                command(format!("suppression import {}", file.path().display())).await
+            }
+            Self::SubscriptionEvent => {
+                let statement = json!({"topic": "offers", "status": "unsubscribed"});
+                let event = track(&customer(recipient), "no-more", "Subscription Changed", &statement);
+                campaign.client.ingest(vec![event]).await.iter().all(is_taken)
+            }
+            Self::OneClick | Self::OneClickOfTwin => {
+                post(&providers.links()[&recipient], &["--data", "List-Unsubscribe=One-Click"]).await
+            }
+            Self::PreferencePage => post(&providers.links()[&recipient], &["--data", "wish=all"]).await,
+            Self::Bounce | Self::ComplaintOfTwin => {
+                let (reader, journey) = (self.reader(recipient).unwrap(), "welcome".to_owned());
+                let request = pb::ListMessagesRequest { customer_id: reader.clone(), journey, ..Default::default() };
+                let listed = campaign.client.ask(request, async |node, request| node.messages().list(request).await);
+                let Ok(listed) = listed.await else { return false };
+                let outcome = if self == Self::Bounce { "bounced" } else { "complained" };
+                command(format!("message report {reader} {} {outcome}", listed.messages[0].id)).await
+            }
+        }
+    }
+}
+
+/// The recipients who opt out, and how. The first ones get their messages too soon for that.
+pub(super) fn plan() -> impl Iterator<Item = (usize, Route)> {
+    (100..RECIPIENTS).step_by(10).zip(Route::ALL.into_iter().cycle())
+}
+
+/// Carries out the plan. An opt-out that fails is repeated at the next node.
+pub(super) async fn run(campaign: &Campaign, providers: &Providers) -> Vec<OptOut> {
+    let began = Instant::now();
+    let opt_out = async |(recipient, route): (usize, Route)| {
+        while providers.front() + HEAD_START < recipient && began.elapsed() < CAMPAIGN_MAX {
+            sleep(Duration::from_millis(100)).await;
+        }
+        for attempt in recipient..recipient + TRIES {
+            if route.take(recipient, campaign, providers, attempt % campaign.logs.len()).await {
+                return Some(OptOut { recipient, route, acknowledged_at: Instant::now() });
+            }
+            sleep(Duration::from_secs(1)).await;
+        }
+        None
+    };
+    join_all(plan().map(opt_out)).await.into_iter().flatten().collect()
+}
+
+/// Describes the routes that never worked, and so prove nothing.
+pub(super) fn untried(opt_outs: &[OptOut]) -> Vec<String> {
+    let untried = Route::ALL.into_iter().filter(|route| opt_outs.iter().all(|it| it.route != *route));
+    untried.map(|route| format!("no opt-out by {route:?} was acknowledged")).collect()
+}
+
+/// The signature header and the form of Twilio's webhook.
+fn stop_reply(phone: &str) -> (String, String) {
+    let id = format!("SM{}", &phone[1..]);
+    let fields =
+        [("Body", "STOP"), ("From", phone), ("MessageSid", &id), ("SmsStatus", "received"), ("To", "+15017250604")];
+    let signed =
+        fields.iter().fold(format!("{PUBLIC_URL}/providers/twilio"), |signed, (name, value)| signed + name + value);
+    let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, TWILIO_TOKEN.as_bytes());
+    let signature = BASE64_STANDARD.encode(hmac::sign(&key, signed.as_bytes()));
+    (
+        format!("x-twilio-signature: {signature}"),
+        form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish(),
+    )
+}

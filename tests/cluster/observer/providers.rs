@@ -1,0 +1,134 @@
+//! A slow, rate-limited SMS provider without idempotency keys, and a mail server. Both note when each message arrives.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use baton_channels::sink::{MailSink, Receipts};
+use baton_local_cluster::Config;
+use serde_json::json;
+use tests::stand_in::{Asked, StandIn, Told};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+use toml::Table;
+
+use super::campaign::{Medium, SALE};
+
+pub(super) const PUBLIC_URL: &str = "https://news.shop.example";
+pub(super) const TWILIO_TOKEN: &str = "twilio-secret";
+
+/// The limits that the nodes have for both providers.
+pub(super) const PER_SECOND: usize = 20;
+pub(super) const IN_FLIGHT_MAX: usize = 4;
+
+/// The SMS provider answers 429 above this rate.
+const PER_SECOND_TAKEN: usize = PER_SECOND * 3 / 2;
+
+/// A message of the campaign that a provider has taken.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Arrival {
+    pub(super) recipient: usize,
+    pub(super) at: Instant,
+}
+
+#[derive(Default)]
+struct Log {
+    arrivals: BTreeMap<Medium, Vec<Arrival>>,
+    /// The path of the unsubscribe link in each recipient's welcome mail.
+    links: BTreeMap<usize, String>,
+    /// The SMS requests of the last second.
+    recent: VecDeque<Instant>,
+}
+
+pub(super) struct Providers {
+    sms: StandIn,
+    mail: MailSink,
+    log: Arc<Mutex<Log>>,
+    _watcher: JoinSet<()>,
+}
+
+impl Providers {
+    pub(super) async fn start() -> Self {
+        Self::answering_after(Duration::from_millis(300)).await
+    }
+
+    pub(super) async fn answering_after(latency: Duration) -> Self {
+        let log = Arc::<Mutex<Log>>::default();
+        let shared = Arc::clone(&log);
+        let sms = StandIn::start(move |asked| Told { after: latency, ..take_sms(&mut shared.lock().unwrap(), &asked) });
+        let mail = MailSink::start(SocketAddr::from(([127, 0, 0, 1], 0))).await.unwrap();
+        let mut watcher = JoinSet::new();
+        watcher.spawn(watch_mail(mail.receipts().clone(), Arc::clone(&log)));
+        Self { sms: sms.await, mail, log, _watcher: watcher }
+    }
+
+    pub(super) fn configure(&self, config: &mut Config) {
+        let limits = format!("per_second = {PER_SECOND}, in_flight_max = {IN_FLIGHT_MAX}, timeout_seconds = 60");
+        let (origin, port) = (self.sms.origin(), self.mail.address().port());
+        let mut more: Table = format!(
+            "public = {{listen = '127.0.0.1:0', url = '{PUBLIC_URL}'}}\n\
+             twilio = {{type = 'http', recipe = 'twilio', endpoint = '{origin}', account = 'AC1', token = '{TWILIO_TOKEN}', from = '+15017250604', {limits}}}\n\
+             relay = {{type = 'smtp', host = '127.0.0.1', port = {port}, security = 'plaintext', from = 'shop@shop.example', {limits}}}"
+        )
+        .parse()
+        .unwrap();
+        let settings = &mut config.every_node.settings;
+        settings.extend(more.remove_entry("public"));
+        settings["delivery"]["providers"].as_table_mut().unwrap().extend(more);
+    }
+
+    pub(super) fn arrivals(&self, medium: Medium) -> Vec<Arrival> {
+        self.log.lock().unwrap().arrivals.get(&medium).cloned().unwrap_or_default()
+    }
+
+    /// The highest recipient who has got a message.
+    pub(super) fn front(&self) -> usize {
+        self.log.lock().unwrap().arrivals.values().flatten().map(|arrival| arrival.recipient).max().unwrap_or(0)
+    }
+
+    pub(super) fn links(&self) -> BTreeMap<usize, String> {
+        self.log.lock().unwrap().links.clone()
+    }
+}
+
+fn take_sms(log: &mut Log, asked: &Asked) -> Told {
+    let at = Instant::now();
+    log.recent.retain(|earlier| at - *earlier < Duration::from_secs(1));
+    if log.recent.len() >= PER_SECOND_TAKEN {
+        return Told { status: 429, body: json!({"code": 20429}).to_string(), ..Told::default() };
+    }
+    log.recent.push_back(at);
+    let form: BTreeMap<_, _> = form_urlencoded::parse(&asked.body).collect();
+    let arrivals = log.arrivals.entry(Medium::Sms).or_default();
+    // The other messages confirm a STOP.
+    if form["Body"] == SALE {
+        arrivals.push(Arrival { recipient: Medium::Sms.recipient(&form["To"]), at });
+    }
+    Told { status: 201, body: json!({"sid": format!("SM{}", arrivals.len())}).to_string(), ..Told::default() }
+}
+
+/// The mail server keeps no times, so this notes when each mail is first seen.
+async fn watch_mail(receipts: Receipts, log: Arc<Mutex<Log>>) {
+    let (mut seen, mut total) = (BTreeMap::new(), 0);
+    loop {
+        sleep(Duration::from_millis(20)).await;
+        let (at, before) = (Instant::now(), std::mem::replace(&mut total, receipts.attempts()));
+        for send in if total > before { receipts.send_ids() } else { Vec::new() } {
+            let receipt = receipts.get(send).unwrap();
+            for _ in seen.insert(send, receipt.attempts).unwrap_or(0)..receipt.attempts {
+                let mail = String::from_utf8_lossy(receipt.body.as_ref().unwrap());
+                let header = |name: &str| mail.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim();
+                let (recipient, mut log) = (Medium::Email.recipient(header("To:")), log.lock().unwrap());
+                if header("Subject:") == SALE {
+                    log.arrivals.entry(Medium::Email).or_default().push(Arrival { recipient, at });
+                } else {
+                    log.links.insert(
+                        recipient,
+                        header("List-Unsubscribe:").trim_matches(['<', '>']).replace(PUBLIC_URL, ""),
+                    );
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The promises about messages, checked against what one provider received.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::campaign::{Account, Medium, RECIPIENTS};
+use super::opt_outs::{self, OptOut};
+use super::providers::{Arrival, IN_FLIGHT_MAX};
+
+/// No attempt is admitted later than this after an opt-out was acknowledged.
+const OPT_OUT_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// A provider sees when a request arrives, not when it was admitted. This much may lie between the two.
+const TRANSIT_MAX: Duration = Duration::from_millis(500);
+
+/// What was done to the cluster.
+pub(super) struct Faults {
+    /// How often a node was lost without notice.
+    pub(super) crashes: usize,
+    /// When a node was suspended.
+    pub(super) pause: Range<Instant>,
+}
+
+impl Faults {
+    /// The latest time at which a request may arrive that was admitted by `admitted`. A suspended node finishes its requests afterwards.
+    fn arrival_max(&self, admitted: Instant, arrived: Instant) -> Instant {
+        let was_suspended = (admitted..arrived).contains(&self.pause.end) && self.pause.start < admitted + TRANSIT_MAX;
+        (if was_suspended { self.pause.end } else { admitted }) + TRANSIT_MAX
+    }
+}
+
+/// Describes each promise that was broken.
+pub(super) fn judge(
+    medium: Medium,
+    arrivals: &[Arrival],
+    account: &Account,
+    opt_outs: &[OptOut],
+    faults: &Faults,
+) -> Vec<String> {
+    let Account { states, sent, unknown } = account;
+    let received: BTreeSet<usize> = arrivals.iter().map(|arrival| arrival.recipient).collect();
+    let in_state = |state: &str| {
+        states.iter().filter(|(_, it)| *it == state).map(|(recipient, _)| *recipient).collect::<BTreeSet<_>>()
+    };
+    let (accepted, listed_unknown) = (in_state("accepted"), in_state("unknown"));
+    // An opt-out may hold although its acknowledgement was lost.
+    let opting: BTreeSet<usize> =
+        opt_outs::plan().filter(|(_, route)| route.covers(medium)).map(|(it, _)| it).collect();
+    let is_explained = |it: &usize| listed_unknown.contains(it) || (opting.contains(it) && !accepted.contains(it));
+    let lost: Vec<_> = (0..RECIPIENTS).filter(|it| !received.contains(it) && !is_explained(it)).collect();
+    let unlisted: Vec<_> =
+        received.iter().filter(|it| !accepted.contains(it) && !listed_unknown.contains(it)).collect();
+    let is_ignored = |opt_out: &&OptOut| {
+        let is_late = |at| at > faults.arrival_max(opt_out.acknowledged_at + OPT_OUT_DELAY_MAX, at);
+        opt_out.route.covers(medium) && arrivals.iter().any(|it| it.recipient == opt_out.recipient && is_late(it.at))
+    };
+    let ignored: Vec<_> = opt_outs.iter().filter(is_ignored).map(|it| (it.recipient, it.route)).collect();
+    let (stopped, unknown_max) = (opting.difference(&received).count(), IN_FLIGHT_MAX * faults.crashes);
+    let (count, unknowns) = (received.len(), listed_unknown.len());
+    println!(
+        "{medium:?}: {count} received, {sent} sent, {unknown} unknown; opt-outs stopped {stopped} of {}",
+        opting.len()
+    );
+    let checks = [
+        (arrivals.len() == count, format!("{} messages arrived twice", arrivals.len() - count)),
+        (lost.is_empty(), format!("missing but not listed as unknown: {lost:?}")),
+        (unlisted.is_empty(), format!("received but listed as not sent: {unlisted:?}")),
+        (unknowns <= unknown_max, format!("{unknowns} messages are unknown, and at most {unknown_max} were in flight")),
+        (ignored.is_empty(), format!("sent after an opt-out: {ignored:?}")),
+        ((*sent..=sent + unknown).contains(&count), format!("{count} received, but {sent} sent and {unknown} unknown")),
+        (stopped > opting.len() / 2, format!("only {stopped} opt-outs came before their message")),
+        (
+            arrivals.last().is_some_and(|last| last.at > faults.pause.end),
+            "the campaign ended before the faults".to_owned(),
+        ),
+    ];
+    checks.into_iter().filter(|(holds, _)| !holds).map(|(_, violation)| format!("{medium:?}: {violation}")).collect()
+}
