@@ -14,6 +14,7 @@ mod screening;
 mod writing;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use baton_consensus::group::Group;
 use baton_governance::destination;
@@ -52,6 +53,8 @@ pub(crate) struct SuppressionList {
     /// The replica here, once it runs.
     group: watch::Sender<Option<Group>>,
     freshness: watch::Sender<Freshness>,
+    /// What the leaders of the system group and of the list last said of themselves.
+    leader_lacks_quorum: [AtomicBool; 2],
     writes: Queue<Write>,
     notices: Queue<Notice>,
 }
@@ -142,8 +145,8 @@ impl SuppressionList {
         clock: Arc<dyn Clock>,
         default_country: Option<String>,
     ) -> Arc<Self> {
-        let (group, freshness, writes, notices) = Default::default();
-        Arc::new(Self { system, peers, clock, default_country, group, freshness, writes, notices })
+        let (group, freshness, leader_lacks_quorum, writes, notices) = Default::default();
+        Arc::new(Self { system, peers, clock, default_country, group, freshness, leader_lacks_quorum, writes, notices })
     }
 
     /// Whether the cluster has the list, or is about to found it.

@@ -4,6 +4,7 @@
 //! was acknowledged before it *asked*. Heartbeats could not tell that: after a pause or on a congested link, old ones arrive late.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use baton_consensus::group::Group;
@@ -154,8 +155,12 @@ impl SuppressionList {
             return Confirmation::default();
         };
         let is_current = self.allows(Category::Marketing);
-        let unconfirmed = Confirmation { has_quorum: group.has_quorum(), is_current, ..Confirmation::default() };
-        if !leads(&group) || !matches!(timeout(STEP_MAX, group.linearizable()).await, Ok(Ok(()))) {
+        let unconfirmed =
+            Confirmation { has_quorum: self.has_quorum(&group, of_list), is_current, ..Confirmation::default() };
+        if !leads(&group)
+            || !unconfirmed.has_quorum
+            || !matches!(timeout(STEP_MAX, group.linearizable()).await, Ok(Ok(())))
+        {
             return unconfirmed;
         }
         let index = *group.applied().borrow();
@@ -169,13 +174,15 @@ impl SuppressionList {
 
     async fn confirm_copy(&self, group: &Group, of_list: bool) -> Standing {
         let asked_at = Instant::now();
-        let answer = match Leader::of(group) {
-            Leader::Here => Some(self.confirmation(of_list).await),
-            Leader::At(address) => {
-                confirm(&self.peers, &address, of_list, STEP_MAX).await.unwrap_or(Some(Confirmation::default()))
-            }
-            Leader::Unknown => Some(Confirmation::default()),
+        let (answer, is_of_leader) = match Leader::of(group) {
+            Leader::Here => (Some(self.confirmation(of_list).await), false),
+            Leader::At(address) => confirm(&self.peers, &address, of_list, STEP_MAX)
+                .await
+                .map_or((Some(Confirmation::default()), false), |answer| (answer, true)),
+            Leader::Unknown => (Some(Confirmation::default()), false),
         };
+        let lacks_quorum = is_of_leader && answer.as_ref().is_some_and(|answer| !answer.has_quorum);
+        self.leader_lacks_quorum[usize::from(of_list)].store(lacks_quorum, Ordering::Relaxed);
         let as_of = match answer {
             Some(Confirmation { index: None, .. }) if self.is_leader_heard(group, of_list).await => None,
             Some(Confirmation { index: None, .. }) if self.was_whole(group) => return Standing::WithoutQuorum,
@@ -222,9 +229,14 @@ impl SuppressionList {
             && of_leader == digest(topology.format(), &topology.kill_switches, topology.list_group.as_ref())
     }
 
+    /// A leader that has lost its quorum still sends heartbeats, so its own word counts.
+    fn has_quorum(&self, group: &Group, of_list: bool) -> bool {
+        group.has_quorum() && !self.leader_lacks_quorum[usize::from(of_list)].load(Ordering::Relaxed)
+    }
+
     /// Whether this node, or any that it reaches, hears a leader of the group.
     async fn is_leader_heard(&self, group: &Group, of_list: bool) -> bool {
-        if group.has_quorum() {
+        if self.has_quorum(group, of_list) {
             return true;
         }
         let topology = self.system.topology();
