@@ -15,6 +15,9 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{ProviderCourier, Served};
 use crate::delivery::{Permit, Wait};
 
+/// How long a slot that has become free waits for others.
+const GATHER_MAX: Duration = Duration::from_millis(5);
+
 /// The right to make one request. Dropping it frees the provider's slot.
 pub struct Slot {
     courier: Arc<ProviderCourier>,
@@ -49,10 +52,7 @@ impl ProviderCourier {
             let mut ended = pin!(self.ended.notified());
             ended.as_mut().enable();
             let wait = match self.enter(&order, route) {
-                Ok(slot) => {
-                    let more = std::iter::from_fn(|| self.enter(&order, route).ok());
-                    return std::iter::once(slot).chain(more).take(wanted).collect();
-                }
+                Ok(slot) => return self.gather(slot, &order, route, wanted).await,
                 Err(Wait::Busy) => None,
                 Err(Wait::Throttled(until)) => Some(Instant::now() + until.since(self.clock.machine_now())),
                 Err(Wait::AllBroken(_)) => return Vec::new(),
@@ -63,6 +63,23 @@ impl ProviderCourier {
             // An attempt that ends may have returned its token, or opened the breaker.
             let _ = timeout_at(wait.unwrap_or(deadline), ended).await;
         }
+    }
+
+    /// Adds more slots to the first, up to `wanted`. If the provider is busy, waits briefly until half of its slots are together: their
+    /// permits then share one commit, where single slots would cost a commit each.
+    async fn gather(self: &Arc<Self>, first: Slot, order: &[usize], route: &Route, wanted: usize) -> Vec<Slot> {
+        let enough = first.permit.map_or(0, |permit| self.gates().of(permit.provider).in_flight_max() as usize / 2);
+        let (mut slots, deadline) = (vec![first], Instant::now() + GATHER_MAX);
+        while slots.len() < wanted {
+            let mut ended = pin!(self.ended.notified());
+            ended.as_mut().enable();
+            match self.enter(order, route) {
+                Ok(slot) => slots.push(slot),
+                Err(Wait::Busy) if slots.len() < enough && timeout_at(deadline, ended).await.is_ok() => {}
+                Err(_) => break,
+            }
+        }
+        slots
     }
 
     fn line(&self, provider: usize, route: &Route) -> &Semaphore {

@@ -136,6 +136,11 @@ impl Gate {
         self.breaker.is_open()
     }
 
+    /// How many slots it has.
+    pub fn in_flight_max(&self) -> u32 {
+        self.in_flight_max
+    }
+
     /// Whether every slot is taken.
     pub fn is_busy(&self) -> bool {
         self.in_flight >= self.in_flight_max
