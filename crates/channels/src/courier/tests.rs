@@ -128,7 +128,7 @@ async fn mails_that_a_relay_does_not_let_us_send_go_out_through_the_next_one() {
     let sink = MailSink::start(LOOPBACK).await.unwrap();
     let no_login = relay(&["220 hi", "250 relay", "530 5.7.0 Authentication required"]).await;
     let no_relaying = relay(&["220 hi", "250 relay", "250 ok", "554 5.7.1 Relay access denied"]).await;
-    for refusing in [no_login, no_relaying] {
+    for (refusing, outcomes) in [(no_login, &["our_fault"][..]), (no_relaying, &["retry", "retry"])] {
         let relays = [("first", refusing), ("second", sink.address())].map(|(name, address)| {
             let provider = SmtpProvider::new(SmtpConfig { name: name.to_owned(), ..smtp(address) }).unwrap();
             ProviderConfig {
@@ -139,7 +139,7 @@ async fn mails_that_a_relay_does_not_let_us_send_go_out_through_the_next_one() {
             }
         });
         let courier = courier(&Skipping::start(), relays, &["first", "second"]).unwrap();
-        for expected in [("first", "our_fault"), ("second", "accepted")] {
+        for expected in outcomes.iter().map(|outcome| ("first", *outcome)).chain([("second", "accepted")]) {
             let attempted = courier.attempt(&email(), &[], testing::email(1, 1)).await;
             let got = (attempted.provider.as_deref().unwrap_or_default(), attempted.outcome.name());
             assert_eq!(got, expected, "{attempted:?}");

@@ -130,5 +130,5 @@ fn a_trusted_country_stays_for_a_phone_number_that_comes_later() {
     bench.takes(false, r#"{"traits": {"country": "DE"}}"#);
     bench.takes(true, r#"{"traits": {"country": "FR"}}"#);
     bench.takes(false, r#"{"traits": {"phone": "0151 1234567"}}"#);
-    assert_eq!(bench.profile().country_traits().get("country").and_then(baton_model::value::Value::as_str), Some("DE"));
+    assert_eq!(bench.profile().country_traits().get("country").and_then(Value::as_str), Some("DE"));
 }
