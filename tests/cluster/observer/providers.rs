@@ -75,6 +75,8 @@ impl Providers {
         .unwrap();
         let settings = &mut config.every_node.settings;
         settings.extend(more.remove_entry("public"));
+        // So many recipients complain that the channel would pause.
+        settings["delivery"].as_table_mut().unwrap().insert("complaints_percent_max".to_owned(), 100.0.into());
         settings["delivery"]["providers"].as_table_mut().unwrap().extend(more);
     }
 
