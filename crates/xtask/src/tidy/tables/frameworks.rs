@@ -43,7 +43,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["serde-saphyr"],                                         &["baton-journey", "baton-importer", "baton-ctl"]),
     row(&["chrono", "cronexpr", "rrule"],                          &["baton-journey"]),
     row(&["html5gum", "mrml"],                                     &["baton-content"]),
-    row(&["csv"],                                                  &["baton-ctl"]),
+    row(&["age", "csv"],                                           &["baton-ctl"]),
     row(&["prometheus-client", "tracing-subscriber"],              &["baton-telemetry"]),
     // Chance enters through the real ports; a client invents the ids of the messages it sends, and jitters.
     row(&["rand", "uuid"],                                         &["baton-client", "baton-node", "baton-ctl", "baton", "baton-testkit"]),
