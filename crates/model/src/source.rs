@@ -6,8 +6,9 @@ use std::ops::AddAssign;
 
 use bytes::Bytes;
 use jiff::Timestamp;
+use xxhash_rust::xxh3::xxh3_64;
 
-use crate::ids::DefinitionsVersion;
+use crate::ids::{DefinitionsVersion, ShardId};
 use crate::redaction::Masked;
 use crate::text_id::{CustomerId, SourceId};
 
@@ -111,6 +112,14 @@ pub struct PartitionId {
     pub topic: String,
     /// From 0.
     pub number: u32,
+}
+
+impl PartitionId {
+    /// The shard that keeps its offset. Rows lie where this says, so it never changes.
+    pub fn shard(&self, shard_count: u32) -> ShardId {
+        let first = xxh3_64(format!("{}/{}", self.source, self.topic).as_bytes()) >> 32;
+        ShardId(u32::try_from((first + u64::from(self.number)) % u64::from(shard_count)).unwrap_or(0))
+    }
 }
 
 /// How far a partition is read.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::ids::{Epoch, ShardId};
+use baton_model::ids::Epoch;
 use baton_model::source::{Loss, PartitionId};
 use baton_model::text_id::SourceId;
 use baton_ports::broker::Broker;
@@ -15,7 +15,6 @@ use jiff::SignedDuration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::Sources;
 use super::reader::Reader;
@@ -28,12 +27,6 @@ const ASK_EVERY: Duration = Duration::from_secs(3);
 
 /// For how long lost records raise an alarm.
 const LOSS_TOLD_FOR: SignedDuration = SignedDuration::from_hours(24);
-
-/// The shard that keeps the offset of a partition. Rows lie where this says, so it never changes.
-fn shard_of(partition: &PartitionId, shard_count: u32) -> ShardId {
-    let first = xxh3_64(format!("{}/{}", partition.source, partition.topic).as_bytes()) >> 32;
-    ShardId(u32::try_from((first + u64::from(partition.number)) % u64::from(shard_count)).unwrap_or(0))
-}
 
 impl Sources {
     /// Reads the topics of the published sources, and keeps their metrics, until the node stops.
@@ -143,7 +136,7 @@ impl TopicReading {
             let mut before = std::mem::take(&mut readers);
             for number in 0..now {
                 let id = PartitionId { source: self.source.clone(), topic: self.topic.path(), number };
-                let Some(served) = gateway.shards.get(shard_of(&id, gateway.shard_count)) else { continue };
+                let Some(served) = gateway.shards.get(id.shard(gateway.shard_count)) else { continue };
                 let status = served.handle.status();
                 if !status.leading {
                     continue;
@@ -178,7 +171,7 @@ mod tests {
     fn partitions_go_round_the_shards_from_one_that_never_changes() {
         let id =
             |number| PartitionId { source: SourceId::new("orders").unwrap(), topic: "shop/orders".to_owned(), number };
-        let shards: Vec<u32> = (0..5).map(|number| shard_of(&id(number), 4).0).collect();
+        let shards: Vec<u32> = (0..5).map(|number| id(number).shard(4).0).collect();
         assert_eq!(shards, [0, 1, 2, 3, 0]);
     }
 }
