@@ -1,5 +1,10 @@
 //! Backups of a node in one folder: each is whole by itself, the next one reads only what has changed, and damage has a name.
 
+mod choice;
+mod encryption;
+mod keys;
+mod shard_count;
+
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -133,6 +138,13 @@ async fn run(node: &Node, words: &[&str]) -> (i32, Value) {
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     let answer = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{words:?}: {said}"));
     (output.status.code().unwrap(), answer)
+}
+
+/// The error of a command that must fail.
+async fn refusal(node: &Node, words: &[&str]) -> String {
+    let output = node.command(words).await;
+    assert!(!output.status.success(), "{words:?} succeeded");
+    String::from_utf8(output.stderr).unwrap()
 }
 
 fn place(backup: &Value) -> PathBuf {

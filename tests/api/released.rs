@@ -52,6 +52,16 @@ fn by_id(list: &Value, attempts: &mut usize) -> Value {
     messages.into()
 }
 
+/// Approvals regardless of their shards, by which they are listed.
+fn approvals(list: &Value) -> Vec<Value> {
+    let mut approvals = list["approvals"].as_array().unwrap().clone();
+    for approval in &mut approvals {
+        approval.as_object_mut().unwrap().remove("shard");
+    }
+    approvals.sort_by_key(|approval| approval["id"].to_string());
+    approvals
+}
+
 /// Whether all that a release said is there, with the same values. Sentences for people may say more.
 fn includes(now: &Value, then: &Value) -> bool {
     match (now, then) {
@@ -131,7 +141,7 @@ async fn check_answers(node: &Node, answers: &Value) {
     check_figures(node, answers).await;
     check_opt_outs(node, &answers["opt_outs"]).await;
     assert!(attempts >= 40, "only {attempts} attempts are known");
-    assert_eq!(ask(&["approval", "list"]).await, answers["approvals"]);
+    assert_eq!(approvals(&ask(&["approval", "list"]).await), approvals(&answers["approvals"]));
     assert_eq!(ask(&["list"]).await, answers["documents"]);
 }
 
@@ -150,9 +160,16 @@ async fn the_data_of_a_release_opens_whole() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_of_a_release_is_restored_whole() {
-    for format in FORMATS {
+    for (format, shard_count) in
+        FORMATS.into_iter().flat_map(|format| [None, Some(2), Some(5)].map(|count| (format, count)))
+    {
         let (released, folder) = (unpacked(format), Node::folder());
-        std::fs::copy(released.path().join("node.toml"), folder.path().join("node.toml")).unwrap();
+        let mut config: toml::Table =
+            std::fs::read_to_string(released.path().join("node.toml")).unwrap().parse().unwrap();
+        if let Some(count) = shard_count {
+            config["cluster"]["shard_count"] = count.into();
+        }
+        std::fs::write(folder.path().join("node.toml"), config.to_string()).unwrap();
         let node = Node::open(folder).await;
         let backup = released.path().join("backup");
         let restored = node.command(&["cluster", "restore", "--by", "tests", backup.to_str().unwrap()]).await;

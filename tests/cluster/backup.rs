@@ -157,6 +157,7 @@ async fn restore_parts(client: &Client, backup: &Path, documents: bool) {
                 as_of: Some(as_of),
                 rows: rows.to_vec().into(),
                 by: "a test".to_owned(),
+                ..Default::default()
             };
             let restore = async |node: baton_client::Node, request| node.backups().restore_piece(request).await;
             client.ask(piece, restore).await.unwrap();

@@ -1,5 +1,7 @@
 //! A real S3-compatible server, SeaweedFS from conda-forge, with TLS: a backup gets there, comes back, and is not taken for more than it is.
 
+mod strict_proxy;
+
 use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
@@ -73,6 +75,7 @@ pub(crate) async fn a_backup_in_a_bucket_comes_back_whole() -> Result<String, Sk
     let verified = server.answer(&node, &["backup", "verify", "s3://shop/baton"], 7).await;
     assert!(verified["damaged"][0].as_str().unwrap().starts_with(&format!("{damaged} is damaged")), "{verified}");
 
+    server.behind_a_strict_proxy(&node).await;
     server.refuse(&node).await;
     assert!(!node.log().contains(SECRET) && !another.log().contains(SECRET));
     Ok(format!("{largest}, {} bytes, went there and came back", bytes.unwrap_or_default()))
@@ -118,6 +121,8 @@ struct S3Server {
     folder: TempDir,
     endpoint: String,
     filer: u16,
+    /// The port of the S3 API without TLS.
+    plain: u16,
     _process: Child,
 }
 
@@ -135,7 +140,7 @@ impl S3Server {
         fs::create_dir_all(folder.path().join(".aws")).unwrap();
         let mut free = PORTS.filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
         let mut port = || free.next().unwrap();
-        let (master, master_grpc, filer, https) = (port(), port(), port(), port());
+        let (master, master_grpc, filer, https, plain) = (port(), port(), port(), port(), port());
         let ports = [
             ("master.port", master),
             ("master.port.grpc", master_grpc),
@@ -144,7 +149,7 @@ impl S3Server {
             ("filer.port.grpc", port()),
             ("volume.port", port()),
             ("volume.port.grpc", port()),
-            ("s3.port", port()),
+            ("s3.port", plain),
             ("s3.port.grpc", port()),
             ("s3.port.iceberg", 0),
         ];
@@ -155,7 +160,7 @@ impl S3Server {
         command.args(ports.map(|(name, port)| format!("-{name}={port}"))).current_dir(folder.path());
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
         let endpoint = format!("https://127.0.0.1:{https}");
-        let server = Self { endpoint, filer, _process: command.spawn().unwrap(), folder };
+        let server = Self { endpoint, filer, plain, _process: command.spawn().unwrap(), folder };
         server.profile("baton", SECRET);
         eventually("the bucket is made", async || {
             let master = format!("-master=127.0.0.1:{master}.{master_grpc}");
@@ -227,6 +232,21 @@ impl S3Server {
         fs::write(&file, &bytes).unwrap();
         let form = format!("file=@{}", file.display());
         assert!(curl(&["--output", "/dev/null", "--form", &form]).status().await.unwrap().success());
+    }
+
+    /// With Object Lock the error names the setting, and with it everything works; `--keep` needs no bulk delete.
+    async fn behind_a_strict_proxy(&self, node: &Node) {
+        let (endpoint, _proxy) = strict_proxy::start(self.plain).await;
+        let words = ["backup", "s3://shop/locked", "--keep", "1", "--s3-endpoint", &endpoint];
+        let said = String::from_utf8(self.run(node, &words).await.stderr).unwrap();
+        assert!(said.contains("try: set `AWS_CHECKSUM_ALGORITHM=sha256`"), "{said}");
+        for _ in 0..2 {
+            let output = self.command(node, &words).env("AWS_CHECKSUM_ALGORITHM", "sha256").output().await.unwrap();
+            assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        }
+        let listed = self.answer(node, &["backup", "list", "s3://shop/locked"], 0).await;
+        assert_eq!(listed["backups"].as_array().unwrap().len(), 1, "{listed}");
+        self.answer(node, &["backup", "verify", "s3://shop/locked"], 0).await;
     }
 
     /// Who may not, or is nobody, hears so at once.

@@ -1,10 +1,11 @@
-//! A backup: a file for each shard, one for the documents, and a manifest, which is written last.
+//! A backup: a file for each shard, one for the documents, one for the keys, and a manifest, which is written last.
 //!
 //! * [`Address`] is what people write, [`Place`] what it leads to: a folder, or a bucket of an S3-compatible server.
 //! * [`Manifest`] has the SHA-256 of every file, so that damage is found. Without it there is no backup.
 //! * [`series`] is many backups in one place, each in a folder named by its time. Each is whole by itself.
 
 mod address;
+mod encryption;
 mod manifest;
 mod part_file;
 mod place;
@@ -14,6 +15,7 @@ pub(crate) mod series;
 mod storage_failure;
 
 pub(crate) use address::Address;
+pub(crate) use encryption::{Identities, IdentityOption, RecipientOptions, Recipients};
 pub(crate) use manifest::{Manifest, Part};
 pub(crate) use part_file::{PartReader, PartWriter};
 pub(crate) use place::Place;

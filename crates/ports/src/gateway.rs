@@ -27,7 +27,7 @@ mod templates;
 
 pub use access::{Access, AccessReport, CloseRequest, Closing, IssuedKey, NewKey, OpenCaller};
 pub use approvals::{ApprovalAnswer, ApprovalFilter, ApprovalPage, ApprovalView, Approvals};
-pub use backups::{Backups, Gate, Part, PartRows, Piece};
+pub use backups::{Backups, Gate, Part, PartRows, Piece, PieceOrigin, RestoredPiece};
 pub use catalogs::{Catalogs, ItemChange, ItemPage, Uploaded};
 pub use cluster::{
     CheckReport, Cluster, ClusterError, ClusterSettings, ClusterView, CountedWarning, DiagnosticFile, FailingProvider,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
-use baton_ports::gateway::{Backups, Gate, Part, Piece};
+use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId, Slot};
+use baton_ports::gateway::{Backups, Gate, Part, Piece, PieceOrigin, RestoredPiece};
 use baton_ports::routing::Route;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
@@ -56,8 +56,12 @@ impl pb::backup_service_server::BackupService for BackupService {
             match self.route(part(request.get_ref().shard), deadline).await? {
                 Route::Here => {
                     let piece = piece(request.into_inner())?;
-                    deadline.bound(self.backups.restore_piece(piece)).await??;
-                    Ok(pb::RestorePieceResponse {})
+                    let RestoredPiece { other_shards, keys } =
+                        deadline.bound(self.backups.restore_piece(piece)).await??;
+                    Ok(pb::RestorePieceResponse {
+                        other_shards: other_shards.into_iter().map(|shard| shard.0).collect(),
+                        keys: keys.into_iter().map(|(old, new)| (old.to_string(), new.to_string())).collect(),
+                    })
                 }
                 Route::Peer(node) => {
                     let there = method!(BackupServiceClient::restore_piece);
@@ -109,6 +113,7 @@ impl BackupService {
     async fn read_here(&self, request: pb::ReadPartRequest, deadline: Deadline) -> Result<Pieces, Failure> {
         let part = match part(request.shard) {
             Part::Shard(shard) if request.offsets => Part::Offsets(shard),
+            Part::Documents if request.keys => Part::Keys,
             part => part,
         };
         let rows = deadline.bound(self.backups.read_part(part, request.survivors)).await??;
@@ -127,12 +132,17 @@ fn part(shard: Option<u32>) -> Part {
 }
 
 fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
-    let pb::RestorePieceRequest { backup, shard, as_of, rows, by } = request;
+    let pb::RestorePieceRequest { backup, shard, as_of, rows, by, origin, keys, excluded_keys } = request;
     if backup.is_empty() {
         return Err(wrong("backup", "is missing: write the id of the backup"));
     }
     let as_of = as_of.ok_or_else(|| wrong("as_of", "is missing: write that of the part"))?;
-    Ok(Piece { backup, part: part(shard), as_of: as_of_from_pb(as_of)?, rows, by: who(by)? })
+    if origin.is_some_and(|origin| origin.shard >= origin.shard_count || origin.shard_count > Slot::COUNT.into()) {
+        return Err(wrong("origin", format!("is invalid: expected shard < shard_count <= {}", Slot::COUNT)));
+    }
+    let origin = origin.map(|origin| PieceOrigin { shard: ShardId(origin.shard), shard_count: origin.shard_count });
+    let part = if keys && shard.is_none() { Part::Keys } else { part(shard) };
+    Ok(Piece { backup, part, as_of: as_of_from_pb(as_of)?, rows, by: who(by)?, origin, excluded_keys })
 }
 
 fn as_of_to_pb(gate: &Gate) -> pb::AsOf {

@@ -19,6 +19,7 @@
 //! 0x36  u16        part …                              figures of journeys: their journal, and the pages that it is folded into
 //! 0x37  u16        customer                            a customer who has a dead letter or is parked
 //! 0x38  u16                                            the backup of which the shard's rows are, if it was restored
+//! 0x38  u16        shard piece                         a piece of that backup whose totals were added, if it had another shard count
 //! 0x39  u16                                            how far customers have looked at newly published documents
 //! 0x3a  u16                                            how far addresses are indexed
 //! 0x3b  u16        source 0x00 topic 0x00 partition    how far a partition is read
@@ -47,6 +48,8 @@
 //!
 //! Numbers are big endian, instants biased, so that bytes sort as they mean. A customer id holds no control character, so
 //! the 0x00 after it ends it. Each value begins with its format version.
+//!
+//! A backup holds kinds 0x10 to 0x37 and 0x3b of a shard. Each of them needs a rule in [`resharding`].
 
 mod addresses;
 mod adoption;
@@ -84,6 +87,7 @@ mod outbox;
 mod placement;
 mod profile;
 mod provider_ids;
+pub mod resharding;
 mod search;
 mod seen;
 mod segments;
@@ -117,7 +121,7 @@ pub use history::{outcome, read_outcome};
 pub use items::{item, item_count, item_count_write, item_write, items};
 pub use join_token::{JoinTokenRecord, join_token, join_token_write};
 pub use key::{CustomerPart, MalformedKey, customer_row};
-pub use keyring::{keyring, keyring_write};
+pub use keyring::{keyring, keyring_in, keyring_rows, keyring_write};
 pub use kill_switches::{kill_switches, kill_switches_write, take_kill_switches};
 pub use layout::Malformed;
 pub use link_key::{LinkKey, link_key, link_key_write, take_link_key};

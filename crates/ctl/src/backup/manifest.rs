@@ -7,8 +7,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
-/// The layout that is written.
+/// The layout of a backup that is not encrypted.
 const FORMAT: u32 = 1;
+
+/// The layout of an encrypted backup, which older releases must refuse.
+const ENCRYPTED_FORMAT: u32 = 2;
+
+/// The size of a file without rows, at most: an empty piece of customers and one of offsets. A single customer takes more.
+const EMPTY_FILE_BYTES_MAX: u64 = 46;
 
 /// What stands between the text and its own SHA-256. Manifests of the first release end without one.
 const OWN_SUM: &str = "\n  \"manifest_sha256\": \"";
@@ -22,7 +28,7 @@ pub(crate) struct Manifest {
     pub(crate) id: String,
     /// The cluster it is of.
     pub(crate) cluster: String,
-    /// How many shards it has; only a cluster with as many takes it.
+    /// How many shards it has.
     pub(crate) shard_count: u32,
     /// The [format](baton_wire::pb::admin::v1::Cluster::format) of its rows; only a cluster of that or a newer one takes it.
     #[serde(default)]
@@ -34,14 +40,20 @@ pub(crate) struct Manifest {
     pub(crate) lost: Vec<u32>,
     /// Every other shard in order, then the documents: so they are restored.
     pub(crate) parts: Vec<Part>,
+    /// The API keys and browser keys. They are not among the parts, all of which older releases restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) keys: Option<Part>,
+    /// The age public keys that all files are encrypted to; empty if they are not encrypted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) recipients: Vec<String>,
 }
 
 /// One file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Part {
     /// Its name in the folder.
     pub(crate) file: String,
-    /// The shard; `null` for the documents.
+    /// The shard; `null` for the documents and the keys.
     pub(crate) shard: Option<u32>,
     /// The activation as of which it was read, …
     pub(crate) epoch: u64,
@@ -55,6 +67,9 @@ pub(crate) struct Part {
     pub(crate) confirmed: bool,
     /// The size of the file.
     pub(crate) bytes: u64,
+    /// Its size after decryption, if it is encrypted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) plain_bytes: Option<u64>,
     /// The SHA-256 of the file, in hexadecimal digits.
     pub(crate) sha256: String,
 }
@@ -66,8 +81,15 @@ pub(crate) enum ManifestError {
     Changed,
     #[error("it is damaged: {0}")]
     Json(#[from] serde_json::Error),
-    #[error("it has format {0}, this build reads {FORMAT}: use the newer version")]
+    #[error("it has format {0}, this build reads up to {ENCRYPTED_FORMAT}: use the newer version")]
     Newer(u32),
+}
+
+impl Part {
+    /// Whether its file has any row.
+    pub(crate) fn has_rows(&self) -> bool {
+        self.plain_bytes.unwrap_or(self.bytes) > EMPTY_FILE_BYTES_MAX
+    }
 }
 
 impl Manifest {
@@ -83,9 +105,29 @@ impl Manifest {
             settings: of_decisions(settings),
             lost: Vec::new(),
             parts,
+            keys: None,
+            recipients: Vec::new(),
         };
         manifest.lost = manifest.missing();
         manifest
+    }
+
+    /// The same with a file of keys, and with the recipients of all files.
+    pub(crate) fn with(self, keys: Option<Part>, recipients: Vec<String>) -> Self {
+        Self { format: if recipients.is_empty() { FORMAT } else { ENCRYPTED_FORMAT }, keys, recipients, ..self }
+    }
+
+    /// Every file.
+    pub(crate) fn files(&self) -> impl Iterator<Item = &Part> {
+        self.parts.iter().chain(&self.keys)
+    }
+
+    /// Whether its cluster was waiting for a restore: it had no documents, and either no customers or those of an unfinished restore,
+    /// whose shards are ahead of the documents.
+    pub(crate) fn is_blank(&self) -> bool {
+        let (shards, documents): (Vec<&Part>, Vec<&Part>) = self.parts.iter().partition(|part| part.shard.is_some());
+        documents.iter().all(|part| part.definitions_version == 0)
+            && (shards.iter().any(|part| part.definitions_version > 0) || !shards.iter().any(|part| part.has_rows()))
     }
 
     /// The shards that it does not hold.
@@ -117,12 +159,16 @@ impl Manifest {
             return Err(ManifestError::Changed);
         }
         let manifest: Self = serde_json::from_str(text)?;
-        if manifest.format == FORMAT { Ok(manifest) } else { Err(ManifestError::Newer(manifest.format)) }
+        if (FORMAT..=ENCRYPTED_FORMAT).contains(&manifest.format) {
+            Ok(manifest)
+        } else {
+            Err(ManifestError::Newer(manifest.format))
+        }
     }
 
     /// The size of all files.
     pub(crate) fn bytes(&self) -> u64 {
-        self.parts.iter().map(|part| part.bytes).sum()
+        self.files().map(|part| part.bytes).sum()
     }
 }
 
@@ -151,6 +197,7 @@ mod tests {
             at: Timestamp::UNIX_EPOCH,
             confirmed: true,
             bytes: 20,
+            plain_bytes: None,
             sha256: "ab".to_owned(),
         };
         let documents = Part { shard: None, file: "documents.rows".to_owned(), ..shard.clone() };

@@ -1,13 +1,16 @@
-//! The file of a part: its pieces as the cluster gave them, each behind its length (u32, big endian).
+//! The file of a part: its pieces as the cluster gave them, each behind its length (u32, big endian), and all of that encrypted if the backup is.
 //!
 //! Files are written and read in blocks, so that a shard of any size takes the memory of a few.
 
 use bytes::{Buf, Bytes, BytesMut};
+use futures::stream::{self, LocalBoxStream};
+use futures::{StreamExt, TryStreamExt};
 use object_store::buffered::BufWriter;
 use sha2::{Digest, Sha256};
 use tokio::io::AsyncWriteExt;
 
-use super::{BLOCK_BYTES, Part, Place};
+use super::encryption::Encryption;
+use super::{BLOCK_BYTES, Identities, Part, Place};
 use crate::Failure;
 
 /// The longest piece that is read: four times what one request may carry. A longer one is damage.
@@ -20,32 +23,44 @@ pub(crate) struct PartWriter<'p> {
     file: BufWriter,
     hasher: Sha256,
     bytes: u64,
+    encryption: Option<Encryption>,
+    plain_bytes: u64,
 }
 
 impl<'p> PartWriter<'p> {
-    pub(super) fn new(place: &'p Place, name: &str, file: BufWriter) -> Self {
-        Self { place, name: name.to_owned(), file, hasher: Sha256::new(), bytes: 0 }
+    pub(super) fn new(place: &'p Place, name: &str, file: BufWriter, encryption: Option<Encryption>) -> Self {
+        Self { place, name: name.to_owned(), file, hasher: Sha256::new(), bytes: 0, encryption, plain_bytes: 0 }
     }
 
     pub(crate) async fn push(&mut self, piece: Bytes) -> Result<(), Failure> {
         let length = u32::try_from(piece.len()).map_err(|_| self.place.damaged(&self.name, "a piece is too long"))?;
-        for bytes in [Bytes::copy_from_slice(&length.to_be_bytes()), piece] {
-            self.hasher.update(&bytes);
-            self.bytes += bytes.len() as u64;
-            self.file.put(bytes).await.map_err(|error| self.place.failed(&self.name, &error))?;
+        for plain in [Bytes::copy_from_slice(&length.to_be_bytes()), piece] {
+            self.plain_bytes += plain.len() as u64;
+            let encrypted = self.encryption.as_mut().map(|encryption| encryption.push(&plain)).transpose()?;
+            self.put(encrypted.unwrap_or(plain)).await?;
         }
         Ok(())
     }
 
-    /// Gives its size and its SHA-256 once it is durable.
-    pub(crate) async fn finish(mut self) -> Result<(u64, String), Failure> {
+    async fn put(&mut self, bytes: Bytes) -> Result<(), Failure> {
+        self.hasher.update(&bytes);
+        self.bytes += bytes.len() as u64;
+        self.file.put(bytes).await.map_err(|error| self.place.failed(&self.name, &error))
+    }
+
+    /// Returns the part with the size and SHA-256 of the file, once it is durable.
+    pub(crate) async fn finish(mut self, part: Part) -> Result<Part, Failure> {
+        let plain_bytes = self.encryption.is_some().then_some(self.plain_bytes);
+        if let Some(encryption) = self.encryption.take() {
+            self.put(encryption.finish()?).await?;
+        }
         let of_storage = |error: std::io::Error| {
             let other =
                 |error: std::io::Error| object_store::Error::Generic { store: "backup", source: Box::new(error) };
             error.downcast().unwrap_or_else(other)
         };
         self.file.shutdown().await.map_err(|error| self.place.failed(&self.name, &of_storage(error)))?;
-        Ok((self.bytes, hex(self.hasher)))
+        Ok(Part { bytes: self.bytes, plain_bytes, sha256: hex(self.hasher), ..part })
     }
 
     /// Leaves nothing behind. What a server keeps if it cannot be told is no part of any backup.
@@ -58,19 +73,23 @@ impl<'p> PartWriter<'p> {
 pub(crate) struct PartReader<'p> {
     place: &'p Place,
     part: &'p Part,
-    read: u64,
-    hasher: Sha256,
+    blocks: LocalBoxStream<'p, Result<Bytes, Failure>>,
     rest: BytesMut,
 }
 
 impl<'p> PartReader<'p> {
-    pub(crate) fn new(place: &'p Place, part: &'p Part) -> Self {
-        Self { place, part, read: 0, hasher: Sha256::new(), rest: BytesMut::new() }
+    /// An encrypted file can be verified without `identities`, but its pieces cannot be read.
+    pub(crate) fn new(place: &'p Place, part: &'p Part, identities: Option<&'p Identities>) -> Self {
+        let mut blocks = blocks(place, part);
+        if let Some(identities) = identities {
+            blocks = identities.decrypt(blocks, damaged(place, part));
+        }
+        Self { place, part, blocks, rest: BytesMut::new() }
     }
 
     /// Reads all that is left. Tells `read` how many bytes it has come on.
     pub(crate) async fn verify(mut self, mut read: impl FnMut(u64)) -> Result<(), Failure> {
-        while let Some(block) = self.next_block().await? {
+        while let Some(block) = self.blocks.try_next().await? {
             read(block.len() as u64);
         }
         Ok(())
@@ -79,11 +98,11 @@ impl<'p> PartReader<'p> {
     /// The next piece, if there is one.
     pub(crate) async fn next_piece(&mut self) -> Result<Option<Bytes>, Failure> {
         if !self.fill(4).await? {
-            return if self.rest.is_empty() { Ok(None) } else { Err(self.damaged()) };
+            return if self.rest.is_empty() { Ok(None) } else { Err(damaged(self.place, self.part)) };
         }
         let length = self.rest.get_u32();
         if length > PIECE_BYTES_MAX || !self.fill(length as usize).await? {
-            return Err(self.damaged());
+            return Err(damaged(self.place, self.part));
         }
         Ok(Some(self.rest.split_to(length as usize).freeze()))
     }
@@ -91,29 +110,31 @@ impl<'p> PartReader<'p> {
     /// Whether that many bytes are there, after reading on.
     async fn fill(&mut self, length: usize) -> Result<bool, Failure> {
         while self.rest.len() < length {
-            match self.next_block().await? {
+            match self.blocks.try_next().await? {
                 Some(block) => self.rest.extend_from_slice(&block),
                 None => return Ok(false),
             }
         }
         Ok(true)
     }
+}
 
-    async fn next_block(&mut self) -> Result<Option<Bytes>, Failure> {
-        let end = self.part.bytes.min(self.read + BLOCK_BYTES as u64);
-        if self.read == end {
-            let whole = hex(self.hasher.clone()) == self.part.sha256;
-            return if whole { Ok(None) } else { Err(self.damaged()) };
+/// The bytes of a file, and an error at the end if their checksum is wrong.
+fn blocks<'p>(place: &'p Place, part: &'p Part) -> LocalBoxStream<'p, Result<Bytes, Failure>> {
+    let next = move |(start, mut hasher): (u64, Sha256)| async move {
+        let end = part.bytes.min(start + BLOCK_BYTES as u64);
+        if start == end {
+            return if hex(hasher) == part.sha256 { Ok(None) } else { Err(damaged(place, part)) };
         }
-        let block = self.place.read(&self.part.file, self.read..end).await?;
-        self.hasher.update(&block);
-        self.read = end;
-        Ok(Some(block))
-    }
+        let block = place.read(&part.file, start..end).await?;
+        hasher.update(&block);
+        Ok(Some((block, (end, hasher))))
+    };
+    stream::try_unfold((0, Sha256::new()), next).boxed_local()
+}
 
-    fn damaged(&self) -> Failure {
-        self.place.damaged(&self.part.file, "it is not the file that was written")
-    }
+fn damaged(place: &Place, part: &Part) -> Failure {
+    place.damaged(&part.file, "it is not the file that was written")
 }
 
 fn hex(hasher: Sha256) -> String {
@@ -123,8 +144,6 @@ fn hex(hasher: Sha256) -> String {
 #[cfg(test)]
 mod tests {
     use std::fs;
-
-    use jiff::Timestamp;
 
     use super::*;
     use crate::backup::{Address, Server};
@@ -137,17 +156,15 @@ mod tests {
 
     async fn written(place: &Place, pieces: &[Bytes]) -> Part {
         let name = "shard-00003.rows";
-        let mut file = place.write(name).unwrap();
+        let mut file = place.write(name, None).unwrap();
         for piece in pieces {
             file.push(piece.clone()).await.unwrap();
         }
-        let (bytes, sha256) = file.finish().await.unwrap();
-        let (file, at) = (name.to_owned(), Timestamp::UNIX_EPOCH);
-        Part { file, shard: Some(3), epoch: 7, seq: 2, definitions_version: 1, at, confirmed: true, bytes, sha256 }
+        file.finish(Part { file: name.to_owned(), ..Part::default() }).await.unwrap()
     }
 
     async fn read(place: &Place, part: &Part) -> Result<Vec<Bytes>, Failure> {
-        let (mut file, mut pieces) = (PartReader::new(place, part), Vec::new());
+        let (mut file, mut pieces) = (PartReader::new(place, part, None), Vec::new());
         while let Some(piece) = file.next_piece().await? {
             pieces.push(piece);
         }
@@ -164,7 +181,7 @@ mod tests {
             assert_eq!(part.bytes, pieces.iter().map(|piece| piece.len() as u64 + 4).sum::<u64>());
             assert!(read(&place, &part).await.unwrap() == pieces, "{} pieces", pieces.len());
             let mut bytes = 0;
-            PartReader::new(&place, &part).verify(|count| bytes += count).await.unwrap();
+            PartReader::new(&place, &part, None).verify(|count| bytes += count).await.unwrap();
             assert_eq!(bytes, part.bytes);
         }
     }
@@ -182,7 +199,7 @@ mod tests {
             fs::write(&path, &bytes).unwrap();
             for failure in [
                 read(&place, &part).await.unwrap_err(),
-                PartReader::new(&place, &part).verify(|_| {}).await.unwrap_err(),
+                PartReader::new(&place, &part, None).verify(|_| {}).await.unwrap_err(),
             ] {
                 assert_eq!(failure.exit, Exit::Refused);
                 let end = "monday/shard-00003.rows is damaged: it is not the file that was written";
@@ -201,7 +218,7 @@ mod tests {
     async fn what_was_not_finished_is_not_there() {
         let folder = tempfile::tempdir().unwrap();
         let place = place(&folder).await;
-        let mut file = place.write("shard-00001.rows").unwrap();
+        let mut file = place.write("shard-00001.rows", None).unwrap();
         file.push(vec![7; 3 * BLOCK_BYTES].into()).await.unwrap();
         file.abort().await;
         let left = fs::read_dir(folder.path().join("monday")).unwrap().count();

@@ -13,6 +13,7 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt};
 
+use super::encryption::Encryption;
 use super::manifest::ManifestError;
 use super::storage_failure::failure;
 use super::{Address, BLOCK_BYTES, Manifest, Part, PartWriter, Server};
@@ -134,9 +135,9 @@ impl Place {
         Ok(())
     }
 
-    pub(crate) fn write(&self, name: &str) -> Result<PartWriter<'_>, Failure> {
+    pub(crate) fn write(&self, name: &str, encryption: Option<Encryption>) -> Result<PartWriter<'_>, Failure> {
         let file = BufWriter::with_capacity(Arc::clone(&self.store), self.file(name)?, BLOCK_BYTES);
-        Ok(PartWriter::new(self, name, file.with_max_concurrency(BLOCKS_AT_ONCE)))
+        Ok(PartWriter::new(self, name, file.with_max_concurrency(BLOCKS_AT_ONCE), encryption))
     }
 
     pub(super) async fn read(&self, name: &str, range: Range<u64>) -> Result<Bytes, Failure> {

@@ -8,7 +8,7 @@ use std::path::Path as File;
 use std::sync::Arc;
 use std::time::Duration;
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::path::Path;
 use object_store::{Certificate, ClientOptions, ObjectStore, RetryConfig};
 use tokio::time::timeout;
@@ -80,7 +80,8 @@ impl Server {
                 client = client.with_root_certificate(certificate);
             }
         }
-        let mut builder = AmazonS3Builder::new().with_client_options(client);
+        // A backup has few files, and not every server implements `DeleteObjects`.
+        let mut builder = AmazonS3Builder::new().with_client_options(client).with_disable_bulk_delete(true);
         for (name, value) in variables.iter().filter(|(name, value)| name.starts_with("AWS_") && !value.is_empty()) {
             if let Ok(key) = name.to_ascii_lowercase().parse() {
                 builder = builder.with_config(key, value);
@@ -91,6 +92,11 @@ impl Server {
         }
         if let Some(endpoint) = endpoint {
             builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
+        }
+        // Object Lock requires a checksum on uploads. Some other servers reject one, so they get it only on request.
+        let is_amazon = !has(&builder, AmazonS3ConfigKey::S3Endpoint) && !has(&builder, AmazonS3ConfigKey::Endpoint);
+        if is_amazon && !has(&builder, AmazonS3ConfigKey::Checksum) {
+            builder = builder.with_checksum_algorithm(Checksum::SHA256);
         }
         if let Some(region) = profile.get("region").filter(|_| !has(&builder, AmazonS3ConfigKey::Region)) {
             builder = builder.with_region(region);
@@ -219,6 +225,14 @@ mod tests {
         check(None, &both[..1], "http://all:1");
         check(None, &[], "http://profile:1");
         assert!(url("minio:9000").is_err() && url("https://").is_err() && url("https://minio").is_ok());
+    }
+
+    #[test]
+    fn uploads_to_amazon_have_a_checksum() {
+        let (checksum, amazon) = (AmazonS3ConfigKey::Checksum, ("AWS_CONFIG_FILE", "/nowhere"));
+        check(&[amazon], &[(checksum, Some("SHA256"))]);
+        check(&[amazon, ("AWS_CHECKSUM_ALGORITHM", "crc64nvme")], &[(checksum, Some("crc64nvme"))]);
+        check(&[], &[(checksum, None)]);
     }
 
     #[test]

@@ -86,14 +86,17 @@ pub(crate) async fn newest_of(place: &Place, cluster: &str) -> Option<Whole> {
     None
 }
 
-/// Deletes all but the newest `keep` backups of a cluster, and what is older than these and did not come to its end. Gives the names.
-pub(crate) async fn delete_older(place: &Place, cluster: &str, keep: usize) -> Result<Vec<String>, Failure> {
+/// Deletes all but the newest `keep` backups of the cluster of `newest`, and older incomplete ones. Returns their names.
+///
+/// [Blank](Manifest::is_blank) backups never displace others, because a new cluster may be configured with the id of the lost one.
+pub(crate) async fn delete_older(place: &Place, newest: &Manifest, keep: usize) -> Result<Vec<String>, Failure> {
     let mut kept = 0;
     let mut older = Vec::new();
     for Member { name, manifest } in members(place).await? {
         match manifest {
-            Ok(Some(manifest)) if manifest.cluster != cluster => {}
-            Ok(Some(_)) if kept < keep => kept += 1,
+            Ok(Some(manifest)) if manifest.cluster != newest.cluster || (newest.is_blank() && !manifest.is_blank()) => {
+            }
+            Ok(Some(manifest)) if kept < keep => kept += usize::from(manifest.is_blank() == newest.is_blank()),
             Ok(_) if kept == keep => older.push(name),
             Ok(_) | Err(_) => {}
         }

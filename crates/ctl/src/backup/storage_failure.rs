@@ -12,12 +12,15 @@ use crate::{Exit, Failure};
 const REFUSED: &str =
     "check whose credentials these are (`AWS_PROFILE`, `AWS_ACCESS_KEY_ID`) and what they may do with the bucket";
 
+const CHECKSUM: &str = "set `AWS_CHECKSUM_ALGORITHM=sha256`: a bucket with Object Lock requires a checksum on uploads";
+
 /// The failure of something at `place`.
 pub(super) fn failure(place: &str, error: &Error) -> Failure {
     // Not every call that is refused comes as an error of its own kind.
     let is_refused = error.to_string().contains("403 Forbidden") || matches!(error, Error::Unauthenticated { .. });
     let (exit, advice) = match error {
         Error::NotFound { .. } => (Exit::NotFound, "check the address"),
+        _ if told(error).to_ascii_lowercase().contains("content-md5") => (Exit::Failed, CHECKSUM),
         _ if is_refused => (Exit::Failed, REFUSED),
         _ if told(error).contains("certificate") => {
             (Exit::Failed, "name the certificate of the server in `AWS_CA_BUNDLE`")

@@ -10,7 +10,7 @@ use baton_wire::pb::admin::v1 as admin;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use serde_json::json;
 
-use crate::backup::{Address, Manifest, Place, Server, series};
+use crate::backup::{Address, Manifest, Part, Place, Server, series};
 use crate::{Answer, Connection, Exit, Failure, Surroundings};
 use reading::{Reading, Taken};
 
@@ -58,7 +58,7 @@ impl Backup {
         let to = series::next(&place, surroundings.now).await?;
         let taken = self.reading.run(connection, &to, older.as_ref()).await?;
         let deleted = match self.keep {
-            Some(keep) => series::delete_older(&place, &cluster.id, keep.get()).await?,
+            Some(keep) => series::delete_older(&place, &taken.manifest, keep.get()).await?,
             None => Vec::new(),
         };
         Ok(answer(&to, &taken, &deleted))
@@ -81,13 +81,16 @@ pub(super) fn answer(place: &Place, taken: &Taken, deleted: &[String]) -> Answer
     let count = manifest.parts.iter().filter(|part| part.shard.is_some()).count();
     let unconfirmed: Vec<u32> =
         manifest.parts.iter().filter(|part| !part.confirmed).filter_map(|part| part.shard).collect();
+    let keys = if manifest.keys.as_ref().is_some_and(Part::has_rows) { " --keys" } else { "" };
+    let identity = if manifest.recipients.is_empty() { "" } else { " --identity FILE" };
     let lines = [
         Some(format!("{count} shards and the documents, {bytes}, are in {address}")),
         (*unchanged > 0).then(|| format!("{unchanged} shards have not changed and come from the backup before")),
+        manifest.is_blank().then(|| "the cluster is empty, or its restore is not finished".to_owned()),
         named(&unconfirmed, "may lack what was acknowledged last"),
         named(&manifest.lost, "are lost"),
         (!deleted.is_empty()).then(|| format!("deleted: {}", deleted.join(" "))),
-        Some(format!("\nInto a new cluster: baton restore {address}")),
+        Some(format!("\nInto a new cluster: baton restore {address}{keys}{identity}")),
     ];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
     let exit = if manifest.lost.is_empty() { Exit::Done } else { Exit::Incomplete };

@@ -1,18 +1,24 @@
 //! `baton restore`
 
+mod choice;
+mod keys;
+mod pieces;
+
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use baton_wire::instant;
+use baton_model::format::Format;
 use baton_wire::pb::admin::v1 as admin;
 use futures::{StreamExt, TryStreamExt, stream};
-use indicatif::{HumanBytes, ProgressBar};
+use indicatif::HumanBytes;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use self::keys::KeyOptions;
+use self::pieces::Sender;
 use super::backup::{bar, cluster, is_complete, named, settings};
 use super::by::by;
-use crate::backup::{Address, Manifest, Part, PartReader, Place, Server, Whole, series};
+use crate::backup::{Address, IdentityOption, Manifest, Part, PartReader, Place, Server, Whole};
 use crate::{Answer, Connection, Exit, Failure, Surroundings};
 
 /// How long restored shards may take to decide. They begin when each node has compiled the documents.
@@ -24,7 +30,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// Put a backup into a cluster that was founded for it.
 #[derive(Debug, clap::Args)]
 pub struct Restore {
-    /// A backup, or a place with several, of which the newest is taken: a folder, or `s3://bucket/path`
+    /// A backup, or a directory or `s3://bucket/path` with the backups of one cluster, of which the newest is restored
     place: Address,
     /// Shards that are written at a time
     #[arg(long, default_value = "4")]
@@ -33,59 +39,45 @@ pub struct Restore {
     #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
+    keys: KeyOptions,
+    #[command(flatten)]
+    identity: IdentityOption,
+    #[command(flatten)]
     server: Server,
 }
 
 impl Restore {
     pub(super) async fn run(self, connection: &Connection, surroundings: &Surroundings) -> Result<Answer, Failure> {
         let place = Place::open(&self.place, &self.server, surroundings).await?;
-        let whole = series::newest(place).await?;
+        let (target, settings) = (cluster(connection).await?, settings(connection).await?);
+        let whole = choice::choose(place, connection, &target.id).await?;
         let Whole { place, manifest } = &whole;
-        fits(manifest, &cluster(connection).await?, &settings(connection).await?)?;
+        let keys = self.keys.wanted(manifest, &target)?;
+        let identities = self.identity.open(&whole).await?;
+        let sender = Sender::new(connection, &whole, identities, settings.shard_count, &self.by);
+        if let Some(keys) = keys.filter(|_| self.keys.only_keys) {
+            return Ok(keys::answer(&whole, &self.keys.restore(&sender, keys).await?));
+        }
+        fits(manifest, &target, &settings)?;
         look(place, manifest).await?;
         let bar = bar(manifest.bytes(), "restoring {bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}");
         let (shards, documents): (Vec<&Part>, Vec<&Part>) =
             manifest.parts.iter().partition(|part| part.shard.is_some());
-        let restore = |part| self.restore_part(connection, &whole, part, &bar);
+        let restore = |part| sender.restore(part, &bar);
         stream::iter(shards).map(restore).buffer_unordered(self.at_once.get()).try_collect::<()>().await?;
+        // After the shards, so that no service gets an event into one that is still empty.
+        let keys = match keys {
+            Some(keys) => Some(self.keys.restore(&sender, keys).await?),
+            None => None,
+        };
         // Nothing is decided before they are there: what is damaged is found in time.
         for part in documents {
-            self.restore_part(connection, &whole, part, &bar).await?;
+            sender.restore(part, &bar).await?;
         }
         bar.finish_and_clear();
         let version = manifest.parts.iter().map(|part| part.definitions_version).max().unwrap_or(0);
         let decide = decide(connection, version).await?;
-        Ok(answer(&whole, decide))
-    }
-
-    async fn restore_part(
-        &self,
-        connection: &Connection,
-        from: &Whole,
-        part: &Part,
-        bar: &ProgressBar,
-    ) -> Result<(), Failure> {
-        let mut file = PartReader::new(&from.place, part);
-        while let Some(rows) = file.next_piece().await? {
-            let length = rows.len() as u64 + 4;
-            let as_of = admin::AsOf {
-                epoch: part.epoch,
-                seq: part.seq,
-                definitions_version: part.definitions_version,
-                at: Some(instant::to_pb(part.at)),
-            };
-            let request = admin::RestorePieceRequest {
-                backup: from.manifest.id.clone(),
-                shard: part.shard,
-                as_of: Some(as_of),
-                rows,
-                by: self.by.clone(),
-            };
-            let call = async |node: baton_client::Node, request| node.backups().restore_piece(request).await;
-            connection.client().ask(request, call).await?;
-            bar.inc(length);
-        }
-        Ok(())
+        Ok(keys::add_to(answer(&whole, decide), &whole, keys.as_ref()))
     }
 }
 
@@ -96,7 +88,7 @@ async fn look(place: &Place, manifest: &Manifest) -> Result<(), Failure> {
     for part in &manifest.parts {
         place.find(part).await?;
         if place.is_near() {
-            PartReader::new(place, part).verify(|bytes| bar.inc(bytes)).await?;
+            PartReader::new(place, part, None).verify(|bytes| bar.inc(bytes)).await?;
         }
     }
     bar.finish_and_clear();
@@ -121,11 +113,16 @@ fn answer(whole: &Whole, decide: bool) -> Answer {
 fn fits(manifest: &Manifest, cluster: &admin::Cluster, settings: &admin::Settings) -> Result<(), Failure> {
     let refused = |message: String, advice: &str| Err(Failure::new(Exit::Refused, message, advice));
     is_complete(manifest)?;
-    let (wanted, found) = (manifest.shard_count as usize, cluster.shards.len());
-    if found != wanted {
-        let message = format!("the backup has {wanted} shards, the cluster {found}");
-        let advice = "wait until `baton cluster status` shows all nodes, or found a cluster with `cluster.shard_count` as the backup has it";
-        return refused(message, advice);
+    if cluster.shards.len() != settings.shard_count as usize {
+        let message = format!("the cluster has {} of its {} shards", cluster.shards.len(), settings.shard_count);
+        return refused(message, "wait until `baton cluster status` shows all nodes");
+    }
+    if manifest.shard_count != settings.shard_count && cluster.format < Format::PORTABLE_BACKUPS.0 {
+        let message = format!("the backup has {} shards, the cluster {}", manifest.shard_count, settings.shard_count);
+        return refused(
+            message,
+            "upgrade every node and remove `cluster.format_max`, or use the backup's `cluster.shard_count`",
+        );
     }
     if cluster.format < manifest.rows_format {
         let message = format!(

@@ -15,6 +15,9 @@ pub const KEY_PREFIX: &str = "baton_";
 /// The most keys: all are one row, and each call looks through them. A further one is refused.
 const KEYS_MAX: usize = 1_000;
 
+/// How much of its name a renamed key keeps, so that the suffix fits.
+const RENAMED_STEM_BYTES_MAX: usize = 50;
+
 /// The SHA-256 of a secret. A secret is 256 random bits, so it needs no salt, and comparing hashes tells nobody anything.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyHash(pub Vec<u8>);
@@ -143,6 +146,24 @@ impl Keyring {
         Ok(())
     }
 
+    /// Adds the keys of a backup, and returns the name that each has here. A key whose secret is already known is left as it is.
+    ///
+    /// If another key has its name, both keep working, and the restored one is named `NAME-restored`: the existing one is typically the
+    /// admin key that runs the restore.
+    pub fn restore(&mut self, backup: &Self) -> Result<BTreeMap<KeyName, KeyName>, KeyError> {
+        let mut names = BTreeMap::new();
+        for (name, key) in &backup.keys {
+            let here = match self.find(&key.hash) {
+                Some((known, _)) => known.name.clone(),
+                None => {
+                    self.create(Key { name: self.free_name(name, backup), last_used: None, ..Key::clone(key) })?.name
+                }
+            };
+            names.insert(name.clone(), here);
+        }
+        Ok(names)
+    }
+
     /// Closes the cluster.
     pub fn close(&mut self) {
         self.version += u64::from(!self.is_closed);
@@ -159,6 +180,20 @@ impl Keyring {
     /// Whether a browser key is for pages of that origin.
     pub fn knows_origin(&self, origin: &str) -> bool {
         self.keys.values().any(|key| key.admit_page(origin).is_ok())
+    }
+
+    /// The name itself if it is free, or else a variant that neither keyring has.
+    fn free_name(&self, name: &KeyName, backup: &Self) -> KeyName {
+        if !self.keys.contains_key(name) {
+            return name.clone();
+        }
+        let stem = &name.as_str()[..name.as_str().floor_char_boundary(RENAMED_STEM_BYTES_MAX)];
+        let numbered = (2..=2 * KEYS_MAX).map(|number| format!("{stem}-restored-{number}"));
+        std::iter::once(format!("{stem}-restored"))
+            .chain(numbered)
+            .filter_map(|text| text.parse().ok())
+            .find(|free| !self.keys.contains_key(free) && !backup.keys.contains_key(free))
+            .unwrap_or_else(|| name.clone())
     }
 
     /// The key of a secret, and when that secret ends.

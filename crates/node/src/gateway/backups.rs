@@ -3,25 +3,29 @@
 //! A shard is restored under an activation of its own, so its actor writes nothing in between. Its rows name the documents they
 //! were decided under, and no shard decides before it has those: restored last, they wake all shards at once.
 
+mod keys;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use baton_consensus::snapshot::chunk::Chunk;
 use baton_consensus::snapshot::{Chunks, SnapshotData};
 use baton_consensus::state_machine::rows::{AppliedState, RowError};
+use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, Seq, ShardId};
 use baton_model::kill_switch::KillSwitches;
 use baton_model::suppression::{self, Action, Record, Statement};
-use baton_ports::gateway::{Backups, ClusterError, Part, PartRows, Piece};
+use baton_ports::gateway::{Backups, ClusterError, Part, PartRows, Piece, RestoredPiece};
 use baton_ports::record_store::{Records, Rows};
 use baton_ports::replica::{Replica, read_rows};
 use baton_shard::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use baton_shard::gate::Gate;
 use baton_storage::priority::at_low_priority;
+use baton_storage::records::resharding::Share;
 use baton_storage::records::suppression_list::{self, backed_up_rows};
 use baton_storage::records::{
-    LinkKey, ReadError, counting_write, has_customers, indexed_write, offset_rows, restored, restored_write,
-    shard_rows, shared_rows, take_kill_switches, take_link_key, take_opt_outs,
+    LinkKey, ReadError, counting_write, has_customers, indexed_write, keyring_rows, offset_rows, restored,
+    restored_write, shard_rows, shared_rows, take_kill_switches, take_link_key, take_opt_outs,
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -51,6 +55,7 @@ impl Backups for Gateway {
                 Part::Documents => (self.system.replica(), shared_rows().to_vec()),
                 Part::Shard(shard) => (self.replica(shard)?, vec![shard_rows()]),
                 Part::Offsets(shard) => (self.replica(shard)?, vec![offset_rows()]),
+                Part::Keys => (self.system.replica(), vec![keyring_rows()]),
             };
             let confirmed = timeout(CONFIRM_WAIT_MAX, replica.confirm_leadership()).await.map_err(unavailable);
             let confirmed = confirmed.and_then(|confirmed| confirmed.map_err(unavailable));
@@ -73,11 +78,14 @@ impl Backups for Gateway {
         read.boxed()
     }
 
-    fn restore_piece(&self, piece: Piece) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn restore_piece(&self, piece: Piece) -> BoxFuture<'_, Result<RestoredPiece, ClusterError>> {
         let restore = async move {
             let damaged = |error| refused(format!("the piece is damaged: {error}"));
             let chunk = Chunk::of_bytes(piece.rows.clone()).map_err(damaged)?;
             let mut rows = chunk.rows().map_err(damaged)?;
+            if piece.part == Part::Keys {
+                return self.restore_keys(&piece, &rows).await;
+            }
             let ranges =
                 if piece.part == Part::Documents { shared_rows().to_vec() } else { vec![shard_rows(), offset_rows()] };
             let of_list: Vec<RowWrite> = rows
@@ -91,14 +99,14 @@ impl Backups for Gateway {
             let version = self.definitions.version();
             if version > DefinitionsVersion(0) {
                 if piece.part == Part::Documents && self.has_documents(rows).await? {
-                    return Ok(());
+                    return Ok(RestoredPiece::default());
                 }
                 return Err(refused(format!(
                     "the cluster has documents already, version {version}: restore into one that was founded for it"
                 )));
             }
             match piece.part {
-                Part::Documents => {
+                Part::Documents | Part::Keys => {
                     if let Some(link_key) = link_key {
                         self.restore_link_key(&piece, link_key).await?;
                     }
@@ -110,10 +118,11 @@ impl Backups for Gateway {
                             )
                             .await?;
                     }
-                    self.restore_documents(&piece, rows, chunk.last.then_some(switches)).await
+                    self.restore_documents(&piece, rows, chunk.last.then_some(switches)).await?;
+                    Ok(RestoredPiece::default())
                 }
                 Part::Shard(shard) | Part::Offsets(shard) => {
-                    restore_shard(self.replica(shard)?, self.activate(&piece), &piece, rows).await
+                    self.restore_share(shard, &piece, chunk.number, rows).await
                 }
             }
         };
@@ -129,6 +138,26 @@ impl Gateway {
 
     fn activate(&self, piece: &Piece) -> Activate {
         Activate { node: self.here.node, at: self.clock.now(), above: piece.as_of.epoch }
+    }
+
+    /// Writes the rows of a piece that belong to a shard: all of them, unless the backup has a different number of shards.
+    async fn restore_share(
+        &self,
+        shard: ShardId,
+        piece: &Piece,
+        number: u32,
+        rows: Vec<RowWrite>,
+    ) -> Result<RestoredPiece, ClusterError> {
+        let (replica, activate) = (self.replica(shard)?, self.activate(piece));
+        let Some(origin) = piece.origin else {
+            return restore_shard(replica, activate, piece, |_| Ok(rows)).await.map(|()| RestoredPiece::default());
+        };
+        self.check_format(Format::PORTABLE_BACKUPS).map_err(|error| refused(error.to_string()))?;
+        let share = Share::of(origin, number, rows, shard, self.shard_count);
+        let share = share.map_err(|error| refused(format!("the piece is damaged: {error}")))?;
+        let other_shards = share.other_shards.clone();
+        restore_shard(replica, activate, piece, |records| share.writes(records)).await?;
+        Ok(RestoredPiece { other_shards, ..RestoredPiece::default() })
     }
 
     /// Whether these very rows are there: the answer to the first request was lost.
@@ -219,18 +248,20 @@ impl Gateway {
     }
 }
 
-/// Writes rows of a shard that knows of no customer, or of those of the same backup only.
+/// Writes rows of a shard that knows of no customer, or of those of the same backup only. `writes` reads the shard under the new
+/// activation, so its batch is refused if anything else was written in between.
 async fn restore_shard(
     replica: Arc<dyn Replica>,
     activate: Activate,
     piece: &Piece,
-    mut writes: Vec<RowWrite>,
+    writes: impl FnOnce(&dyn Records) -> Result<Vec<RowWrite>, ReadError> + Send + 'static,
 ) -> Result<(), ClusterError> {
     let epoch = match replica.propose(Entry::Activate(activate)).await.map_err(unavailable)? {
         Applied::Activated(epoch) => epoch,
         other => return Err(unavailable(format!("the shard could not be activated: {other:?}"))),
     };
-    let known = read_rows(Arc::clone(&replica), whose).await.map_err(unavailable)?.map_err(unavailable)?;
+    let read = read_rows(Arc::clone(&replica), |records| Ok::<_, ReadError>((whose(records)?, writes(records)?)));
+    let (known, mut writes) = read.await.map_err(unavailable)?.map_err(unavailable)?;
     match known {
         Whose::Nobody => writes.push(restored_write(&piece.backup)),
         Whose::Backup(id) if id == piece.backup => {}

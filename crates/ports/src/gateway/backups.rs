@@ -1,6 +1,9 @@
 //! Everything a cluster knows, part by part, out of it and into a new one.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use baton_model::ids::ShardId;
+use baton_model::text_id::KeyName;
 pub use baton_shard::gate::Gate;
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -14,7 +17,7 @@ pub trait Backups: Send + Sync {
     fn read_part(&self, part: Part, survivors: bool) -> BoxFuture<'_, Result<PartRows, ClusterError>>;
 
     /// Writes one piece of a part into a cluster without customers and documents. A piece that comes again changes nothing.
-    fn restore_piece(&self, piece: Piece) -> BoxFuture<'_, Result<(), ClusterError>>;
+    fn restore_piece(&self, piece: Piece) -> BoxFuture<'_, Result<RestoredPiece, ClusterError>>;
 }
 
 /// What is read at one instant.
@@ -26,6 +29,8 @@ pub enum Part {
     Shard(ShardId),
     /// How far the partitions of a shard are read. Its pieces are given back among those of the shard.
     Offsets(ShardId),
+    /// API keys and browser keys.
+    Keys,
 }
 
 /// The rows of a part.
@@ -51,4 +56,26 @@ pub struct Piece {
     pub rows: Bytes,
     /// Who asks.
     pub by: String,
+    /// Set if the backup has a different number of shards than this cluster.
+    pub origin: Option<PieceOrigin>,
+    /// With [`Part::Keys`]: the names of keys that are not restored.
+    pub excluded_keys: Vec<String>,
+}
+
+/// The shard of the backup from which a piece was read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PieceOrigin {
+    /// The shard.
+    pub shard: ShardId,
+    /// How many shards the backup has.
+    pub shard_count: u32,
+}
+
+/// The result of restoring a piece.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct RestoredPiece {
+    /// The other shards that need the same piece, if it has a [`PieceOrigin`].
+    pub other_shards: BTreeSet<ShardId>,
+    /// The name of each restored key in this cluster, by its name in the backup.
+    pub keys: BTreeMap<KeyName, KeyName>,
 }

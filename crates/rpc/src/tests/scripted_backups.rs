@@ -1,7 +1,7 @@
 //! A scripted gateway with one piece of each part. What is restored is written down.
 
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
-use baton_ports::gateway::{Backups, ClusterError, Gate, Part, PartRows, Piece};
+use baton_ports::gateway::{Backups, ClusterError, Gate, Part, PartRows, Piece, RestoredPiece};
 use futures::future::{BoxFuture, ready};
 use futures::{FutureExt, StreamExt, stream};
 use jiff::Timestamp;
@@ -17,8 +17,8 @@ impl Backups for Scripted {
         ready(Ok(PartRows { as_of, confirmed: !survivors, pieces: stream::iter(pieces).boxed() })).boxed()
     }
 
-    fn restore_piece(&self, piece: Piece) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn restore_piece(&self, piece: Piece) -> BoxFuture<'_, Result<RestoredPiece, ClusterError>> {
         self.note(format!("{piece:?}"));
-        ready(Ok(())).boxed()
+        ready(Ok(RestoredPiece::default())).boxed()
     }
 }

@@ -4,6 +4,7 @@
 //! the pages and the journal of one instant. Kind 0x3d alone says whether the gauges have the customers who were there before.
 
 mod keys;
+mod merging;
 mod reading;
 mod recount;
 #[cfg(test)]
@@ -22,6 +23,7 @@ use super::ReadError;
 use super::cluster::{one, write};
 use super::key::{self, Kind};
 use super::layout::{Layout, layout_enum, layout_struct, read_row, row};
+pub(super) use merging::merge_figures;
 pub use reading::{Figures, Whose};
 pub use recount::{Recount, lacking, recount};
 

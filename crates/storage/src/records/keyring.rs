@@ -1,14 +1,14 @@
 //! The keys of callers, and whether the cluster is closed, in the system group.
 //!
-//! Key: kind 0x4c alone. Value, layout version 1. From format 5 on. It goes into no backup: a restore would bring revoked keys back.
+//! Key: kind 0x4c alone. Value, layout version 1. From format 5 on. A backup has it as a part of its own, which is restored only on request.
 
 use baton_model::access::{Browser, Key, KeyHash, Keyring, Role, SigningSecret, WebOrigin};
 use baton_model::encoding::put_text;
-use baton_ports::record_store::Records;
+use baton_ports::record_store::{KeyRange, Records};
 use baton_shard::entry::RowWrite;
 
-use super::cluster::{one, write};
-use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, layout_words};
+use super::cluster::{VERSION, one, write};
+use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, layout_words, read_row};
 use super::{ReadError, key};
 
 layout_words!(KeyHash, SigningSecret);
@@ -25,6 +25,20 @@ pub fn keyring_write(keyring: &Keyring) -> RowWrite {
 /// All keys. A cluster without the row has none, and is open.
 pub fn keyring(records: &dyn Records) -> Result<Keyring, ReadError> {
     Ok(one(records, key::Kind::Keyring, "keyring")?.unwrap_or_default())
+}
+
+/// The range that holds the row of all keys.
+pub fn keyring_rows() -> KeyRange {
+    KeyRange::prefix(key::prefix(key::Kind::Keyring))
+}
+
+/// The keys among the rows of a backup.
+pub fn keyring_in(rows: &[RowWrite]) -> Result<Keyring, ReadError> {
+    let key = key::prefix(key::Kind::Keyring);
+    let Some(value) = rows.iter().find(|row| row.key == key).and_then(|row| row.value.as_ref()) else {
+        return Ok(Keyring::default());
+    };
+    read_row(VERSION, value).map_err(|cause| ReadError::row("keyring", &key, cause))
 }
 
 impl Layout for WebOrigin {

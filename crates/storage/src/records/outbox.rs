@@ -96,7 +96,7 @@ fn rows(records: &dyn Records) -> impl Iterator<Item = Result<(SendId, CustomerI
     })
 }
 
-fn read(row: &[u8]) -> Result<(CustomerId, QueueId), Malformed> {
+pub(super) fn read(row: &[u8]) -> Result<(CustomerId, QueueId), Malformed> {
     if row.first() == Some(&1) {
         return Ok((read_row(1, row)?, QueueId::Unnamed));
     }

@@ -14,7 +14,7 @@ use super::layout::{layout_struct, read_row, row};
 use super::{ReadError, key};
 
 /// The layout this version writes.
-const VERSION: u8 = 1;
+pub(super) const VERSION: u8 = 1;
 
 layout_struct!(Tally { entered, sent, goals, exited });
 

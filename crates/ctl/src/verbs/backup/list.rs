@@ -25,7 +25,7 @@ impl List {
             members.insert(0, itself);
         }
         let told = members.iter().map(|member| match &member.manifest {
-            Ok(Some(manifest)) => (&member.name, Some(manifest), "whole".to_owned()),
+            Ok(Some(manifest)) => (&member.name, Some(manifest), state(manifest)),
             Ok(None) => (&member.name, None, "did not come to its end".to_owned()),
             Err(failure) => (&member.name, None, failure.message.clone()),
         });
@@ -33,7 +33,11 @@ impl List {
             .clone()
             .map(|(name, manifest, state)| {
                 let (cluster, bytes) = (manifest.map(|found| &found.cluster), manifest.map(Manifest::bytes));
-                json!({"name": name, "cluster": cluster, "bytes": bytes, "state": state, "whole": manifest.is_some()})
+                let encrypted = manifest.is_some_and(|found| !found.recipients.is_empty());
+                json!({
+                    "name": name, "cluster": cluster, "bytes": bytes, "state": state, "whole": manifest.is_some(),
+                    "encrypted": encrypted,
+                })
             })
             .collect();
         let rows = told.map(|(name, manifest, state)| {
@@ -49,4 +53,8 @@ impl List {
         };
         Ok(Answer::new(json!({"place": place.address().to_string(), "backups": value}), text))
     }
+}
+
+fn state(manifest: &Manifest) -> String {
+    if manifest.recipients.is_empty() { "whole" } else { "whole, encrypted" }.to_owned()
 }

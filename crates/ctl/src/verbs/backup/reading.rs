@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use tonic::Streaming;
 
 use super::{bar, cluster, settings};
-use crate::backup::{Manifest, Part, PartWriter, Place, Whole};
+use crate::backup::{Manifest, Part, PartWriter, Place, RecipientOptions, Recipients, Whole};
 use crate::verbs::cluster::quorum;
 use crate::{Connection, Exit, Failure};
 
@@ -38,6 +38,11 @@ pub(crate) struct Reading {
     /// it, give the id of the cluster; restore the backup into a new one, and never start the old nodes again
     #[arg(long, value_name = "CLUSTER ID")]
     survivors_of: Option<String>,
+    /// Leave API keys and browser keys out of the backup
+    #[arg(long)]
+    without_keys: bool,
+    #[command(flatten)]
+    recipients: RecipientOptions,
 }
 
 /// A backup that was taken.
@@ -68,12 +73,16 @@ impl Reading {
         to: &Place,
         older: Option<&Whole>,
     ) -> Result<Taken, Failure> {
+        let recipients = self.recipients.parse()?;
+        let older = older.filter(|older| older.manifest.recipients == recipients.names);
         to.begin().await?;
         let settings = settings(connection).await?;
         let count = settings.shard_count;
         let bar = bar(count.into(), "{bar:30} {pos}/{len} shards {elapsed}");
-        let mut source = Source { reading: self, connection, to, older, offsets: BTreeMap::new() };
-        if cluster(connection).await?.format >= Format::SOURCES.0 {
+        let mut source =
+            Source { reading: self, connection, to, older, recipients: &recipients, offsets: BTreeMap::new() };
+        let format = cluster(connection).await?.format;
+        if format >= Format::SOURCES.0 {
             let offsets = stream::iter(0..count).map(|shard| source.read_offsets(shard));
             source.offsets = offsets.buffer_unordered(self.at_once.get()).try_collect().await?;
         }
@@ -81,15 +90,24 @@ impl Reading {
         let read: Vec<Option<Read>> = read.buffer_unordered(self.at_once.get()).try_collect().await?;
         let mut read: Vec<Read> = read.into_iter().flatten().collect();
         // Read last, so that they have every version which the shards name.
-        read.push(source.read_part(None).await?);
+        read.push(source.read_part(self.request(None)).await?);
+        let mut keys = None;
+        if format >= Format::PORTABLE_BACKUPS.0 && !self.without_keys {
+            keys = Some(source.read_part(admin::ReadPartRequest { keys: true, ..self.request(None) }).await?.part);
+        }
         bar.finish_and_clear();
         let unchanged = read.iter().filter(|read| read.is_unchanged).count();
         let parts = read.into_iter().map(|read| read.part).collect();
         let id = uuid::Uuid::new_v4().simple().to_string();
         // The format may have grown meanwhile.
-        let manifest = Manifest::new(id, &cluster(connection).await?, &settings, parts);
+        let manifest = Manifest::new(id, &cluster(connection).await?, &settings, parts).with(keys, recipients.names);
         to.end(&manifest).await?;
         Ok(Taken { manifest, unchanged })
+    }
+
+    /// The request for a shard, or for the documents.
+    fn request(&self, shard: Option<u32>) -> admin::ReadPartRequest {
+        admin::ReadPartRequest { shard, survivors: self.survivors_of.is_some(), ..Default::default() }
     }
 }
 
@@ -99,6 +117,7 @@ struct Source<'a> {
     connection: &'a Connection,
     to: &'a Place,
     older: Option<&'a Whole>,
+    recipients: &'a Recipients,
     /// How far each shard had read its partitions before any customer was read here. Shards are read at different instants, so later offsets
     /// could lie behind records whose events the backup lacks.
     offsets: BTreeMap<u32, Vec<Bytes>>,
@@ -113,7 +132,7 @@ struct Read {
 impl Source<'_> {
     /// A shard; nothing if no replica of it is left and that was to be expected.
     async fn read_shard(&self, shard: u32, bar: &ProgressBar) -> Result<Option<Read>, Failure> {
-        let read = match self.read_part(Some(shard)).await {
+        let read = match self.read_part(self.reading.request(Some(shard))).await {
             Err(failure) if failure.exit == Exit::Unavailable && self.reading.survivors_of.is_some() => None,
             read => Some(read?),
         };
@@ -124,7 +143,8 @@ impl Source<'_> {
     /// Those of a shard; none if no replica of it is left and that was to be expected.
     async fn read_offsets(&self, shard: u32) -> Result<(u32, Vec<Bytes>), Failure> {
         let read = async || {
-            let pieces = self.ask(Some(shard), true).await?.skip(1);
+            let pieces =
+                self.ask(admin::ReadPartRequest { offsets: true, ..self.reading.request(Some(shard)) }).await?.skip(1);
             pieces.map_ok(|piece| piece.rows).map_err(broken_off).try_collect().await
         };
         match again(read).await {
@@ -135,58 +155,58 @@ impl Source<'_> {
         }
     }
 
-    async fn read_part(&self, shard: Option<u32>) -> Result<Read, Failure> {
-        again(async || self.try_part(shard).await).await
+    async fn read_part(&self, request: admin::ReadPartRequest) -> Result<Read, Failure> {
+        again(async || self.try_part(request).await).await
     }
 
-    async fn ask(&self, shard: Option<u32>, offsets: bool) -> Result<Streaming<admin::PartPiece>, Failure> {
+    async fn ask(&self, request: admin::ReadPartRequest) -> Result<Streaming<admin::PartPiece>, Failure> {
         let call = async |node: baton_client::Node, request| node.backups().read_part(request).await;
-        let request = admin::ReadPartRequest { shard, survivors: self.reading.survivors_of.is_some(), offsets };
         Ok(self.connection.client().ask(request, call).await?)
     }
 
-    async fn try_part(&self, shard: Option<u32>) -> Result<Read, Failure> {
-        let mut pieces = self.ask(shard, false).await?;
+    async fn try_part(&self, request: admin::ReadPartRequest) -> Result<Read, Failure> {
+        let mut pieces = self.ask(request).await?;
         // It says where the part stands. The cluster reads on only as we do.
         let first = pieces.message().await.map_err(broken_off)?.unwrap_or_default();
-        let mut part = part(shard, first.as_of, !first.unconfirmed);
+        let stem = match request.shard {
+            Some(shard) => format!("shard-{shard:05}"),
+            None if request.keys => "keys".to_owned(),
+            None => "documents".to_owned(),
+        };
+        let part = part(self.recipients.file_name(&stem), request.shard, first.as_of, !first.unconfirmed);
         if let Some(known) = self.unchanged(&part).await {
             return Ok(Read { part: known, is_unchanged: true });
         }
-        let mut file = self.to.write(&part.file)?;
-        let offsets = shard.and_then(|shard| self.offsets.get(&shard)).cloned().unwrap_or_default();
-        match copy(&mut pieces, offsets, &mut file).await {
-            Ok(()) => (part.bytes, part.sha256) = file.finish().await?,
-            Err(failure) => {
-                file.abort().await;
-                return Err(failure);
-            }
+        let mut file = self.to.write(&part.file, self.recipients.encryption()?)?;
+        let offsets = request.shard.and_then(|shard| self.offsets.get(&shard)).cloned().unwrap_or_default();
+        if let Err(failure) = copy(&mut pieces, offsets, &mut file).await {
+            file.abort().await;
+            return Err(failure);
         }
-        Ok(Read { part, is_unchanged: false })
+        Ok(Read { part: file.finish(part).await?, is_unchanged: false })
     }
 
     /// The part as the older backup has it, if nothing was written to the shard since and its file could be taken over.
     async fn unchanged(&self, now: &Part) -> Option<Part> {
         let older = self.older.filter(|_| now.shard.is_some() && now.confirmed)?;
         let known = older.manifest.parts.iter().find(|part| part.shard == now.shard)?;
-        let is_same = *now == Part { bytes: 0, sha256: String::new(), ..known.clone() };
+        let is_same = *now == Part { bytes: 0, plain_bytes: None, sha256: String::new(), ..known.clone() };
         (is_same && self.to.take_over(&older.place, known).await).then(|| known.clone())
     }
 }
 
 /// Where a part stands, as its first message says. Its file is not there yet.
-fn part(shard: Option<u32>, as_of: Option<admin::AsOf>, confirmed: bool) -> Part {
+fn part(file: String, shard: Option<u32>, as_of: Option<admin::AsOf>, confirmed: bool) -> Part {
     let admin::AsOf { epoch, seq, definitions_version, at } = as_of.unwrap_or_default();
     Part {
-        file: shard.map_or("documents.rows".to_owned(), |shard| format!("shard-{shard:05}.rows")),
+        file,
         shard,
         epoch,
         seq,
         definitions_version,
         at: at.and_then(|at| instant::from_pb(at).ok()).unwrap_or_default(),
         confirmed,
-        bytes: 0,
-        sha256: String::new(),
+        ..Part::default()
     }
 }
 

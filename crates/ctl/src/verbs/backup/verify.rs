@@ -5,7 +5,7 @@ use indicatif::{HumanBytes, ProgressBar};
 use serde_json::json;
 
 use super::{bar, is_complete};
-use crate::backup::{Address, Part, PartReader, Place, Server, Whole, series};
+use crate::backup::{Address, IdentityOption, Part, PartReader, Place, Server, Whole, series};
 use crate::{Answer, Exit, Failure, Surroundings};
 
 /// How many files are read at a time.
@@ -17,17 +17,20 @@ pub(crate) struct Verify {
     /// A backup, or a place with several, of which the newest is read
     place: Address,
     #[command(flatten)]
+    identity: IdentityOption,
+    #[command(flatten)]
     server: Server,
 }
 
 impl Verify {
     pub(super) async fn run(&self, surroundings: &Surroundings) -> Result<Answer, Failure> {
         let place = Place::open(&self.place, &self.server, surroundings).await?;
-        let Whole { place, manifest } = series::newest(place).await?;
+        let whole = series::newest(place).await?;
+        let Whole { place, manifest } = &whole;
         let (address, bytes) = (place.address(), HumanBytes(manifest.bytes()));
-        is_complete(&manifest)?;
+        is_complete(manifest)?;
         let bar = bar(manifest.bytes(), "verifying {bar:30} {bytes}/{total_bytes} {eta}");
-        let read = stream::iter(&manifest.parts).map(|part| verify(&place, part, &bar));
+        let read = stream::iter(manifest.files()).map(|part| verify(place, part, &bar));
         let read: Vec<Result<(), Failure>> = read.buffered(FILES_AT_ONCE).collect().await;
         bar.finish_and_clear();
         let mut damaged = Vec::new();
@@ -40,7 +43,12 @@ impl Verify {
         }
         let value = json!({"place": address.to_string(), "bytes": manifest.bytes(), "damaged": damaged});
         if damaged.is_empty() {
-            let text = format!("{} files, {bytes}, in {address}: all is well", manifest.parts.len());
+            let mut text = format!("{} files, {bytes}, in {address}: all is well", manifest.files().count());
+            if self.identity.is_given() {
+                self.identity.open(&whole).await?;
+            } else if !manifest.recipients.is_empty() {
+                text += "\nthe backup is encrypted; add --identity FILE to check that you can decrypt it";
+            }
             return Ok(Answer::new(value, text));
         }
         Ok(Answer { exit: Exit::Violations, ..Answer::new(value, damaged.join("\n")) })
@@ -49,5 +57,5 @@ impl Verify {
 
 async fn verify(place: &Place, part: &Part, bar: &ProgressBar) -> Result<(), Failure> {
     place.find(part).await?;
-    PartReader::new(place, part).verify(|bytes| bar.inc(bytes)).await
+    PartReader::new(place, part, None).verify(|bytes| bar.inc(bytes)).await
 }

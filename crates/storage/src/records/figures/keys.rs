@@ -38,6 +38,10 @@ pub(super) fn journal_behind(number: u64) -> KeyRange {
     KeyRange::prefix(part(JOURNAL)).after(entry(number))
 }
 
+pub(super) fn is_entry(key: &[u8]) -> bool {
+    key.starts_with(&part(JOURNAL))
+}
+
 pub(super) fn read_entry(key: &[u8]) -> Result<u64, MalformedKey> {
     let number = key.get(part(JOURNAL).len()..).and_then(|number| number.try_into().ok());
     number.map(u64::from_be_bytes).ok_or_else(|| MalformedKey::new("figures", key))

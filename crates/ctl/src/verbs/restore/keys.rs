@@ -1,0 +1,94 @@
+//! Restores API keys and browser keys, on request only: a key that was revoked after the backup would work again.
+
+use std::collections::BTreeMap;
+
+use baton_model::format::Format;
+use baton_wire::pb::admin::v1 as admin;
+use serde_json::json;
+
+use super::pieces::Sender;
+use crate::backup::{Manifest, Part, Whole};
+use crate::{Answer, Exit, Failure};
+
+/// The name of each restored key in the cluster, by its name in the backup.
+type Names = BTreeMap<String, String>;
+
+/// Which keys to restore.
+#[derive(Debug, clap::Args)]
+pub(super) struct KeyOptions {
+    /// Also restore API keys and browser keys. A key that was revoked or rotated after the backup works again, with its old secret
+    #[arg(long, group = "with_keys")]
+    keys: bool,
+    /// Restore the keys and nothing else. The cluster may be in use
+    #[arg(long, group = "with_keys")]
+    pub(super) only_keys: bool,
+    /// Do not restore this key. May be repeated
+    #[arg(long, value_name = "NAME", requires = "with_keys")]
+    except_key: Vec<String>,
+}
+
+impl KeyOptions {
+    /// The file of keys, if they are to be restored. Fails if they cannot be.
+    pub(super) fn wanted<'m>(
+        &self,
+        manifest: &'m Manifest,
+        cluster: &admin::Cluster,
+    ) -> Result<Option<&'m Part>, Failure> {
+        if !self.keys && !self.only_keys {
+            return Ok(None);
+        }
+        if manifest.keys.is_none() {
+            let message = "the backup has no keys: it was taken with --without-keys, or by an older release";
+            return Err(Failure::new(Exit::Refused, message, "restore it without keys, and run `baton key create`"));
+        }
+        if cluster.format < Format::PORTABLE_BACKUPS.0 {
+            let message = format!("a cluster of format {} cannot restore keys", cluster.format);
+            return Err(Failure::new(Exit::Refused, message, "upgrade every node and remove `cluster.format_max`"));
+        }
+        Ok(manifest.keys.as_ref())
+    }
+
+    pub(super) async fn restore(&self, sender: &Sender<'_>, part: &Part) -> Result<Names, Failure> {
+        // The checksum is compared at the end of the file, and a restored key works at once.
+        let (mut file, mut pieces, mut names) = (sender.read(part), Vec::new(), Names::new());
+        while let Some(rows) = file.next_piece().await? {
+            pieces.push(rows);
+        }
+        for rows in pieces {
+            let excluded_keys = self.except_key.clone();
+            let request = admin::RestorePieceRequest { rows, keys: true, excluded_keys, ..sender.request(part) };
+            names.extend(sender.send(request).await?.keys);
+        }
+        Ok(names)
+    }
+}
+
+/// The answer of `--only-keys`.
+pub(super) fn answer(whole: &Whole, names: &Names) -> Answer {
+    let value = json!({"backup": whole.manifest.id, "keys": names, "place": whole.place.address().to_string()});
+    Answer::new(value, listed(names))
+}
+
+/// Adds the restored keys to the answer of a restore, or how to restore them.
+pub(super) fn add_to(mut answer: Answer, whole: &Whole, names: Option<&Names>) -> Answer {
+    let line = match names {
+        Some(names) => {
+            answer.value["keys"] = json!(names);
+            listed(names)
+        }
+        None if whole.manifest.keys.as_ref().is_some_and(Part::has_rows) => {
+            format!("its keys were not restored; to add them: baton restore {} --only-keys", whole.place.address())
+        }
+        None => return answer,
+    };
+    Answer { text: format!("{}\n{line}", answer.text), ..answer }
+}
+
+fn listed(names: &Names) -> String {
+    if names.is_empty() {
+        return "there are no keys to restore".to_owned();
+    }
+    let name = |(old, new): (&String, &String)| if old == new { old.clone() } else { format!("{old} (as {new})") };
+    let names = names.iter().map(name).collect::<Vec<_>>().join(", ");
+    format!("restored keys: {names}\nif one was revoked or rotated after the backup, do that again now")
+}

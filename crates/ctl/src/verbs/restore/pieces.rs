@@ -1,0 +1,97 @@
+//! Sends the pieces of a backup to the shards that need them.
+
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as admin;
+use futures::future::try_join_all;
+use indicatif::ProgressBar;
+use tokio::sync::Mutex;
+
+use crate::backup::{Identities, Part, PartReader, Whole};
+use crate::{Connection, Failure};
+
+/// Sends one backup to one cluster.
+pub(super) struct Sender<'a> {
+    connection: &'a Connection,
+    from: &'a Whole,
+    identities: Option<Identities>,
+    by: &'a str,
+    shard_count: u32,
+    /// One lock for each shard of the cluster: of two pieces that a shard gets at the same time, it refuses one.
+    turns: Vec<Mutex<()>>,
+}
+
+impl<'a> Sender<'a> {
+    pub(super) fn new(
+        connection: &'a Connection,
+        from: &'a Whole,
+        identities: Option<Identities>,
+        shard_count: u32,
+        by: &'a str,
+    ) -> Self {
+        Self {
+            connection,
+            from,
+            identities,
+            by,
+            shard_count,
+            turns: (0..shard_count).map(|_| Mutex::new(())).collect(),
+        }
+    }
+
+    /// Restores a shard or the documents.
+    pub(super) async fn restore(&self, part: &Part, bar: &ProgressBar) -> Result<(), Failure> {
+        let (mut file, request) = (self.read(part), self.request(part));
+        while let Some(rows) = file.next_piece().await? {
+            let length = rows.len() as u64 + 4;
+            let request = admin::RestorePieceRequest { rows, ..request.clone() };
+            let others = self.send(request.clone()).await?.other_shards.into_iter();
+            try_join_all(
+                others.map(|shard| self.send(admin::RestorePieceRequest { shard: Some(shard), ..request.clone() })),
+            )
+            .await?;
+            bar.inc(length);
+        }
+        Ok(())
+    }
+
+    pub(super) fn read<'p>(&'p self, part: &'p Part) -> PartReader<'p> {
+        PartReader::new(&self.from.place, part, self.identities.as_ref())
+    }
+
+    /// The request for the pieces of a part, without rows.
+    pub(super) fn request(&self, part: &Part) -> admin::RestorePieceRequest {
+        let manifest = &self.from.manifest;
+        let origin = part.shard.filter(|_| manifest.shard_count != self.shard_count);
+        let origin = origin.map(|shard| admin::PieceOrigin { shard, shard_count: manifest.shard_count });
+        // A shard that gets rows of several must not be behind any of them.
+        let parts = || manifest.parts.iter().filter(|_| origin.is_some()).chain([part]);
+        let max = |field: fn(&Part) -> u64| parts().map(field).max().unwrap_or_default();
+        let as_of = admin::AsOf {
+            epoch: max(|part| part.epoch),
+            seq: max(|part| part.seq),
+            definitions_version: max(|part| part.definitions_version),
+            at: parts().map(|part| part.at).max().map(instant::to_pb),
+        };
+        admin::RestorePieceRequest {
+            backup: manifest.id.clone(),
+            // Any shard names the others. This one is likely to need the piece itself.
+            shard: part.shard.map(|shard| shard * self.shard_count / manifest.shard_count.max(1)),
+            as_of: Some(as_of),
+            by: self.by.to_owned(),
+            origin,
+            ..Default::default()
+        }
+    }
+
+    pub(super) async fn send(
+        &self,
+        request: admin::RestorePieceRequest,
+    ) -> Result<admin::RestorePieceResponse, Failure> {
+        let _turn = match request.shard.and_then(|shard| self.turns.get(shard as usize)) {
+            Some(turn) => Some(turn.lock().await),
+            None => None,
+        };
+        let call = async |node: baton_client::Node, request| node.backups().restore_piece(request).await;
+        Ok(self.connection.client().ask(request, call).await?)
+    }
+}

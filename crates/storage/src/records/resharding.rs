@@ -1,0 +1,211 @@
+//! Restores the rows of a shard into a cluster that has a different number of shards.
+//!
+//! | rows | go to |
+//! |---|---|
+//! | of a customer, including timers, the outbox, memberships and indexes | the customer's shard |
+//! | the offset of a partition | the shard that reads the partition |
+//! | statistics and tallies | one shard, where they are added up; queries sum all shards |
+//! | segment sizes | nowhere: they are counted from the members that arrive |
+//!
+//! Adding is not idempotent, so a marker row records each piece whose totals were added. Key: kind 0x38, the shard of the backup (u32) and
+//! the number of the piece (u32); the value says nothing. There is about one for each MiB of statistics, and they go into no backup.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use baton_model::decision::Tally;
+use baton_model::ids::{SendId, ShardId, Slot, WorkspaceId};
+use baton_model::source::PartitionId;
+use baton_model::text_id::{CustomerId, SegmentId};
+use baton_ports::gateway::PieceOrigin;
+use baton_ports::record_store::{Records, Row};
+use baton_shard::entry::RowWrite;
+use bytes::Bytes;
+
+use super::figures::merge_figures;
+use super::key::{self, Kind, MalformedKey};
+use super::layout::read_row;
+use super::{ReadError, cluster, outbox, segment_size_write, segment_sizes, tallies, tally_write};
+
+/// The length of kind and workspace, with which every key begins.
+const PREFIX_BYTES: usize = 1 + size_of::<WorkspaceId>();
+
+/// The rows of one piece that belong to one shard of this cluster.
+#[derive(Debug)]
+pub struct Share {
+    /// The other shards that need the piece.
+    pub other_shards: BTreeSet<ShardId>,
+    rows: Vec<Row>,
+    marker: Bytes,
+}
+
+impl Share {
+    /// Selects the rows of `shard`, which is one of `shard_count`, from the piece with that number.
+    pub fn of(
+        origin: PieceOrigin,
+        number: u32,
+        piece: Vec<RowWrite>,
+        shard: ShardId,
+        shard_count: u32,
+    ) -> Result<Self, ReadError> {
+        let (mut rows, mut other_shards) = (Vec::new(), BTreeSet::new());
+        if number == 0 {
+            // A shard that gets no row is still checked for customers, and marked as restored.
+            let slots = (0..Slot::COUNT).map(Slot).filter(|slot| slot.shard(origin.shard_count) == origin.shard);
+            other_shards.extend(slots.map(|slot| slot.shard(shard_count)));
+        }
+        for RowWrite { key, value } in piece {
+            let row = Row { key, value: value.unwrap_or_default() };
+            let to = match owner(&row)? {
+                Owner::Customer(customer) => Slot::of(WorkspaceId(0), &customer).shard(shard_count),
+                Owner::Partition(partition) => partition.shard(shard_count),
+                Owner::Totals => ShardId(origin.shard.0 * shard_count / origin.shard_count),
+                Owner::Recounted => continue,
+            };
+            other_shards.insert(to);
+            rows.extend((to == shard).then_some(row));
+        }
+        other_shards.remove(&shard);
+        let marker = [&key::prefix(Kind::Restored)[..], &origin.shard.0.to_be_bytes(), &number.to_be_bytes()].concat();
+        Ok(Self { other_shards, rows, marker: marker.into() })
+    }
+
+    /// The writes that add these rows to the shard, in one batch that no other may precede. Adding them again changes nothing.
+    pub fn writes(self, records: &dyn Records) -> Result<Vec<RowWrite>, ReadError> {
+        let Self { mut rows, marker, .. } = self;
+        let tallies: Vec<Row> = rows.extract_if(.., |row| is(row, Kind::Tally)).collect();
+        let figures: Vec<Row> = rows.extract_if(.., |row| is(row, Kind::Figures)).collect();
+        let mut writes = count_members(records, &rows)?;
+        if !(tallies.is_empty() && figures.is_empty()) && records.get(&marker)?.is_none() {
+            writes.extend(merge_tallies(records, &tallies)?);
+            writes.extend(merge_figures(records, &figures)?);
+            writes.push(RowWrite { key: marker, value: Some(Bytes::from_static(&[1])) });
+        }
+        writes.extend(rows.into_iter().map(|Row { key, value }| RowWrite { key, value: Some(value) }));
+        Ok(writes)
+    }
+}
+
+/// What decides the shard of a row.
+enum Owner {
+    Customer(CustomerId),
+    Partition(PartitionId),
+    Totals,
+    Recounted,
+}
+
+fn owner(row: &Row) -> Result<Owner, ReadError> {
+    let Row { key, value } = row;
+    let malformed = || MalformedKey::new("restored", key);
+    let rest = key.get(PREFIX_BYTES..).ok_or_else(malformed)?;
+    let is_any = |kinds: &[Kind]| kinds.iter().any(|kind| is(row, *kind));
+    let customer = if is_any(&[Kind::Customer, Kind::Decision, Kind::Deferred, Kind::Approval]) {
+        key::customer_of(key)?.0
+    } else if is_any(&[Kind::Member, Kind::Address, Kind::Attention]) {
+        let last = rest.rsplit(|byte| *byte == 0).next().unwrap_or_default();
+        key::read_member(key, key.len() - last.len())?
+    } else if is(row, Kind::Timer) {
+        key::read_timer(key)?.1
+    } else if is(row, Kind::Outbox) {
+        outbox::read(value).map_err(|cause| ReadError::row("outbox", key, cause))?.0
+    } else if is(row, Kind::ProviderId) {
+        let send = read_row::<(CustomerId, SendId)>(cluster::VERSION, value);
+        send.map_err(|cause| ReadError::row("provider's id", key, cause))?.0
+    } else if is(row, Kind::Progress) {
+        return Ok(Owner::Partition(partition(rest).ok_or_else(malformed)?));
+    } else if is_any(&[Kind::Tally, Kind::Figures]) {
+        return Ok(Owner::Totals);
+    } else if is(row, Kind::SegmentSize) {
+        return Ok(Owner::Recounted);
+    } else {
+        return Err(malformed().into());
+    };
+    Ok(Owner::Customer(customer))
+}
+
+fn is(row: &Row, kind: Kind) -> bool {
+    row.key.first() == Some(&(kind as u8))
+}
+
+/// The text up to the first 0x00, and the bytes after that.
+fn take_text(bytes: &[u8]) -> Option<(&str, &[u8])> {
+    let end = bytes.iter().position(|byte| *byte == 0)?;
+    Some((str::from_utf8(&bytes[..end]).ok()?, &bytes[end + 1..]))
+}
+
+fn partition(rest: &[u8]) -> Option<PartitionId> {
+    let (source, rest) = take_text(rest)?;
+    let (topic, number) = take_text(rest)?;
+    let number = u32::from_be_bytes(number.try_into().ok()?);
+    Some(PartitionId { source: source.parse().ok()?, topic: topic.to_owned(), number })
+}
+
+/// The sizes of the segments that gain members through these rows.
+fn count_members(records: &dyn Records, rows: &[Row]) -> Result<Vec<RowWrite>, ReadError> {
+    let mut added = BTreeMap::<SegmentId, u64>::new();
+    for Row { key, .. } in rows.iter().filter(|row| is(row, Kind::Member)) {
+        if records.get(key)?.is_none() {
+            let segment = take_text(&key[PREFIX_BYTES..]).and_then(|(segment, _)| segment.parse().ok());
+            *added.entry(segment.ok_or_else(|| MalformedKey::new("member", key))?).or_default() += 1;
+        }
+    }
+    let sizes = segment_sizes(records)?;
+    let write = |(segment, more)| segment_size_write(segment, more + sizes.get(segment).copied().unwrap_or(0));
+    Ok(added.iter().map(write).collect())
+}
+
+fn merge_tallies(records: &dyn Records, rows: &[Row]) -> Result<Vec<RowWrite>, ReadError> {
+    let merge = |Row { key, value }: &Row| {
+        let read = |value: &[u8]| {
+            read_row::<Tally>(tallies::VERSION, value).map_err(|cause| ReadError::row("tally", key, cause))
+        };
+        let mut sum = records.get(key)?.map(|known| read(&known)).transpose()?.unwrap_or_default();
+        sum += read(value)?;
+        let (journey, version) = key::read_tally(key)?;
+        Ok(tally_write(&journey, version, &sum))
+    };
+    rows.iter().map(merge).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use baton_ports::record_store::{KeyRange, KeyspaceName, RecordStore};
+    use jiff::Timestamp;
+
+    use super::*;
+    use crate::engine::fjall::FjallStore;
+    use crate::records::layout::row;
+    use crate::records::{attention_write, provider_id_write};
+
+    /// Rows that the tests of whole nodes do not have in their backups.
+    #[test]
+    fn a_row_goes_to_the_shard_that_reads_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+        let (mut piece, mut expected) = (Vec::new(), BTreeMap::<ShardId, BTreeSet<Bytes>>::new());
+        for number in 0..20 {
+            let (customer, send) = (CustomerId::new(&format!("c{number}")).unwrap(), SendId(number.into()));
+            let partition = PartitionId { source: "orders".parse().unwrap(), topic: "shop/orders".to_owned(), number };
+            let home = Slot::of(WorkspaceId(0), &customer).shard(5);
+            let deferred = [key::customer_prefix(Kind::Deferred, &customer), vec![0; 8]].concat();
+            let offset = [&key::prefix(Kind::Progress)[..], b"orders\0shop/orders\0", &number.to_be_bytes()].concat();
+            for (shard, write) in [
+                (home, RowWrite { key: key::outbox(send), value: Some(row(1, &customer)) }),
+                (home, RowWrite { key: deferred.into(), value: Some(Bytes::new()) }),
+                (home, attention_write(&customer, true)),
+                (home, provider_id_write("sms", &number.to_string(), Timestamp::UNIX_EPOCH, &(customer, send))),
+                (partition.shard(5), RowWrite { key: offset.into(), value: Some(Bytes::new()) }),
+            ] {
+                expected.entry(shard).or_default().insert(write.key.clone());
+                piece.push(write);
+            }
+        }
+        for (shard, keys) in &expected {
+            let origin = PieceOrigin { shard: ShardId(0), shard_count: 1 };
+            let share = Share::of(origin, 1, piece.clone(), *shard, 5).unwrap();
+            assert!(share.other_shards.iter().eq(expected.keys().filter(|other| *other != shard)));
+            let rows = store.open(&KeyspaceName::new(format!("s{shard}")).unwrap()).unwrap();
+            rows.write(&share.writes(&*rows).unwrap()).unwrap();
+            assert_eq!(&rows.range(KeyRange::all()).map(|row| row.unwrap().key).collect::<BTreeSet<_>>(), keys);
+        }
+    }
+}

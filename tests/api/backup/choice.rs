@@ -1,0 +1,55 @@
+//! Which backup a restore takes when the nightly job has also run against the new cluster.
+
+use baton_local_cluster::{Config, LocalCluster};
+use tests::caller::Caller;
+
+use super::{back_up, node, place, refusal, run};
+use crate::harness::{Node, baton};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_of_the_target_neither_hide_nor_displace_the_real_one() {
+    let (old, backups) = node().await;
+    let (real, all) = (back_up(&old, &backups, &[]).await, backups.to_str().unwrap());
+    // It is configured with the id of the old cluster.
+    let target = Node::start().await;
+    let empty = back_up(&target, &backups, &["--keep", "1"]).await;
+    let said = refusal(&target, &["restore", empty["place"].as_str().unwrap()]).await;
+    assert!(said.contains("is a backup of this cluster before its restore"), "{said}");
+
+    // This restore stops after the shards.
+    let said = refusal(&target, &["restore", all, "--keys", "--except-key", "typo"]).await;
+    assert!(said.contains("the backup has no key `typo`"), "{said}");
+    let unfinished = back_up(&target, &backups, &["--keep", "1"]).await;
+    assert_eq!([&real, &empty, &unfinished].map(|backup| place(backup).exists()), [true, false, true]);
+
+    let (code, restored) = run(&target, &["restore", all]).await;
+    assert_eq!((code, &restored["place"]), (0, &real["place"]));
+    assert_eq!(run(&target, &["customer", "get", "ada"]).await.0, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_does_not_choose_between_clusters() {
+    let (old, backups) = node().await;
+    let (real, all) = (back_up(&old, &backups, &[]).await, backups.to_str().unwrap());
+    let mut config = Config::new(baton(), 1);
+    config.shard_count = 1;
+    let cluster = LocalCluster::start(config).await.unwrap();
+    let other = Caller::to(cluster.node(1).socket());
+    other.does("event send zoe --trait plan=pro").await;
+    other.does(&format!("backup {all}")).await;
+
+    let (target, real) = (Node::start().await, real["place"].as_str().unwrap());
+    let said = refusal(&target, &["restore", all]).await;
+    assert!(said.contains("has backups of 2 different clusters") && said.contains(real), "{said}");
+    assert_eq!(run(&target, &["restore", real]).await.0, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_predecessor_without_customers_is_not_mistaken_for_the_target() {
+    let old = Node::start().await;
+    let backups = old.sink().with_file_name("backups");
+    back_up(&old, &backups, &[]).await;
+    let all = backups.to_str().unwrap();
+    assert!(refusal(&old, &["restore", all]).await.contains("is a backup of this cluster"));
+    assert_eq!(run(&Node::start().await, &["restore", all]).await.0, 0);
+}
