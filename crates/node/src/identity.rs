@@ -16,8 +16,8 @@ const FILE: &str = "node.json";
 /// The file until all of it is on the disk.
 const UNFINISHED: &str = "node.json.new";
 
-/// What an ext4 volume comes with.
-const LOST_AND_FOUND: &str = "lost+found";
+/// What an empty volume may hold beside hidden files: ext4 makes the first, Synology and QNAP servers the others.
+const OF_VOLUMES: [&str; 5] = ["lost+found", "#recycle", "#snapshot", "@eaDir", "@Recycle"];
 
 /// The layout of the file.
 const FORMAT: u32 = 1;
@@ -44,10 +44,16 @@ pub struct Identity {
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The folder holds data of something else.
-    #[error("{} holds files but no node.json: the disk is not Baton's, or the file was lost; give the node an empty folder", folder.display())]
+    #[error(
+        "{} contains `{entry}` but no node.json, so it is not Baton's data directory, or that file was lost: set storage.dir to an empty \
+         directory",
+        folder.display()
+    )]
     Foreign {
         /// The data folder.
         folder: PathBuf,
+        /// The first file or directory in it that a new node does not expect.
+        entry: String,
     },
     /// The file says something else than the configuration.
     #[error(
@@ -98,13 +104,11 @@ impl Identity {
         let path = folder.join(FILE);
         match fs::read(&path) {
             Ok(bytes) => Self::parse(&path, &bytes).map(Some),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                if is_unborn(folder)? {
-                    Ok(None)
-                } else {
-                    Err(IdentityError::Foreign { folder: folder.to_owned() })
-                }
-            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => match unexpected_entry(folder) {
+                Ok(None) => Ok(None),
+                Ok(Some(entry)) => Err(IdentityError::Foreign { folder: folder.to_owned(), entry }),
+                Err(source) => Err(IdentityError::Io { path: folder.to_owned(), source }),
+            },
             Err(source) => Err(IdentityError::Io { path, source }),
         }
     }
@@ -167,19 +171,18 @@ impl Identity {
     }
 }
 
-/// Whether nothing is there but what a volume comes with, and what a node leaves that ended before it was born: it has noted only how it
-/// asked to join, or not finished its file.
-fn is_unborn(folder: &Path) -> Result<bool, IdentityError> {
-    match fs::read_dir(folder) {
-        Ok(mut entries) => entries
-            .try_fold(true, |unborn, entry| {
-                let name = entry?.file_name();
-                Ok(unborn && [NONCE_FILE, SOCKET_FILE, UNFINISHED, LOST_AND_FOUND].iter().any(|known| name == *known))
-            })
-            .map_err(|source| IdentityError::Io { path: folder.to_owned(), source }),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
-        Err(source) => Err(IdentityError::Io { path: folder.to_owned(), source }),
-    }
+/// The first entry of a directory that makes it count as not empty. Hidden files, what a volume comes with, and what a node leaves that
+/// ended before it joined do not.
+fn unexpected_entry(folder: &Path) -> io::Result<Option<String>> {
+    let entries = match fs::read_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        entries => entries?,
+    };
+    let names = entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+    let is_expected = |name: &str| {
+        name.starts_with('.') || OF_VOLUMES.contains(&name) || [NONCE_FILE, SOCKET_FILE, UNFINISHED].contains(&name)
+    };
+    Ok(names.collect::<io::Result<Vec<_>>>()?.into_iter().filter(|name| !is_expected(name)).min())
 }
 
 #[cfg(test)]

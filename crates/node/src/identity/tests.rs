@@ -18,7 +18,10 @@ fn a_disk_on_which_nobody_was_born_is_taken() {
     let whole = serde_json::to_string(&identity).unwrap();
     for (left, text) in [(UNFINISHED, ""), (UNFINISHED, &whole[..20]), (UNFINISHED, &whole), (NONCE_FILE, "0123")] {
         let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join(LOST_AND_FOUND)).unwrap();
+        for directory in ["lost+found", ".snapshot", "@eaDir"] {
+            fs::create_dir(folder.path().join(directory)).unwrap();
+        }
+        fs::write(folder.path().join(".bashrc"), "").unwrap();
         fs::write(folder.path().join(left), text).unwrap();
         assert_eq!(Identity::read(folder.path()).unwrap(), None, "{left}: {text}");
         identity.write(folder.path()).unwrap();
@@ -50,7 +53,8 @@ fn the_number_of_shards_is_that_of_the_cluster_or_left_out() {
 fn a_foreign_or_damaged_disk_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("photos.zip"), "x").unwrap();
-    assert!(matches!(Identity::read(folder.path()), Err(IdentityError::Foreign { .. })));
+    let error = Identity::read(folder.path()).unwrap_err().to_string();
+    assert!(error.contains("contains `photos.zip` but no node.json"), "{error}");
     for (text, said) in [
         ("{", "EOF"),
         (
