@@ -148,7 +148,7 @@ impl Manifest {
     /// The file, which ends with its own SHA-256.
     pub(super) fn to_text(&self) -> serde_json::Result<String> {
         let text = serde_json::to_string_pretty(self)?;
-        let body = format!("{},", text.trim_end_matches(['\n', '}']));
+        let body = format!("{},", text.strip_suffix("\n}").unwrap_or(&text));
         Ok(format!("{body}{OWN_SUM}{}\"\n}}\n", sum(&body)))
     }
 
@@ -215,6 +215,8 @@ mod tests {
         let shorter = admin::Settings { history_retention_ms: 4, ..settings };
         assert_eq!(manifest.other_setting(&shorter).unwrap(), ["history_retention_ms", "5", "4"]);
         assert_eq!(Manifest::of_text(&manifest.to_text().unwrap()).unwrap(), manifest);
+        let with_keys = manifest.clone().with(Some(Part::default()), Vec::new());
+        assert_eq!(Manifest::of_text(&with_keys.to_text().unwrap()).unwrap(), with_keys);
         let released = serde_json::to_string_pretty(&manifest).unwrap();
         assert_eq!(Manifest::of_text(&released).unwrap(), manifest, "as the first release wrote it");
     }
