@@ -28,6 +28,7 @@ pub(crate) async fn balance(system: Arc<SystemGroup>) {
             watched = None;
             continue;
         };
+        system.replace_nodes().await;
         // A new term has seen nothing.
         let before = watched.take().filter(|(known, _)| *known == term);
         let (_, watch) = watched.insert(before.unwrap_or((term, Watch::default())));

@@ -124,7 +124,7 @@ fn found(config: &Config, request: &FoundRequest) -> Result<(Identity, Founded),
     let mut identity = Identity::new(cluster, FIRST_NODE, FIRST_REPLICA, config.cluster.shard_count, Some(founding));
     identity.closed = config.tls.is_on();
     identity.write(&config.storage.dir)?;
-    Ok((identity, Founded { cluster, token }))
+    Ok((identity, Founded { cluster, token, seed: Addresses::of(config).peer }))
 }
 
 /// What a node with an empty disk needs to join a cluster.

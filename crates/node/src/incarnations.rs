@@ -174,7 +174,8 @@ impl Incarnations {
     pub(crate) fn recall(&self, asked: RecallRequest) -> Recalled {
         let memory = self.memory();
         let own = memory.own.newest();
-        if asked.from == self.node {
+        // A node that took over another one's address asks itself about that one, and is not meant.
+        if asked.from == self.node && [self.node, NodeId::default()].contains(&asked.to) {
             // It runs on a copy of this disk. Whatever that holds, this one is about to hold more.
             return Recalled { known: own.map(|own| Incarnation { beat: own.beat + 1, ..own }), ..Recalled::default() };
         }

@@ -1,5 +1,6 @@
 //! Leadership of this node's shards. It returns to each shard's preferred leader once that node is ready, so that nodes lead evenly
-//! again after one was away. It goes to any node that can take over when this one stops, or must not lead because of its clock.
+//! again after one was away. It goes to any node that can take over when this one stops, or must not lead because of its clock or
+//! because other nodes cannot connect to it.
 //!
 //! Who takes over, and when, is for `baton_placement` to say; this carries it out.
 
@@ -24,6 +25,7 @@ use tokio::time::{Instant, sleep};
 
 use self::transfer::transfer;
 use crate::clock::agreement::Fitness;
+use crate::peer_watch::PeerWatch;
 use crate::shards::{ATTEMPTS_END_WITHIN, ServedShard, Shards, be_heard};
 use crate::suppression::SuppressionList;
 use crate::system::SystemGroup;
@@ -56,6 +58,8 @@ pub(crate) struct ShardLeadership {
     pub(crate) shards: Arc<Shards>,
     /// Who may lead, as clocks stand.
     pub(crate) clocks: watch::Receiver<Fitness>,
+    /// Which nodes answer this one, and which cannot connect to it.
+    pub(crate) peers: Arc<PeerWatch>,
 }
 
 impl ShardLeadership {
@@ -109,7 +113,9 @@ impl ShardLeadership {
     pub(crate) async fn step_down_while_unfit(self) {
         loop {
             sleep(TRY_AGAIN_AFTER).await;
-            if !self.may_lead() {
+            if !self.peers.unreachable_from().is_empty() {
+                self.step_down_at_once().await;
+            } else if !self.may_lead() {
                 self.step_down().await;
             }
         }
@@ -119,6 +125,15 @@ impl ShardLeadership {
     pub(crate) async fn step_down(&self) {
         let _at_rest = self.rest(ATTEMPTS_END_SOON).await;
         self.transfer_all().await;
+    }
+
+    /// Transfers all groups at the same time. They are out of the other nodes' reach already, and each transfer is slow, because this node
+    /// does not hear from its successor.
+    async fn step_down_at_once(&self) {
+        let shards = self.shards.all();
+        let movable = shards.iter().filter(|served| self.soonest_successor(&served.group).is_some());
+        let transfers = join_all(movable.map(|served| self.transfer(served)));
+        futures::join!(transfers, self.transfer_list_and_system());
     }
 
     /// Transfers everything because the node stops. A shard that stays here begins no attempt at a message before the result is dropped.
@@ -151,13 +166,18 @@ impl ShardLeadership {
                 }
             }
         }
-        for group in self.list.group().iter().chain([self.system.group()]) {
+        self.transfer_list_and_system().await;
+    }
+
+    async fn transfer_list_and_system(&self) {
+        let transfer = async |group: &Group| {
             if let Some(to) = self.soonest_successor(group)
                 && let Err(error) = group.transfer_leadership(to).await
             {
                 tracing::debug!(%error, group = %group.id(), "leadership of a group is not transferred");
             }
-        }
+        };
+        join_all(self.list.group().iter().chain([self.system.group()]).map(transfer)).await;
     }
 
     /// Transfers one shard to the follower that can take over soonest. Returns whether another node leads then.

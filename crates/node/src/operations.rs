@@ -12,11 +12,12 @@ use baton_model::ids::{NodeId, ShardId};
 use baton_placement::operation::{Next, Operation, OperationId, Seen, Sending, State, Step, next};
 use baton_ports::gateway::{ClusterError, Placement, Steered, Transfer};
 use baton_rpc::{PeerChannels, steer};
-use baton_storage::records::NodeRecord;
+use baton_storage::records::{Duty, NodeRecord};
 use futures::future::join_all;
 use jiff::SignedDuration;
 use tokio::time::Instant;
 
+use crate::suppression::SuppressionList;
 use crate::system::SystemGroup;
 use crate::system::placing::Placing;
 use crate::system::topology::Topology;
@@ -91,6 +92,7 @@ impl Waits {
 /// Looks after operations.
 pub(crate) struct Controller {
     pub(crate) system: Arc<SystemGroup>,
+    pub(crate) list: Arc<SuppressionList>,
     pub(crate) peers: PeerChannels,
     /// This node as it answers others.
     pub(crate) here: Arc<dyn Placement>,
@@ -161,15 +163,22 @@ impl Controller {
         !waits_for.is_empty() && !arrives && self.since(operation) > STUCK_AFTER
     }
 
-    /// Waits until the old replica is gone from its node.
+    /// Waits until the old replica is gone from its node. For a node that is decommissioned, `done` means that it can be removed: its data
+    /// is not waited for if it is away, but the other nodes must have the suppression list.
     async fn see_deleted(&self, operation: &Operation, topology: &Topology) -> Result<(), String> {
         let from = operation.from.and_then(|from| Some((from, topology.nodes.get(&from.node)?)));
         if let Some((from, node)) = from {
-            let there = self.ask(node, operation.shard, Step::Look, LOOK_MAX).await;
-            let there =
-                there.map_err(|reason| format!("its old data goes when node {} is back: {reason}", from.node))?;
-            if there.replica == Some(from.replica) {
-                return Err(format!("node {} deletes its old data", from.node));
+            let leaves = topology.duties.get(&from.node).is_some_and(|record| record.duty == Duty::Leaves);
+            if !leaves || !self.system.away(topology).contains(&from.node) {
+                let there = self.ask(node, operation.shard, Step::Look, LOOK_MAX).await;
+                let there =
+                    there.map_err(|reason| format!("its old data goes when node {} is back: {reason}", from.node))?;
+                if there.replica == Some(from.replica) {
+                    return Err(format!("node {} deletes its old data", from.node));
+                }
+            }
+            if leaves && let Some(other) = self.list.nodes_behind().await.iter().find(|other| **other != from.node) {
+                return Err(format!("node {other} has no current copy of the suppression list yet"));
             }
         }
         self.write(|placing| placing.note(operation, State::Done)).await.map(|_| ())

@@ -1,7 +1,10 @@
 //! Which of the other nodes answer this one, since when one does not, and how far its clock is off. One that goes, and one that is back,
 //! is a line in the log.
+//!
+//! Nodes also tell a caller if they cannot connect to it. A leader would not notice otherwise: Raft runs over the connections that the leader
+//! opens, so it keeps its followers while no call can be forwarded to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,6 +17,7 @@ use jiff::{SignedDuration, Timestamp};
 use tokio::time::sleep;
 
 use crate::system::SystemGroup;
+use crate::system::topology::Topology;
 
 /// How often nodes are asked where clocks are not compared.
 const ASK_EVERY: Duration = Duration::from_secs(1);
@@ -23,6 +27,9 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// A node that is silent for so long is told of: a busy one may miss an answer or two.
 const TOLD_AFTER: Duration = Duration::from_secs(3);
+
+/// A node must say for so long that it cannot connect to this one. What it says first may be from before this one started.
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
 
 /// What is known of the other nodes.
 pub(crate) struct PeerWatch {
@@ -37,6 +44,8 @@ pub(crate) struct Peer {
     pub(crate) away: Option<Away>,
     /// By how much its clock is ahead of this one's.
     pub(crate) clock_offset: Option<SignedDuration>,
+    /// The first and the last of its answers in a row that said that it cannot connect to this node.
+    complaints: Option<(MachineTime, MachineTime)>,
 }
 
 /// Since when a node does not answer.
@@ -58,9 +67,10 @@ impl PeerWatch {
     }
 
     /// A node answered. Its clock is ahead of this one's by so much, if that can be told.
-    pub(crate) fn answered(&self, node: NodeId, clock_offset: Option<SignedDuration>) {
-        let mut peers = self.peers();
+    pub(crate) fn answered(&self, node: NodeId, clock_offset: Option<SignedDuration>, cannot_reach_this: bool) {
+        let (now, mut peers) = (self.clock.machine_now(), self.peers());
         let peer = peers.entry(node).or_default();
+        peer.complaints = cannot_reach_this.then(|| (peer.complaints.map_or(now, |(first, _)| first), now));
         peer.clock_offset = clock_offset.or(peer.clock_offset);
         if let Some(away) = peer.away.take().filter(|away| away.is_told) {
             let seconds = self.clock.machine_now().since(away.missed_at).as_secs();
@@ -72,7 +82,7 @@ impl PeerWatch {
     pub(crate) fn missed(&self, node: NodeId, reason: &dyn Display) {
         let (now, mut peers) = (self.clock.machine_now(), self.peers());
         let peer = peers.entry(node).or_default();
-        peer.clock_offset = None;
+        (peer.clock_offset, peer.complaints) = (None, None);
         let since = || Away { since: self.clock.wall_now(), missed_at: now, is_told: false };
         let away = peer.away.get_or_insert_with(since);
         if !away.is_told && now.since(away.missed_at) >= TOLD_AFTER {
@@ -81,14 +91,40 @@ impl PeerWatch {
         }
     }
 
+    /// Forgets the nodes that were removed or replaced.
+    pub(crate) fn forget_gone(&self, topology: &Topology) {
+        self.peers().retain(|node, _| topology.current_nodes().any(|current| current.node == *node));
+    }
+
+    /// Whether a node does not answer although a majority does. Without a majority the fault is probably this node's.
+    pub(crate) fn cannot_reach(&self, node: NodeId) -> bool {
+        let peers = self.peers();
+        let reached = 1 + peers.values().filter(|peer| peer.away.is_none()).count();
+        2 * reached > 1 + peers.len() && peers.get(&node).is_some_and(|peer| peer.away.is_some())
+    }
+
+    /// The nodes that cannot connect to this one, if another node would be a better leader for it: most of the others cannot, or this node
+    /// itself reaches all. So nodes that cannot connect to each other in a circle do not all give up.
+    pub(crate) fn unreachable_from(&self) -> BTreeSet<NodeId> {
+        let peers = self.peers();
+        let complains =
+            |peer: &Peer| peer.complaints.is_some_and(|(first, last)| last.since(first) >= UNREACHABLE_AFTER);
+        let nodes: BTreeSet<NodeId> = peers.iter().filter(|(_, peer)| complains(peer)).map(|(node, _)| *node).collect();
+        let counts = 2 * nodes.len() > peers.len() || peers.values().all(|peer| peer.away.is_none());
+        if counts { nodes } else { BTreeSet::new() }
+    }
+
     /// Asks the other nodes again and again. For clusters whose clocks are not compared: else the comparison does it.
     pub(crate) async fn keep(self: Arc<Self>, system: Arc<SystemGroup>, channels: PeerChannels) {
         loop {
             let topology = system.topology();
-            let others = topology.nodes.values().filter(|node| node.node != system.node());
-            join_all(others.map(async |node| match read_clock(&channels, &node.peer_address, ANSWER_MAX).await {
-                Ok(_) => self.answered(node.node, None),
-                Err(error) => self.missed(node.node, &error),
+            self.forget_gone(&topology);
+            let others = topology.current_nodes().filter(|node| node.node != system.node());
+            join_all(others.map(async |node| {
+                match read_clock(&channels, node.node, &node.peer_address, ANSWER_MAX).await {
+                    Ok(answer) => self.answered(node.node, None, answer.cannot_reach_caller),
+                    Err(error) => self.missed(node.node, &error),
+                }
             }))
             .await;
             sleep(ASK_EVERY).await;

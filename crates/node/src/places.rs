@@ -32,7 +32,7 @@ pub(crate) async fn keep(system: Arc<SystemGroup>, peers: PeerChannels, own: Con
                 return Some((node.node, own.clone()));
             }
             // One that does not answer has not changed.
-            Some((node.node, read_clock(&peers, &node.peer_address, ANSWER_MAX).await.ok()?.configured?))
+            Some((node.node, read_clock(&peers, node.node, &node.peer_address, ANSWER_MAX).await.ok()?.configured?))
         };
         let known = |node: &NodeRecord| Configured {
             grpc_address: node.grpc_address.clone(),

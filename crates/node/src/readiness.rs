@@ -81,7 +81,9 @@ impl NodeReadiness {
 
     /// Whether leadership should not be transferred to this node: it would have to transfer it again.
     pub(crate) fn declines_leadership(&self) -> bool {
-        let is_kept = |known: &ShardLeadership| !known.system.topology().may_lead(known.system.node());
+        let is_kept = |known: &ShardLeadership| {
+            !known.system.topology().may_lead(known.system.node()) || !known.peers.unreachable_from().is_empty()
+        };
         self.disk_is_low()
             || self.is_stopping()
             || self.certificate_fault.borrow().is_some()

@@ -108,7 +108,7 @@ impl Routing for Routes {
 
     fn peers(&self) -> Vec<PeerNode> {
         let topology = self.system.topology();
-        topology.nodes.values().filter(|node| node.node != self.here.node).map(peer_node).collect()
+        topology.current_nodes().filter(|node| node.node != self.here.node).map(peer_node).collect()
     }
 }
 

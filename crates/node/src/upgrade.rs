@@ -65,7 +65,8 @@ pub(crate) fn check(system: &SystemGroup, own: Format) -> Result<(), StartError>
 /// The newest format that every node reads; `None` if one of them does not answer.
 async fn common(system: &SystemGroup, peers: &PeerChannels, topology: &Topology, own: Format) -> Option<Format> {
     let others = topology.nodes.values().filter(|node| node.node != system.node());
-    let asked = others.map(async |node| Some(read_clock(peers, &node.peer_address, ANSWER_MAX).await.ok()?.format));
+    let asked =
+        others.map(async |node| Some(read_clock(peers, node.node, &node.peer_address, ANSWER_MAX).await.ok()?.format));
     let formats: Option<Vec<Format>> = join_all(asked).await.into_iter().collect();
     formats?.into_iter().chain([own]).min()
 }

@@ -154,7 +154,7 @@ pub struct Seen {
     pub joint: bool,
     /// The last entry of the log.
     pub last_index: u64,
-    /// Up to which entry each replica's log is known to agree with it.
+    /// Up to which entry each replica's log is known to agree with it. Replicas that do not answer are left out, so they get no vote.
     pub matched: BTreeMap<ReplicaId, u64>,
     /// The rows that are on their way to replicas which lack too much of the log.
     pub sending: BTreeMap<ReplicaId, Sending>,
@@ -225,7 +225,10 @@ pub fn next(operation: &Operation, seen: &Seen, no_successor: bool) -> Next {
         return Next::Ask(State::LearnerAdded, Step::Add(operation.to));
     }
     match seen.matched.get(&to) {
-        None => Next::Wait(State::CatchingUp, format!("node {} has nothing of the shard yet", operation.to.node)),
+        None => Next::Wait(
+            State::CatchingUp,
+            format!("node {} has nothing of the shard yet, or does not answer", operation.to.node),
+        ),
         Some(matched) if matched + LAG_MAX < seen.last_index => {
             let behind = seen.last_index - matched;
             Next::Wait(State::CatchingUp, format!("node {} lacks {behind} entries", operation.to.node))

@@ -1,14 +1,12 @@
-//! Who votes in the system group, which has a replica on every node: up to five, in different zones, and none that is lost.
+//! Which replicas vote in the system group, which has a replica on every node: three or five, spread over zones.
+//!
+//! No change lowers the number of node or zone failures that the group survives. So a learner takes the vote of an absent voter
+//! instead of voting beside it, and there is no fourth voter: four survive one failure, as three do, and may have two votes in one zone.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::ids::ReplicaId;
-
-/// Two may be lost. More voters would only make every publish wait for more disks.
-const VOTERS_MAX: usize = 5;
-
-/// Of fewer voters a lost one stays: without it no more of the others could be lost than with it.
-const VOTERS_MIN: usize = 3;
 
 /// A replica, as the leader of the group sees it.
 #[derive(Debug, Clone, Copy)]
@@ -19,89 +17,145 @@ pub struct Candidate<'a> {
     pub zone: &'a str,
     /// What it does.
     pub part: Part,
+    /// Its node has replicas of shards, or is about to get some.
+    pub has_shards: bool,
 }
 
-/// The part of a replica in its group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The part of a replica in its group. Of two voters, the later one in this list gives up its vote first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
+    /// It does not vote, and is not ready to.
+    LaggingLearner,
+    /// It does not vote, and might: it answers, and its log is close to the leader's.
+    Learner,
     /// It leads, and votes.
     Leader,
     /// It votes.
     Voter,
-    /// It votes, and its node was not heard for as long as patience lasts.
+    /// It votes, and its node is being decommissioned.
+    LeavingVoter,
+    /// It votes, and its node does not answer.
+    AbsentVoter,
+    /// It votes, and its node has been silent for the balancer's patience.
     LostVoter,
-    /// It does not vote, and might: it is heard, and its log is close to the leader's.
-    Learner,
-    /// It does not vote, and is not ready to.
-    LaggingLearner,
 }
 
-/// The next voters, if they are to change. One replica comes, goes, or takes the place of another.
+/// The next voters, if they are to change.
 pub fn next_voters(replicas: &[Candidate<'_>]) -> Option<BTreeSet<ReplicaId>> {
-    let voters = || replicas.iter().filter(|one| !matches!(one.part, Part::Learner | Part::LaggingLearner));
-    let votes_of = |zone: &str| voters().filter(|one| one.part != Part::LostVoter && one.zone == zone).count();
-    let newcomers = replicas.iter().filter(|one| one.part == Part::Learner);
-    let newcomer = newcomers.min_by_key(|one| (votes_of(one.zone), one.replica));
-    let count = voters().count();
-    let lost = voters().find(|one| one.part == Part::LostVoter).filter(|_| newcomer.is_some() || count > VOTERS_MIN);
-    let goes = match (lost, newcomer) {
-        (Some(lost), _) => Some(lost),
-        (None, None) => return None,
-        (None, Some(newcomer)) if count >= VOTERS_MAX => {
-            let crowded =
-                voters().filter(|one| one.part != Part::Leader).max_by_key(|one| (votes_of(one.zone), one.replica))?;
-            // Only if that evens anything out.
-            (votes_of(crowded.zone) > votes_of(newcomer.zone) + 1).then_some(Some(crowded))?
+    let voters: Vec<_> = replicas.iter().filter(|one| one.part >= Part::Leader).collect();
+    let votes_in = |zone: &str| voters.iter().filter(|one| one.part <= Part::Voter && one.zone == zone).count();
+    let learners = || replicas.iter().filter(|one| one.part == Part::Learner);
+    let first = learners().min_by_key(|one| (votes_in(one.zone), one.replica));
+    let second = first.and_then(|first| {
+        let others = learners().filter(|one| one.replica != first.replica);
+        others.min_by_key(|one| (votes_in(one.zone) + usize::from(one.zone == first.zone), one.replica))
+    });
+    let weakest = *voters.iter().max_by_key(|one| (one.part, votes_in(one.zone), one.replica))?;
+    let with = |new: &[_]| [&voters, new].concat();
+    let without_weakest = || voters.iter().copied().filter(|one| one.replica != weakest.replica);
+    let evens_out = |new: &Candidate<'_>| votes_in(weakest.zone) > votes_in(new.zone) + 1;
+    let next = match (voters.len(), first, second) {
+        (1, Some(first), Some(second)) => with(&[first, second]),
+        // Two voters stop when either fails. That costs nothing only if shards depend on both nodes anyway.
+        (1, Some(first), None) if first.has_shards => with(&[first]),
+        (2, Some(first), _) => with(&[first]),
+        (3.., Some(first), _) if weakest.part > Part::Voter || evens_out(first) => {
+            without_weakest().chain([first]).collect()
         }
-        (None, Some(_)) => None,
+        (3, Some(first), Some(second)) if zones_survived(&with(&[first, second])) >= zones_survived(&voters) => {
+            with(&[first, second])
+        }
+        (4 | 6.., _, _) => without_weakest().collect(),
+        (5, _, _) if weakest.part == Part::LostVoter => without_weakest().collect(),
+        _ => return None,
     };
-    let stay = voters().filter(|one| goes.is_none_or(|goes| goes.replica != one.replica));
-    Some(stay.chain(newcomer).map(|one| one.replica).collect())
+    Some(next.into_iter().map(|one| one.replica).collect())
+}
+
+/// How many zones can fail, whichever they are, without costing these voters their quorum.
+fn zones_survived(voters: &[&Candidate<'_>]) -> usize {
+    let mut zones = BTreeMap::<&str, usize>::new();
+    for voter in voters {
+        *zones.entry(voter.zone).or_default() += 1;
+    }
+    let mut votes: Vec<usize> = zones.into_values().collect();
+    votes.sort_unstable_by_key(|votes| Reverse(*votes));
+    (1..votes.len()).take_while(|failed| 2 * votes[*failed..].iter().sum::<usize>() > voters.len()).count()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Replicas from 1 on, each a zone and what it does: `v` votes, `l` votes and leads, `x` votes and is lost, `f` follows, `-` is behind.
-    fn next(replicas: &str) -> Option<Vec<u64>> {
-        let candidate = |(number, text): (u64, &'static str)| {
-            let (zone, does) = text.split_at(1);
+    /// Replicas from 1 on, each a zone and a part: `l` leads, `v` votes, `d` votes and is decommissioned, `a` votes and is absent, `x`
+    /// votes and is lost, `f` follows, `e` follows and has no shards, `-` is behind.
+    fn candidates(replicas: &str) -> Vec<Candidate<'_>> {
+        let candidate = |(number, text)| {
+            let (zone, does) = str::split_at(text, 1);
             let part = match does {
                 "l" => Part::Leader,
                 "v" => Part::Voter,
+                "d" => Part::LeavingVoter,
+                "a" => Part::AbsentVoter,
                 "x" => Part::LostVoter,
-                "f" => Part::Learner,
+                "f" | "e" => Part::Learner,
                 _ => Part::LaggingLearner,
             };
-            Candidate { replica: ReplicaId(number), zone, part }
+            Candidate { replica: ReplicaId(number), zone, part, has_shards: does != "e" }
         };
-        let words: Vec<&'static str> = replicas.to_owned().leak().split(' ').collect();
-        let candidates: Vec<_> = (1..).zip(words).map(candidate).collect();
-        next_voters(&candidates).map(|next| next.into_iter().map(|replica| replica.0).collect())
+        (1..).zip(replicas.split(' ')).map(candidate).collect()
     }
 
     #[test]
-    fn up_to_five_vote_as_soon_as_they_follow() {
-        assert_eq!(next("al a- af"), Some(vec![1, 3]));
-        assert_eq!(next("al av av av av af"), None);
-        assert_eq!(next("al av av av a-"), None);
+    fn the_next_voters() {
+        for (replicas, expected, why) in [
+            ("Al Be", "", "a second voter would be one more way to fail"),
+            ("Al A- Af", "1 3", "shards need both nodes anyway"),
+            ("Al Be Ce", "1 2 3", "two learners make three voters in one step"),
+            ("Al Av Af Bf", "1 2 4", "the zone with the fewest votes comes first"),
+            ("Al Bv Cv Af", "", "there is no fourth voter"),
+            ("Al Bv Cv Af Bf", "1 2 3 4 5", "two learners make five voters"),
+            ("Al Bv Cv Af Af", "", "zone A would have the majority"),
+            ("Al Av Av Av Av Af", "", "five are enough"),
+            ("Al Av Bv Cf", "1 3 4", "a new zone takes a vote from a crowded one"),
+            ("Al Av Bv Bv Cv Cf Af", "", "nothing would be more even"),
+            ("Al Bv Ca Cf", "1 2 4", "a learner takes the vote of an absent voter"),
+            ("Al Bv Ca C-", "", "but not before it has caught up"),
+            ("Al Bd Cv Bf", "1 3 4", "and the vote of one that leaves"),
+            ("Al Bd Ca Bf", "1 2 4", "the absent one first"),
+            ("Al Av Bv Cv", "1 3 4", "three of four are as good, and spread better"),
+            ("Al Ba Av Cv", "1 3 4", "and better if one is absent"),
+            ("Al Av Aa Av Av", "", "one of five may be restarted"),
+            ("Al Av Ax Av Ax", "1 2 3 4", "lost voters of five leave one by one"),
+            ("Al Av Ax", "", "two of two would be no better than two of three"),
+        ] {
+            let next = next_voters(&candidates(replicas)).unwrap_or_default();
+            let next: Vec<String> = next.iter().map(ToString::to_string).collect();
+            assert_eq!(next.join(" "), expected, "{replicas}: {why}");
+        }
     }
 
     #[test]
-    fn the_zone_with_the_fewest_votes_comes_first() {
-        assert_eq!(next("al av af bf"), Some(vec![1, 2, 4]));
-        assert_eq!(next("al av av av av bf"), Some(vec![1, 2, 3, 4, 6]), "it takes the place of one of the crowd");
-        assert_eq!(next("al av av bv bv bf"), None, "nothing would be more even");
-        assert_eq!(next("al av bv bv cv cf af"), None);
-    }
-
-    #[test]
-    fn whoever_is_lost_makes_room() {
-        assert_eq!(next("al av ax av av af"), Some(vec![1, 2, 4, 5, 6]));
-        assert_eq!(next("al av ax av ax"), Some(vec![1, 2, 4, 5]), "three of four are there, and soon three of three");
-        assert_eq!(next("al av av ax"), Some(vec![1, 2, 3]));
-        assert_eq!(next("al av ax"), None, "two of two would be no better than two of three");
-        assert_eq!(next("al av ax af"), Some(vec![1, 2, 4]));
+    fn no_change_lowers_the_failures_that_the_group_survives() {
+        // The voters that answer, beyond a quorum.
+        let spare = |voters: &[&Candidate<'_>]| {
+            voters.iter().filter(|one| one.part < Part::AbsentVoter).count().checked_sub(voters.len() / 2 + 1)
+        };
+        let words = ["Av", "Bv", "Cv", "Aa", "Bx", "Cd", "Af", "Bf", "Cf", "A-"];
+        for mut digits in 0..words.len().pow(5) {
+            let mut replicas = "Al".to_owned();
+            for _ in 0..5 {
+                replicas = replicas + " " + words[digits % words.len()];
+                digits /= words.len();
+            }
+            let all = candidates(&replicas);
+            let before: Vec<_> = all.iter().filter(|one| one.part >= Part::Leader).collect();
+            let Some(next) = next_voters(&all) else { continue };
+            let after: Vec<_> = all.iter().filter(|one| next.contains(&one.replica)).collect();
+            assert!(spare(&after) >= spare(&before) && next.contains(&ReplicaId(1)), "{replicas}: {next:?}");
+            if before.iter().all(|one| one.part <= Part::Voter) {
+                assert!(zones_survived(&after) >= zones_survived(&before), "{replicas}: {next:?}");
+            }
+        }
     }
 }

@@ -127,6 +127,10 @@ impl Membership for Cradle {
         false
     }
 
+    fn cannot_reach(&self, _node: NodeId) -> bool {
+        false
+    }
+
     fn led_shards(&self) -> Vec<(ShardId, Epoch)> {
         Vec::new()
     }

@@ -177,7 +177,8 @@ impl Agreement {
         // A step that was made before is seen before the first is asked.
         self.clock.now();
         let began = self.clock.machine_now();
-        let others = topology.nodes.values().filter(|node| node.node != self.system.node());
+        self.watch.forget_gone(topology);
+        let others = topology.current_nodes().filter(|node| node.node != self.system.node());
         let answers = join_all(others.map(|node| self.read(node))).await;
         let read: Vec<(NodeId, Read)> = answers.iter().map(|(node, read, _)| (*node, *read)).collect();
         for (node, _, led) in answers {
@@ -186,7 +187,7 @@ impl Agreement {
                 *known = (*known).max((epoch, node));
             }
         }
-        let (own, nodes) = (self.clock.reading(), topology.nodes.len());
+        let (own, nodes) = (self.clock.reading(), topology.current_nodes().count());
         let answered: Vec<Timestamp> = read.iter().filter_map(|(_, read)| read.clock()).collect();
         let known = self.remember(&read, topology);
         let exchange = Exchange::of(began.0, own, &answered, nodes);
@@ -202,16 +203,17 @@ impl Agreement {
 
     async fn read(&self, node: &NodeRecord) -> (NodeId, Read, Vec<(ShardId, Epoch)>) {
         let asked = self.clock.machine_now();
-        let answer = read_clock(&self.peers, &node.peer_address, ANSWER_MAX).await;
+        let answer = read_clock(&self.peers, node.node, &node.peer_address, ANSWER_MAX).await;
         let answered = self.clock.machine_now();
         match answer {
-            Ok(PeerClock { wall, declines_leadership: declines, led, removed, .. }) => {
+            Ok(PeerClock { wall, declines_leadership: declines, led, removed, cannot_reach_caller, .. }) => {
                 if removed {
                     self.system.note_removed();
                 }
                 let known = |wall| Read::Clock { wall, declines };
                 let read = reading(asked.0, answered.0, wall);
-                self.watch.answered(node.node, read.map(|clock| clock.duration_since(self.clock.reading())));
+                let offset = read.map(|clock| clock.duration_since(self.clock.reading()));
+                self.watch.answered(node.node, offset, cannot_reach_caller);
                 (node.node, read.map_or(Read::TooSlowly, known), led)
             }
             Err(error) => {
@@ -232,7 +234,8 @@ impl Agreement {
                 self.readings.insert(*node, (clock, now));
             }
         }
-        self.readings.retain(|node, (_, at)| topology.nodes.contains_key(node) && now.since(*at) < REMEMBERED);
+        let is_current = |node: &NodeId| topology.current_nodes().any(|current| current.node == *node);
+        self.readings.retain(|node, (_, at)| is_current(node) && now.since(*at) < REMEMBERED);
         self.readings.values().map(|(clock, _)| *clock).collect()
     }
 

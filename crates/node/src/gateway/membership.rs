@@ -39,6 +39,10 @@ impl Membership for Gateway {
         self.system.topology().was_removed(node)
     }
 
+    fn cannot_reach(&self, node: NodeId) -> bool {
+        self.leadership.peers.cannot_reach(node)
+    }
+
     fn led_shards(&self) -> Vec<(ShardId, Epoch)> {
         self.led().iter().map(|served| (served.shard, served.group.gate().epoch)).collect()
     }

@@ -26,7 +26,7 @@ use crate::shards::ServedShard;
 use crate::system::SystemRowsError;
 use crate::system::audit::Call;
 use crate::system::placing::Placing;
-use crate::system::reconcile::member_of;
+use crate::system::reconcile::{answering, member_of};
 
 impl Placement for Gateway {
     fn plan(&self) -> PlanView {
@@ -265,7 +265,7 @@ impl Gateway {
         if !members.committed {
             return None;
         }
-        let matched = group.matched().into_iter().filter_map(|(replica, matched)| Some((replica, matched?)));
+
         Some(Seen {
             leader: self.here.node,
             term,
@@ -273,7 +273,7 @@ impl Gateway {
             voters: members.voters,
             joint: members.joint,
             last_index: group.status().last_log_index.unwrap_or(0),
-            matched: matched.collect(),
+            matched: answering(group),
             sending: group
                 .sending()
                 .into_iter()

@@ -88,7 +88,7 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     let list = suppression_list::open(&context, &disk, &raft, &system).await?;
     let StartedShards { shards, arbiters, items, courier } =
         shards::start(&context, &disk, &raft, &system, &definitions, &list, providers).await?;
-    let leadership = ShardLeadership { system, list, shards, clocks };
+    let leadership = ShardLeadership { system, list, shards, clocks, peers: Arc::clone(&peer_watch) };
     disk.readiness.started(leadership.clone());
 
     let vitals = vitals(&context, &leadership, &disk.readiness, peer_watch);

@@ -32,11 +32,11 @@ fn a_node_is_away_since_its_first_missed_answer_and_told_of_once() {
     let watch = PeerWatch::new(Arc::clone(&clock) as _);
     let ahead = SignedDuration::from_millis(20);
     assert_eq!(watch.of(NodeId(2)), None, "nobody has asked");
-    watch.answered(NodeId(2), Some(ahead));
-    watch.answered(NodeId(2), None);
+    watch.answered(NodeId(2), Some(ahead), false);
+    watch.answered(NodeId(2), None, false);
     assert_eq!(
         watch.of(NodeId(2)),
-        Some(Peer { away: None, clock_offset: Some(ahead) }),
+        Some(Peer { clock_offset: Some(ahead), ..Peer::default() }),
         "one slow answer says nothing"
     );
     for (second, is_told) in [(10, false), (12, false), (13, true), (60, true)] {
@@ -46,6 +46,46 @@ fn a_node_is_away_since_its_first_missed_answer_and_told_of_once() {
         let away = peer.away.unwrap();
         assert_eq!((away.since.as_second(), away.is_told, peer.clock_offset), (10, is_told, None), "after {second} s");
     }
-    watch.answered(NodeId(2), Some(ahead));
+    watch.answered(NodeId(2), Some(ahead), false);
     assert_eq!(watch.of(NodeId(2)).unwrap().away, None);
+}
+
+/// What a node knows after it has asked nodes 2, 3 … each second: `+` answers, `!` answers that it cannot connect, `-` is silent.
+fn after(rounds: &[&str]) -> Arc<PeerWatch> {
+    let clock = Arc::new(Hand::default());
+    let watch = PeerWatch::new(Arc::clone(&clock) as _);
+    for round in rounds {
+        clock.0.fetch_add(1, Ordering::Relaxed);
+        for (node, answer) in (2..).map(NodeId).zip(round.chars()) {
+            match answer {
+                '-' => watch.missed(node, &"refused"),
+                _ => watch.answered(node, None, answer == '!'),
+            }
+        }
+    }
+    watch
+}
+
+#[test]
+fn a_node_is_unreachable_when_others_keep_saying_so() {
+    for (rounds, expected, why) in [
+        (&["!!", "!!"][..], &[][..], "it may just have started"),
+        (&["!!", "!!", "!!"], &[2, 3], "no node connects"),
+        (&["!!", "++", "!!", "!!"], &[], "they did in between"),
+        (&["!!", "!!", "!!", "++"], &[], "they do again"),
+        (&["!+", "!+", "!+"], &[2], "every node connects to the others"),
+        (&["!-", "!-", "!-"], &[], "the others may be no better"),
+        (&["!!!-", "!!!-", "!!!-"], &[2, 3, 4], "most cannot connect"),
+    ] {
+        let nodes: Vec<u64> = after(rounds).unreachable_from().iter().map(|node| node.0).collect();
+        assert_eq!(nodes, expected, "{why}");
+    }
+}
+
+#[test]
+fn a_node_that_reaches_no_majority_blames_no_other() {
+    for (round, expected) in [("-+", true), ("++", false), ("--", false), ("-", false), ("--+", false), ("--++", true)]
+    {
+        assert_eq!(after(&[round]).cannot_reach(NodeId(2)), expected, "{round}");
+    }
 }

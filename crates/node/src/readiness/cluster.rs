@@ -8,9 +8,12 @@ use baton_consensus::group::Group;
 use baton_consensus::group::leadership::Leadership;
 use baton_model::ids::NodeId;
 use baton_ports::readiness::Obstacle;
+use baton_storage::records::NodeRecord;
 
 use crate::leadership::ShardLeadership;
 use crate::shards::ServedShard;
+use crate::system::SystemGroup;
+use crate::system::topology::Topology;
 
 /// How a group stands, as its replica on this node knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +45,40 @@ pub(super) fn obstacles(known: &ShardLeadership) -> Vec<Obstacle> {
     // One that is placed here and does not run yet has nobody to ask.
     let standings = placed.map(|shard| shards.get(*shard).map_or(Standing::Leaderless, |served| of_shard(&served)));
     let standings: Vec<Standing> = standings.collect();
-    told(of_group(system.group()), &standings, &clocks.borrow().silent)
+    let of_groups = told(of_group(system.group()), &standings, &clocks.borrow().silent);
+    let copies_list = known.list.is_being_copied().then(|| Obstacle {
+        reason: "suppression_list",
+        detail: "this node is still receiving the suppression list".to_owned(),
+    });
+    let of_node = [unreachable(known, &topology), replacing(system, &topology), copies_list];
+    of_node.into_iter().flatten().chain(of_groups).collect()
+}
+
+fn unreachable(known: &ShardLeadership, topology: &Topology) -> Option<Obstacle> {
+    let nodes: Vec<String> = known.peers.unreachable_from().iter().map(|node| format!("node {node}")).collect();
+    let address = &topology.nodes.get(&known.system.node()).filter(|_| !nodes.is_empty())?.peer_address;
+    let detail = format!(
+        "{} cannot connect to this node at {address}, so it gives up its shards: check firewalls, DNS and node.peer",
+        nodes.join(" and ")
+    );
+    Some(Obstacle { reason: "unreachable", detail })
+}
+
+/// A replacement is not ready before it has its replicas, so that a rolling restart does not take the next node meanwhile.
+fn replacing(system: &SystemGroup, topology: &Topology) -> Option<Obstacle> {
+    if !topology.nodes.contains_key(&system.node()) {
+        return Some(Obstacle {
+            reason: "starting",
+            detail: "the node is reading the state of the cluster".to_owned(),
+        });
+    }
+    let is_replaced = |old: &&NodeRecord| topology.replacement_of(old).is_some_and(|new| new.node == system.node());
+    let left =
+        |old: &NodeRecord| topology.shards.keys().filter_map(|shard| topology.replica_on(*shard, old.node)).count();
+    let old = topology.nodes.values().filter(is_replaced).find(|old| left(old) > 0)?;
+    let paused = topology.balancer.paused_at(system.now()).map_or("", |_| ", after `baton cluster resume-balancer`");
+    let detail = format!("this node replaces node {}: {} replicas are still to be copied{paused}", old.node, left(old));
+    Some(Obstacle { reason: "replacing", detail })
 }
 
 fn of_group(group: &Group) -> Standing {

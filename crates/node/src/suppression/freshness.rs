@@ -212,6 +212,15 @@ impl SuppressionList {
         votes || self.freshness.borrow().as_of.is_some()
     }
 
+    /// Whether this node is still receiving its first copy of the list. One that has a copy and no quorum to confirm it is not.
+    pub(crate) fn is_being_copied(&self) -> bool {
+        let is_arriving =
+            |group: Group| !self.was_whole(&group) && (group.applied().borrow().is_none() || group.has_quorum());
+        self.system.topology().list_group.is_some()
+            && self.freshness.borrow().as_of.is_none()
+            && self.group().is_none_or(is_arriving)
+    }
+
     /// The nodes that answer but have no current copy, such as a new one that is still receiving the list.
     pub(crate) async fn nodes_behind(&self) -> Vec<NodeId> {
         let topology = self.system.topology();
@@ -219,7 +228,7 @@ impl SuppressionList {
             let answer = confirm(&self.peers, &node.peer_address, true, 2 * STEP_MAX).await.ok()??;
             (!answer.is_current).then_some(node.node)
         };
-        let answers = topology.nodes.values().filter(|_| topology.list_group.is_some()).map(ask);
+        let answers = topology.current_nodes().filter(|_| topology.list_group.is_some()).map(ask);
         join_all(answers).await.into_iter().flatten().collect()
     }
 

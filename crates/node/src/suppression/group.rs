@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{ListError, SuppressionList};
 use crate::start_error::StartError;
-use crate::system::reconcile::member_of;
+use crate::system::reconcile::{caught_up, member_of};
 
 /// Beyond the groups of all shards.
 pub(crate) const LIST_GROUP: GroupId = GroupId(u32::MAX);
@@ -32,9 +32,6 @@ const START_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// How long the removal of a node waits for the list to follow.
 const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(3);
-
-/// A replica that is at most so many entries behind may vote.
-const LAG_MAX: u64 = 100;
 
 impl SuppressionList {
     /// Starts the replica here, if the group is founded and the replica does not run yet.
@@ -120,13 +117,11 @@ impl SuppressionList {
             .filter(|(_, member)| topology.was_removed(member.node))
             .map(|(replica, _)| *replica)
             .collect();
-        let (of_system, last, matched) =
-            (self.system.group().members(), group.status().last_log_index, group.matched());
-        let is_close = |replica| matched.get(replica).copied().flatten().map(|matched| matched + LAG_MAX) >= last;
-        let is_ready = of_system.voters.difference(&members.voters).all(is_close);
+        let of_system = self.system.group().members();
+        let is_ready = of_system.voters.difference(&members.voters).all(|replica| caught_up(group, *replica));
         // While the system group is still adding voters, the list keeps those that it has.
-        let is_settled =
-            of_system.committed && !of_system.joint && (of_system.voters.len() >= 3 || topology.nodes.len() < 3);
+        let is_complete = of_system.voters.len() >= members.voters.len().min(3);
+        let is_settled = of_system.committed && !of_system.joint && is_complete;
         let wanted = &(if is_ready && is_settled { of_system.voters } else { members.voters.clone() }) - &gone;
         if !wanted.is_empty() && wanted != members.voters {
             return group.change_voters(wanted).await;

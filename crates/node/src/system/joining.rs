@@ -10,7 +10,8 @@ use crate::birth::{hash, is_nonce};
 
 impl SystemGroup {
     /// Gives the caller its number. The same nonce gets the same one; a node whose disk was wiped has another nonce and
-    /// becomes another node, because what its old replica promised is forgotten.
+    /// becomes another node, because what its old replica promised is forgotten. At the address of a member it may join only while that
+    /// member is silent, and then replaces it.
     pub(crate) async fn join(&self, request: JoinRequest) -> Result<Joined, MembershipError> {
         if !is_nonce(&request.nonce) {
             let message = "it is no nonce: draw 32 hexadecimal digits, and keep them before asking".to_owned();
@@ -21,6 +22,7 @@ impl SystemGroup {
         let unavailable = |reason: String| MembershipError::Unavailable { reason };
         let mut writer = self.writer().await.map_err(|error| unavailable(error.to_string()))?;
         let topology = self.read_topology().await.map_err(|error| unavailable(error.to_string()))?;
+        let away = self.away(&topology);
         let Some(mut cluster) = topology.cluster else {
             return Err(unavailable("the cluster is being founded".to_owned()));
         };
@@ -41,8 +43,11 @@ impl SystemGroup {
         if let Some(known) = topology.nodes.values().find(|node| node.nonce == request.nonce) {
             return Ok(Joined { node: known.node, system_replica: known.system_replica, shard_count, is_closed });
         }
-        if let Some(other) = topology.nodes.values().find(|node| node.peer_address == request.peer_address) {
-            tracing::warn!(node = %other.node, address = request.peer_address, "another node joins at this address");
+        let is_in_use = |node: &&NodeRecord| node.peer_address == request.peer_address && !away.contains(&node.node);
+        if let Some(NodeRecord { node, peer_address, .. }) = topology.nodes.values().find(is_in_use) {
+            return Err(unavailable(format!(
+                "node {node} still answers at {peer_address}: stop it if this node replaces it, or correct node.advertise_peer"
+            )));
         }
         let record = NodeRecord {
             node: NodeId(cluster.next_node),

@@ -8,6 +8,7 @@ mod duties;
 mod join_token;
 mod keyring;
 mod link_key;
+mod replacing;
 mod settings;
 mod switches;
 

@@ -4,28 +4,28 @@
 //! Each round compares what is with what the rows say and takes the next step, so that a new leader continues where the old
 //! one stopped.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_consensus::group::Group;
 use baton_consensus::group::leadership::Leadership;
 use baton_consensus::type_config::Member;
 use baton_model::format::Format;
 use baton_model::ids::{ReplicaId, ShardId};
-use baton_placement::balancer::SILENT;
+
 use baton_placement::layout::Layout;
+use baton_placement::operation::LAG_MAX;
 use baton_placement::plan::plan;
 use baton_placement::voters::{Candidate, Part, next_voters};
 use baton_storage::records::suppression_list::{ListGroup, group_write};
-use baton_storage::records::{NodeRecord, PlacedReplica, ShardRecord, cluster_write, opt_outs, shard_write};
+use baton_storage::records::{Duty, NodeRecord, PlacedReplica, ShardRecord, cluster_write, opt_outs, shard_write};
 
 use super::topology::Topology;
 use super::{SystemGroup, WriteError};
 
 /// Between two rounds.
 const ROUND_EVERY: Duration = Duration::from_millis(200);
-/// A replica that is at most so many entries behind may vote: it catches up while its vote is being added.
-const LAG_MAX: u64 = 100;
 
 /// Why a round did not take its step. The next one tries again.
 #[derive(Debug, thiserror::Error)]
@@ -79,7 +79,7 @@ impl SystemGroup {
             self.group().change_voters(voters).await?;
         }
         let Some(cluster) = &topology.cluster else { return Ok(()) };
-        if topology.shards.is_empty() && topology.nodes.len() >= cluster.nodes_wanted as usize {
+        if topology.shards.is_empty() && topology.current_nodes().count() >= cluster.nodes_wanted as usize {
             self.place_shards().await?;
             self.refresh().await?;
         }
@@ -100,7 +100,7 @@ impl SystemGroup {
         if topology.list_group.is_none() {
             // None is written after this: the format has changed.
             let lacks_opt_outs = !self.read(|records| opt_outs(records, None, 1)).await?.is_empty();
-            let founders = topology.nodes.into_values().collect();
+            let founders = topology.current_nodes().cloned().collect();
             let group = ListGroup { founders, first: self.group().replica_id(), lacks_opt_outs };
             writer.write(vec![group_write(&group)], writer.version()).await?;
         }
@@ -117,21 +117,22 @@ impl SystemGroup {
 
     /// The next voters, if they are to change.
     fn next_voters(&self, topology: &Topology, voters: &BTreeSet<ReplicaId>) -> Option<BTreeSet<ReplicaId>> {
-        let last = self.group().status().last_log_index?;
-        let (silence, matched) = (self.silence(topology), self.group().matched());
-        let patience = Duration::from_millis(topology.balancer.patience_ms.into());
+        let (silence, away, layout) = (self.silence(topology), self.away(topology), topology.layout());
+        let (patience, replicas) = (Duration::from_millis(topology.balancer.patience_ms.into()), layout.replicas());
         let candidates = topology.nodes.values().map(|node| {
             let replica = node.system_replica;
-            let silence = silence.get(&node.node).copied().unwrap_or_default();
-            let is_close = || matched.get(&replica).copied().flatten().is_some_and(|matched| matched + LAG_MAX >= last);
+            let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= patience);
+            let leaves = topology.duties.get(&node.node).is_some_and(|record| record.duty == Duty::Leaves);
             let part = match voters.contains(&replica) {
                 true if node.node == self.node() => Part::Leader,
-                true if silence >= patience => Part::LostVoter,
+                true if is_lost => Part::LostVoter,
+                true if away.contains(&node.node) => Part::AbsentVoter,
+                true if leaves => Part::LeavingVoter,
                 true => Part::Voter,
-                false if silence < SILENT && is_close() => Part::Learner,
+                false if !leaves && caught_up(self.group(), replica) => Part::Learner,
                 false => Part::LaggingLearner,
             };
-            Candidate { replica, zone: &node.zone, part }
+            Candidate { replica, zone: &node.zone, part, has_shards: replicas[&node.node] > 0 }
         });
         next_voters(&candidates.collect::<Vec<_>>())
     }
@@ -141,7 +142,9 @@ impl SystemGroup {
         let topology = self.read_topology().await?;
         let Some(mut cluster) = topology.cluster.clone().filter(|_| topology.shards.is_empty()) else { return Ok(()) };
         let unplaced = (0..cluster.shard_count).map(|shard| (ShardId(shard), Vec::new())).collect();
-        let placed = plan(&Layout { shards: unplaced, ..topology.layout() }).after;
+        let replaced = topology.nodes.values().filter(|node| topology.replacement_of(node).is_some());
+        let layout = topology.layout().without(&replaced.map(|node| node.node).collect());
+        let placed = plan(&Layout { shards: unplaced, ..layout }).after;
         let mut place = |node| {
             cluster.next_replica += 1;
             PlacedReplica { replica: ReplicaId(cluster.next_replica - 1), node }
@@ -157,6 +160,23 @@ impl SystemGroup {
         tracing::info!(shards = shards.len(), nodes = topology.nodes.len(), "the shards are placed");
         Ok(())
     }
+}
+
+/// How far the log of each member agrees with this leader's, of those that answer. The position of a dead one stays close for as long as
+/// little is written, and must not earn it a vote.
+pub(crate) fn answering(group: &Group) -> BTreeMap<ReplicaId, u64> {
+    let (silence, allowed) = (group.silence(), group.election_timeout());
+    let answers = |replica: &ReplicaId| {
+        *replica == group.replica_id()
+            || silence.get(replica).copied().flatten().is_some_and(|silence| silence < allowed)
+    };
+    let matched = group.matched().into_iter().filter(|(replica, _)| answers(replica));
+    matched.filter_map(|(replica, matched)| Some((replica, matched?))).collect()
+}
+
+/// Whether a replica may get a vote in a group that this node leads: it answers, and catches up while its vote is being added.
+pub(crate) fn caught_up(group: &Group, replica: ReplicaId) -> bool {
+    answering(group).get(&replica).is_some_and(|matched| Some(matched + LAG_MAX) >= group.status().last_log_index)
 }
 
 /// A node as a member of groups.

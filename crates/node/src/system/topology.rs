@@ -66,6 +66,17 @@ impl Topology {
         was_there && !self.nodes.is_empty() && !self.nodes.contains_key(&node)
     }
 
+    /// The node that joined last at the peer address of this one, if that is another: it replaces this one.
+    pub(crate) fn replacement_of(&self, node: &NodeRecord) -> Option<&NodeRecord> {
+        let newest = self.nodes.values().rfind(|other| other.peer_address == node.peer_address);
+        newest.filter(|newest| newest.node != node.node)
+    }
+
+    /// The nodes that can be asked: all but those whose address now belongs to a replacement.
+    pub(crate) fn current_nodes(&self) -> impl Iterator<Item = &NodeRecord> {
+        self.nodes.values().filter(|node| self.replacement_of(node).is_none())
+    }
+
     /// The replica of a shard that is on a node, if one is.
     pub(crate) fn replica_on(&self, shard: ShardId, node: NodeId) -> Option<ReplicaId> {
         let record = self.shards.get(&shard)?;

@@ -31,6 +31,9 @@ pub trait Membership: Send + Sync {
     /// Whether that was a node of the cluster, and is none any more.
     fn was_removed(&self, node: NodeId) -> bool;
 
+    /// Whether this node cannot connect to that one, although it reaches a majority of the cluster.
+    fn cannot_reach(&self, node: NodeId) -> bool;
+
     /// The shards that this node leads, with their epochs.
     fn led_shards(&self) -> Vec<(ShardId, Epoch)>;
 
@@ -67,6 +70,8 @@ pub struct Founded {
     pub cluster: ClusterId,
     /// What a node needs to join.
     pub token: JoinToken,
+    /// The peer address of the first node.
+    pub seed: String,
 }
 
 /// A node that wants to join.

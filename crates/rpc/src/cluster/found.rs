@@ -16,8 +16,8 @@ pub(crate) async fn found(
     request: Request<pb::InitRequest>,
 ) -> Result<pb::InitResponse, Failure> {
     let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
-    let Founded { cluster, token } = deadline.bound(membership.found(parse(request.get_ref())?)).await??;
-    Ok(pb::InitResponse { cluster_id: cluster.to_string(), join_token: token.0 })
+    let Founded { cluster, token, seed } = deadline.bound(membership.found(parse(request.get_ref())?)).await??;
+    Ok(pb::InitResponse { cluster_id: cluster.to_string(), join_token: token.0, seeds: vec![seed] })
 }
 
 fn parse(request: &pb::InitRequest) -> Result<FoundRequest, RequestError> {

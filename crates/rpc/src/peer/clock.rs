@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_model::format::Format;
-use baton_model::ids::{Epoch, ShardId};
+use baton_model::ids::{Epoch, NodeId, ShardId};
 use baton_model::time::from_millis;
 use baton_ports::gateway::Configured;
 use baton_wire::pb::peer::v1 as pb;
@@ -42,10 +42,18 @@ pub struct PeerClock {
     pub configured: Option<Configured>,
     /// The caller was removed from the cluster.
     pub removed: bool,
+    /// It cannot connect to the caller, although it reaches a majority of the cluster.
+    pub cannot_reach_caller: bool,
 }
 
-/// Asks the peer that advertises `address` for its wall clock, within `max`, with the connection that it may need.
-pub async fn read_clock(peers: &PeerChannels, address: &str, max: Duration) -> Result<PeerClock, ReadClockError> {
+/// Asks `node`, which advertises `address`, for its wall clock, within `max`, with the connection that it may need. An answer
+/// from another node at that address is an error.
+pub async fn read_clock(
+    peers: &PeerChannels,
+    node: NodeId,
+    address: &str,
+    max: Duration,
+) -> Result<PeerClock, ReadClockError> {
     let failed = |reason: String| ReadClockError { address: address.to_owned(), reason, removed: false };
     let channel = peers.to(address).map_err(|error| failed(error.to_string()))?;
     let mut request = peers.request(ReadClockRequest {});
@@ -57,6 +65,9 @@ pub async fn read_clock(peers: &PeerChannels, address: &str, max: Duration) -> R
         ReadClockError { removed, ..failed(reason(&status)) }
     });
     let answer = answer?.into_inner();
+    if ![0, node.0].contains(&answer.node) {
+        return Err(failed(format!("node {} answers at this address", answer.node)));
+    }
     let led = answer.leads.iter().map(|lead| (ShardId(lead.shard), Epoch(lead.epoch))).collect();
     let (wall, format) = (from_millis(answer.unix_ms), Format(answer.format.max(1)));
     let configured = answer.configured.map(|pb::Configured { grpc_address, zone, capacity }| Configured {
@@ -64,5 +75,13 @@ pub async fn read_clock(peers: &PeerChannels, address: &str, max: Duration) -> R
         zone,
         capacity,
     });
-    Ok(PeerClock { wall, declines_leadership: answer.declines_leads, led, format, configured, removed: answer.removed })
+    Ok(PeerClock {
+        wall,
+        declines_leadership: answer.declines_leads,
+        led,
+        format,
+        configured,
+        removed: answer.removed,
+        cannot_reach_caller: answer.cannot_reach_caller,
+    })
 }

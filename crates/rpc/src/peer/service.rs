@@ -94,9 +94,17 @@ impl pb::peer_service_server::PeerService for PeerService {
             self.membership.led_shards().into_iter().map(|(shard, epoch)| pb::Lead { shard: shard.0, epoch: epoch.0 });
         let format = self.membership.format().0;
         let configured = self.membership.configured().map(configured_to_pb);
-        let removed = caller(request.metadata()).is_some_and(|caller| self.membership.was_removed(caller));
-        let leads = leads.collect();
-        Ok(Response::new(pb::ReadClockResponse { unix_ms, declines_leads, leads, format, configured, removed }))
+        let caller = caller(request.metadata());
+        Ok(Response::new(pb::ReadClockResponse {
+            unix_ms,
+            declines_leads,
+            leads: leads.collect(),
+            format,
+            configured,
+            removed: caller.is_some_and(|caller| self.membership.was_removed(caller)),
+            node: self.way.routing.here().node.0,
+            cannot_reach_caller: caller.is_some_and(|caller| self.membership.cannot_reach(caller)),
+        }))
     }
 
     async fn recall(&self, request: Request<pb::RecallRequest>) -> Result<Response<pb::RecallResponse>, Status> {

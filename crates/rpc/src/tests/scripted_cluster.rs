@@ -130,7 +130,9 @@ pub(crate) const TOKEN: &str = "open sesame";
 impl Membership for Scripted {
     fn found(&self, request: FoundRequest) -> BoxFuture<'_, Result<Founded, MembershipError>> {
         let founded = match request.cluster {
-            Some(cluster) if request.nodes == 3 => Ok(Founded { cluster, token: JoinToken(TOKEN.to_owned()) }),
+            Some(cluster) if request.nodes == 3 => {
+                Ok(Founded { cluster, token: JoinToken(TOKEN.to_owned()), seed: "node-1:7401".to_owned() })
+            }
             _ => Err(MembershipError::Founded { cluster: ClusterId(1) }),
         };
         ready(founded).boxed()
@@ -166,6 +168,10 @@ impl Membership for Scripted {
 
     fn was_removed(&self, node: NodeId) -> bool {
         node == REMOVED
+    }
+
+    fn cannot_reach(&self, _node: NodeId) -> bool {
+        false
     }
 
     fn led_shards(&self) -> Vec<(ShardId, Epoch)> {

@@ -27,8 +27,12 @@ impl fmt::Debug for JoinRequest {
 
 impl fmt::Debug for InitResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { cluster_id, join_token: _ } = self;
-        f.debug_struct("InitResponse").field("cluster_id", cluster_id).field("join_token", &HIDDEN).finish()
+        let Self { cluster_id, join_token: _, seeds } = self;
+        f.debug_struct("InitResponse")
+            .field("cluster_id", cluster_id)
+            .field("join_token", &HIDDEN)
+            .field("seeds", seeds)
+            .finish()
     }
 }
 
@@ -60,7 +64,7 @@ mod tests {
     fn no_secret_is_printed() {
         let secret = || "s3cret".to_owned();
         let join = JoinRequest { token: secret(), zone: "eu-1".to_owned(), ..JoinRequest::default() };
-        let init = InitResponse { cluster_id: "c1".to_owned(), join_token: secret() };
+        let init = InitResponse { cluster_id: "c1".to_owned(), join_token: secret(), seeds: Vec::new() };
         let issued = IssuedKey { key: None, secret: secret(), signing_secret: secret() };
         for (printed, rest) in
             [(format!("{join:?}"), "eu-1"), (format!("{init:?}"), "c1"), (format!("{issued:?}"), "key")]

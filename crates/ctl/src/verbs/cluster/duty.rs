@@ -109,11 +109,18 @@ impl Decommission {
         let Self { node, dry_run, reason, by, wait } = self;
         let request = admin::DecommissionRequest { node, by, reason, dry_run };
         let call = async |node: baton_client::Node, request| node.cluster().decommission(request).await;
-        let operations = connection.client().tell(request, call).await?;
+        let mut operations = connection.client().tell(request, call).await?;
         if dry_run {
             let count = operations.operations.len();
             let text = format!("{count} replicas would leave node {node}; nothing was changed");
             return Ok(Answer::new(json::from_pb(&operations), text));
+        }
+        if wait.max().is_some() {
+            // The balancer, a replacement or an earlier call may have begun some of the moves.
+            let mut earlier = operations::ask(connection).await?.operations;
+            earlier.retain(|other| other.from == node && !other.cancelling && !operations::is_over(other));
+            earlier.retain(|other| operations.operations.iter().all(|begun| begun.id != other.id));
+            operations.operations.append(&mut earlier);
         }
         operations::begun(connection, &operations, wait).await
     }

@@ -31,8 +31,10 @@ impl Init {
 }
 
 fn answer(nodes: u32, founded: &admin::InitResponse) -> Answer {
-    let admin::InitResponse { cluster_id, join_token } = founded;
-    let value = json!({"cluster_id": cluster_id, "join_token": join_token});
+    let admin::InitResponse { cluster_id, join_token, seeds } = founded;
+    let value = json!({"cluster_id": cluster_id, "join_token": join_token, "seeds": seeds});
+    // A node of an earlier release does not say where it is.
+    let seed = seeds.first().map_or("HOST:PORT", String::as_str);
     let others = match nodes {
         1 => "It needs no other node. One that joins later has this in its configuration:".to_owned(),
         2 => "The other node joins with this in its configuration:".to_owned(),
@@ -40,7 +42,7 @@ fn answer(nodes: u32, founded: &admin::InitResponse) -> Answer {
     };
     let text = format!(
         "cluster {cluster_id} is founded\n\n{others}\n\n[cluster]\nid = \"{cluster_id}\"\njoin_token = \"{join_token}\"\n\
-         seeds = [\"HOST:PORT\"]  # where this node serves the others: its node.peer\n\n\
+         seeds = [\"{seed}\"]\n\n\
          Keep the token as you keep a password. `baton cluster token` shows it again, and makes another one."
     );
     Answer::new(value, text)
@@ -53,19 +55,20 @@ mod tests {
 
     #[test]
     fn what_the_other_nodes_need_is_told() {
-        let founded = admin::InitResponse { cluster_id: "ba70".repeat(8), join_token: "s3cret".to_owned() };
+        let seeds = vec!["node-1:7401".to_owned()];
+        let founded = admin::InitResponse { cluster_id: "ba70".repeat(8), join_token: "s3cret".to_owned(), seeds };
         let text = answer(3, &founded).render(Format::Table);
         assert_eq!(
             text,
             "cluster ba70ba70ba70ba70ba70ba70ba70ba70 is founded\n\n\
              The other 2 nodes join with this in their configuration:\n\n\
              [cluster]\nid = \"ba70ba70ba70ba70ba70ba70ba70ba70\"\njoin_token = \"s3cret\"\n\
-             seeds = [\"HOST:PORT\"]  # where this node serves the others: its node.peer\n\n\
+             seeds = [\"node-1:7401\"]\n\n\
              Keep the token as you keep a password. `baton cluster token` shows it again, and makes another one.\n"
         );
         assert_eq!(
             answer(3, &founded).value,
-            json!({"cluster_id": "ba70ba70ba70ba70ba70ba70ba70ba70", "join_token": "s3cret"})
+            json!({"cluster_id": "ba70ba70ba70ba70ba70ba70ba70ba70", "join_token": "s3cret", "seeds": ["node-1:7401"]})
         );
     }
 }

@@ -105,12 +105,12 @@ pub(super) async fn begun(
     Ok(Answer { exit: Exit::Incomplete, ..Answer::new(json::from_pb(&seen), text) })
 }
 
-async fn ask(connection: &Connection) -> Result<admin::Operations, Failure> {
+pub(super) async fn ask(connection: &Connection) -> Result<admin::Operations, Failure> {
     let call = async |node: baton_client::Node, request| node.cluster().list_operations(request).await;
     Ok(connection.client().ask(admin::ListOperationsRequest {}, call).await?)
 }
 
-fn is_over(operation: &admin::Operation) -> bool {
+pub(super) fn is_over(operation: &admin::Operation) -> bool {
     matches!(operation.state.as_str(), "done" | "failed" | "cancelled")
 }
 

@@ -12,6 +12,9 @@ pub struct Token {
     /// Make another token: the one before lets nobody join any more, and nodes that have joined need none
     #[arg(long)]
     renew: bool,
+    /// Print the cluster id and the token as environment variables, for systemd, Compose or a Kubernetes secret
+    #[arg(long)]
+    env: bool,
     /// Who asks
     #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
@@ -28,7 +31,12 @@ impl Token {
             client.ask(admin::GetJoinTokenRequest {}, call).await
         };
         let token = token?;
-        Ok(Answer::new(json::from_pb(&token), text(&token)))
+        let text = if self.env {
+            format!("BATON__CLUSTER__ID={}\nBATON__CLUSTER__JOIN_TOKEN={}", token.cluster_id, token.join_token)
+        } else {
+            text(&token)
+        };
+        Ok(Answer::new(json::from_pb(&token), text))
     }
 }
 

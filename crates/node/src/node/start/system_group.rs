@@ -6,6 +6,7 @@ use baton_consensus::group::candidacy::Standing;
 use baton_consensus::group::groups::{Beginning, GroupSpec};
 use baton_consensus::state_machine::generations::GroupId;
 use baton_model::format::Format;
+use baton_storage::records::NodeRecord;
 
 use super::Context;
 use super::disk::Disk;
@@ -33,6 +34,17 @@ pub(super) async fn open(context: &Context, disk: &Disk, raft: &Raft) -> Result<
     let system = SystemGroup::new(group, context.clock(), context.node());
     system.refresh().await?;
     upgrade::check(&system, Format(context.config.cluster.format_max))?;
+    let (topology, configured) = (system.topology(), &context.addresses.peer);
+    if let Some(NodeRecord { peer_address, .. }) = topology.nodes.get(&context.node())
+        && peer_address != configured
+        && topology.nodes.len() > 1
+    {
+        tracing::warn!(
+            configured,
+            joined_with = peer_address,
+            "the peer address of this node has changed, but the other nodes connect to the one that it joined with"
+        );
+    }
     context.guard.read_from(&system);
     Ok(system)
 }

@@ -60,7 +60,8 @@ pub(super) fn spawn(context: &Context, groups: &Groups, gateway: &Arc<Gateway>, 
     // The cluster, while this node leads the system group.
     background.spawn(system().reconcile());
     let (here, waits) = (Arc::clone(gateway), Arc::clone(&gateway.waits));
-    background.spawn(Controller { system: system(), peers: peers(), here, waits }.run());
+    background
+        .spawn(Controller { system: system(), list: Arc::clone(&gateway.list), peers: peers(), here, waits }.run());
     background.spawn(Arc::clone(gateway).note_key_uses());
     background.spawn(balance(system()));
     background.spawn(places::keep(system(), peers(), gateway.configured.clone()));

@@ -49,12 +49,18 @@ impl Placing {
         self.set_duty(node, None, "", "")
     }
 
-    fn duty(&self, node: NodeId) -> Option<Duty> {
+    pub(super) fn duty(&self, node: NodeId) -> Option<Duty> {
         self.topology.duties.get(&node).map(|record| record.duty)
     }
 
     /// Keeps a node from something, or from nothing any more.
-    fn set_duty(&mut self, node: NodeId, duty: Option<Duty>, by: &str, reason: &str) -> Result<(), ClusterError> {
+    pub(super) fn set_duty(
+        &mut self,
+        node: NodeId,
+        duty: Option<Duty>,
+        by: &str,
+        reason: &str,
+    ) -> Result<(), ClusterError> {
         if !self.topology.nodes.contains_key(&node) {
             return Err(refused(format!("node {node} does not exist")));
         }
@@ -106,6 +112,9 @@ impl Placing {
         by: &str,
         reason: &str,
     ) -> Result<Vec<Operation>, ClusterError> {
+        if self.topology.was_removed(node) {
+            return Ok(Vec::new());
+        }
         let zones = fewest_zones(&self.topology.layout());
         self.set_duty(node, Some(Duty::Leaves), by, reason)?;
         self.cancel_early(|operation| operation.to.node == node)?;
@@ -132,8 +141,11 @@ impl Placing {
         self.carry_out(&plan, by)
     }
 
-    /// Forgets a node that has nothing any more.
+    /// Forgets a node that has nothing any more. Its replacement may have removed it already.
     pub(crate) fn remove(&mut self, node: NodeId) -> Result<(), ClusterError> {
+        if self.topology.was_removed(node) {
+            return Ok(());
+        }
         if !self.topology.nodes.contains_key(&node) {
             return Err(refused(format!("node {node} does not exist")));
         }

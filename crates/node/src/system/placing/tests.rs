@@ -413,3 +413,27 @@ fn settings_change_within_their_ranges_and_what_documents_need() {
     );
     assert_eq!(placing.topology.cluster.unwrap().history_days, 30);
 }
+
+#[test]
+fn a_replacement_that_is_replaced_in_turn_passes_on_its_moves() {
+    let mut placing = cluster();
+    let targets = |placing: &Placing| -> Vec<u64> {
+        let wanted = placing.topology.operations.values().filter(|operation| !operation.cancelled);
+        wanted.filter(|operation| operation.shard == SHARD).map(|operation| operation.to.node.0).collect()
+    };
+    placing.replace(NodeId(1), NodeId(4)).unwrap();
+    assert!(placing.writes.is_empty(), "a node that answers keeps its replicas");
+    placing.away.insert(NodeId(1));
+    placing.replace(NodeId(1), NodeId(4)).unwrap();
+    assert_eq!(targets(&placing), [4]);
+    placing.forget();
+    check_refused(placing.replace(NodeId(1), NodeId(4)), "1 operations in progress");
+
+    let newest = NodeRecord { node: NodeId(5), ..placing.topology.nodes[&NodeId(4)].clone() };
+    placing.topology.nodes.insert(newest.node, newest);
+    placing.away.insert(NodeId(4));
+    for old in [4, 1] {
+        placing.replace(NodeId(old), NodeId(5)).unwrap();
+    }
+    assert_eq!(targets(&placing), [5]);
+}

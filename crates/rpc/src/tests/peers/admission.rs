@@ -40,9 +40,16 @@ async fn a_node_that_was_removed_is_told_so() {
     let port = PeerPort::start();
     for (node, removed) in [(NodeId(1), false), (REMOVED, true)] {
         let peers = PeerChannels::new(Caller { cluster: CLUSTER, node }, BTreeMap::new(), None);
-        let clock = read_clock(&peers, &port.address.to_string(), Duration::from_secs(10)).await.unwrap();
+        let clock = read_clock(&peers, NodeId(1), &port.address.to_string(), Duration::from_secs(10)).await.unwrap();
         assert_eq!(clock.removed, removed, "{node}");
     }
+}
+
+#[tokio::test]
+async fn a_node_does_not_answer_for_another_one_at_its_address() {
+    let port = PeerPort::start();
+    let answer = read_clock(&channels(CLUSTER), NodeId(7), &port.address.to_string(), Duration::from_secs(10)).await;
+    assert!(answer.unwrap_err().to_string().ends_with("node 1 answers at this address"));
 }
 
 #[tokio::test]
