@@ -11,12 +11,16 @@ COPY . .
 RUN cargo build --release --locked --package baton --features kafka
 
 FROM debian:trixie-slim
-RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates libssl3t64 && rm -rf /var/lib/apt/lists/* \
-    && useradd --system --uid 10001 --home-dir /var/lib/baton --create-home baton
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates libssl3t64 && rm -rf /var/lib/apt/lists/*
+# Docker fills a new volume from the image, so the data directory is empty and belongs to the node's user.
+RUN groupadd --gid 10001 baton && useradd --uid 10001 --gid baton --home-dir /var/lib/baton --no-create-home baton \
+    && mkdir /var/lib/baton && chown baton:baton /var/lib/baton
 COPY --from=build /source/target/release/baton /usr/local/bin/baton
-USER baton
+# A number, so that Kubernetes can verify that it is not root.
+USER 10001:10001
+WORKDIR /var/lib/baton
 VOLUME /var/lib/baton
-# gRPC, peers, HTTP, the world.
+# The API, other nodes, health and metrics, the public listener.
 EXPOSE 7400 7401 7402 7403
 ENTRYPOINT ["baton"]
 CMD ["serve"]

@@ -1,13 +1,13 @@
-# Three nodes on one machine, in containers. The cluster is born once, on the first of them:
+# Three nodes on one machine, for trying Baton: without TLS or keys, and with Mailpit in place of a mail provider. In this directory:
 #
 #     docker compose up --build --detach node-1
 #     docker compose exec node-1 baton cluster init --nodes 3
-#
-# shows the id of the cluster and, this once, the token to join. Write both into `.env` beside this file, as BATON_CLUSTER_ID and
-# BATON_JOIN_TOKEN, and start the others:
-#
-#     docker compose up --detach
+#     (umask 077; docker compose exec -T node-1 baton cluster token --env > .env)
+#     docker compose up --detach --wait
 #     docker compose exec node-1 baton cluster status
+#
+# On 127.0.0.1, port 7400 is the API, 7402 the console and metrics, 7403 the public listener, and 8025 shows the emails that were sent.
+# Keep `.env`: a node whose volume is lost needs the token in it to replace its predecessor.
 
 x-node: &node
   image: baton
@@ -32,10 +32,18 @@ x-settings: &settings
   # Nobody else is in the network of these containers; the ports below are those of this machine alone.
   BATON__NODE__INSECURE_PLAINTEXT: "true"
   BATON__CLUSTER__SEEDS: "[\"node-1:7401\", \"node-2:7401\", \"node-3:7401\"]"
-
-x-joins: &joins
-  BATON__CLUSTER__ID: "${BATON_CLUSTER_ID:-}"
-  BATON__CLUSTER__JOIN_TOKEN: "${BATON_JOIN_TOKEN:-}"
+  # From `.env`, and empty until the cluster is initialised. A file with the names BATON_CLUSTER_ID and BATON_JOIN_TOKEN works too.
+  BATON__CLUSTER__ID: "${BATON__CLUSTER__ID:-${BATON_CLUSTER_ID:-}}"
+  BATON__CLUSTER__JOIN_TOKEN: "${BATON__CLUSTER__JOIN_TOKEN:-${BATON_JOIN_TOKEN:-}}"
+  # Unsubscribe pages, the Segment API and webhooks. Nodes warn that the URL is not https.
+  BATON__PUBLIC__LISTEN: "0.0.0.0:7403"
+  BATON__PUBLIC__URL: "http://127.0.0.1:7403"
+  BATON__DELIVERY__PROVIDERS__RELAY__TYPE: "smtp"
+  BATON__DELIVERY__PROVIDERS__RELAY__HOST: "mail"
+  BATON__DELIVERY__PROVIDERS__RELAY__PORT: "1025"
+  BATON__DELIVERY__PROVIDERS__RELAY__SECURITY: "plaintext"
+  BATON__DELIVERY__PROVIDERS__RELAY__FROM: "Shop <hello@shop.example>"
+  BATON__DELIVERY__CHANNELS__EMAIL__PROVIDERS: "relay"
 
 services:
   node-1:
@@ -45,13 +53,13 @@ services:
       BATON__NODE__ZONE: "one"
       BATON__NODE__ADVERTISE_PEER: "node-1:7401"
       BATON__NODE__ADVERTISE_GRPC: "node-1:7400"
-    ports: ["127.0.0.1:7400:7400", "127.0.0.1:7402:7402"]
+    ports: ["127.0.0.1:7400:7400", "127.0.0.1:7402:7402", "127.0.0.1:7403:7403"]
     volumes: ["node-1:/var/lib/baton"]
 
   node-2:
     <<: *node
     environment:
-      <<: [*settings, *joins]
+      <<: *settings
       BATON__NODE__ZONE: "two"
       BATON__NODE__ADVERTISE_PEER: "node-2:7401"
       BATON__NODE__ADVERTISE_GRPC: "node-2:7400"
@@ -60,11 +68,16 @@ services:
   node-3:
     <<: *node
     environment:
-      <<: [*settings, *joins]
+      <<: *settings
       BATON__NODE__ZONE: "three"
       BATON__NODE__ADVERTISE_PEER: "node-3:7401"
       BATON__NODE__ADVERTISE_GRPC: "node-3:7400"
     volumes: ["node-3:/var/lib/baton"]
+
+  mail:
+    image: axllent/mailpit
+    restart: unless-stopped
+    ports: ["127.0.0.1:8025:8025"]
 
 volumes:
   node-1:

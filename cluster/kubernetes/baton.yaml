@@ -1,18 +1,21 @@
-# Three nodes, each with a disk of its own. The cluster is born once, on the first pod:
+# A secured cluster of three nodes, each with its own volume. Build cluster/compose/Dockerfile, push it to your registry and set `image`
+# below. Set your public URL and mail relay in the ConfigMap. Then:
 #
-#     baton cert authority && baton cert node baton baton-0.baton-nodes baton-1.baton-nodes baton-2.baton-nodes
+#     baton cert authority && baton cert node baton baton-public baton-0.baton-nodes baton-1.baton-nodes baton-2.baton-nodes
 #     kubectl create secret generic baton-tls --from-file tls.crt=certs/baton.pem --from-file tls.key=certs/baton.key --from-file ca.crt=certs/ca.pem
+#     kubectl create secret generic baton-providers --from-literal BATON__DELIVERY__PROVIDERS__RELAY__USER=… \
+#         --from-literal BATON__DELIVERY__PROVIDERS__RELAY__PASSWORD=…
 #     kubectl apply -f baton.yaml
+#     kubectl wait --for=jsonpath='{.status.phase}'=Running --timeout=5m pod/baton-0
 #     kubectl exec baton-0 -- baton cluster init --nodes 3
+#     kubectl exec baton-0 -- baton cluster token --env | kubectl create secret generic baton-join --from-env-file /dev/stdin
+#     kubectl delete pod baton-1 baton-2        # they read the new secret when they start again
+#     (umask 077; kubectl exec baton-0 -- baton key create ada --role admin > ada.key)
 #
-# shows the id of the cluster and the token to join. The other pods read both from a secret when they start:
+# Keep the secret baton-join: with it, a pod that gets an empty volume replaces its predecessor by itself.
 #
-#     kubectl create secret generic baton-join --from-literal id=… --from-literal token=…
-#     kubectl delete pod baton-1 baton-2
-#     kubectl exec baton-0 -- baton key create ada --role admin
-#
-# The pods share one certificate, which cert-manager can keep as well. Once it names them,
-# more pods join by themselves and get replicas with `baton cluster plan`. Before there are fewer, `baton cluster decommission` the last ones.
+# The pods share one certificate, which cert-manager can issue as well. Further pods join once it names them, and get replicas after five
+# minutes. Before scaling down, run `baton cluster decommission` and `remove` for the last ones.
 
 apiVersion: v1
 kind: Service
@@ -38,6 +41,18 @@ spec:
     - { name: grpc, port: 7400 }
     - { name: http, port: 7402 }
 ---
+# Unsubscribe pages, tracked links, the Segment API and webhooks: the only service for your ingress. Calls with a key need TLS, so have the
+# ingress connect to it by HTTPS.
+apiVersion: v1
+kind: Service
+metadata:
+  name: baton-public
+  labels: { app: baton }
+spec:
+  selector: { app: baton }
+  ports:
+    - { name: public, port: 7403, appProtocol: https }
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -53,6 +68,15 @@ data:
   # For commands in a pod.
   BATON_ENDPOINT: "unix:/var/lib/baton/admin.sock"
   BATON__CLUSTER__SEEDS: "[\"baton-0.baton-nodes:7401\", \"baton-1.baton-nodes:7401\", \"baton-2.baton-nodes:7401\"]"
+  BATON__PUBLIC__LISTEN: "0.0.0.0:7403"
+  # Where customers reach the ingress: links in messages begin with it.
+  BATON__PUBLIC__URL: "https://news.example.com"
+  # The relay's user and password are in the secret baton-providers.
+  BATON__DELIVERY__PROVIDERS__RELAY__TYPE: "smtp"
+  BATON__DELIVERY__PROVIDERS__RELAY__HOST: "smtp.example.com"
+  BATON__DELIVERY__PROVIDERS__RELAY__PORT: "587"
+  BATON__DELIVERY__PROVIDERS__RELAY__FROM: "Shop <hello@example.com>"
+  BATON__DELIVERY__CHANNELS__EMAIL__PROVIDERS: "relay"
   BATON__ACTORS__MEMORY_MIB: "2048"
   BATON__TELEMETRY__JSON: "true"
 ---
@@ -83,7 +107,11 @@ spec:
     spec:
       # A node hands its leads over before it goes.
       terminationGracePeriodSeconds: 60
-      securityContext: { runAsNonRoot: true, runAsUser: 10001, fsGroup: 10001 }
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        fsGroup: 10001
+        seccompProfile: { type: RuntimeDefault }
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -94,8 +122,13 @@ spec:
         - name: baton
           image: baton
           args: [serve]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           envFrom:
             - configMapRef: { name: baton }
+            - secretRef: { name: baton-providers, optional: true }
+            - secretRef: { name: baton-join, optional: true }
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -106,14 +139,11 @@ spec:
               value: "$(POD_NAME).baton-nodes:7401"
             - name: BATON__NODE__ADVERTISE_GRPC
               value: "$(POD_NAME).baton-nodes:7400"
-            - name: BATON__CLUSTER__ID
-              valueFrom: { secretKeyRef: { name: baton-join, key: id, optional: true } }
-            - name: BATON__CLUSTER__JOIN_TOKEN
-              valueFrom: { secretKeyRef: { name: baton-join, key: token, optional: true } }
           ports:
             - { name: grpc, containerPort: 7400 }
             - { name: peer, containerPort: 7401 }
             - { name: http, containerPort: 7402 }
+            - { name: public, containerPort: 7403 }
           # A node that reads its log after a crash, waits for its cluster, or has much to catch up, is alive all the same, and says so from
           # its first second. So no startup probe has to guess how long that takes.
           livenessProbe:

@@ -74,7 +74,9 @@ fn settings_of(file: &str) -> Vec<(String, String)> {
 fn what_containers_are_started_with_is_accepted() {
     for file in ["compose/compose.yaml", "kubernetes/baton.yaml"] {
         let settings = settings_of(file);
-        assert!(settings.len() >= 6, "{file}: {settings:?}");
+        for needed in ["BATON__PUBLIC__LISTEN", "BATON__PUBLIC__URL", "BATON__DELIVERY__CHANNELS__EMAIL__PROVIDERS"] {
+            assert!(settings.iter().any(|(key, _)| key == needed), "{file} lacks {needed}");
+        }
         let (folder, tls) = certificates();
         let named = tls.into_iter().filter(|(variable, _)| settings.iter().any(|(key, _)| key == variable));
         let mut command = Command::new(baton());
