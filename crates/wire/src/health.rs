@@ -111,9 +111,13 @@ pub fn of_sources(listed: &pb::ListSourcesResponse, now: Timestamp) -> Vec<Findi
 /// What a partition has lost, if anything.
 pub fn loss(partition: &pb::PartitionStatus) -> Option<String> {
     let pb::PartitionStatus { partition, lost_records, loss_time, .. } = partition;
-    loss_time.map(|_| {
-        format!("partition {partition}: {lost_records} records were gone before they were read ({})", when(*loss_time))
-    })
+    let what = match lost_records {
+        0 => {
+            "the topic was recreated and is read from its beginning; unread records of the old one are lost".to_owned()
+        }
+        count => format!("{count} records were gone before they were read"),
+    };
+    loss_time.map(|_| format!("partition {partition}: {what} ({})", when(*loss_time)))
 }
 
 fn when(time: Option<google::Timestamp>) -> String {
