@@ -5,6 +5,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+mod catch_up;
 mod everything;
 mod figures;
 mod golden;

@@ -35,6 +35,7 @@ pub struct ShardHandle {
 
 /// Where a shard stands on this node, as of its last housekeeping tick.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub struct ShardStatus {
     /// It decides here.
     pub leading: bool,
@@ -56,6 +57,8 @@ pub struct ShardStatus {
     pub outbox: usize,
     /// Not every customer has looked at its documents yet, and these concern everybody.
     pub adopting: bool,
+    /// It stores events after a restore, or applies them.
+    pub catching_up: bool,
 }
 
 /// Why a command was not carried out.

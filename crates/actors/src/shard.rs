@@ -9,6 +9,7 @@ mod active_customers;
 mod address_index;
 mod adoption;
 mod backlog;
+mod catch_up;
 pub(crate) mod context;
 pub(crate) mod counts;
 pub(crate) mod dead_letter;
@@ -56,6 +57,7 @@ use activation::Activation;
 use active_customers::ActiveCustomers;
 use adoption::Adoption;
 use backlog::Backlogs;
+use catch_up::CatchingUp;
 use context::ShardContext;
 use decided::{CommandNumber, CommandsInFlight, Fate, Reply};
 use delivery::Deliveries;
@@ -87,6 +89,7 @@ pub struct ShardActor {
     deliveries: Deliveries,
     adoption: Adoption,
     backlogs: Backlogs,
+    catching_up: CatchingUp,
     unheld: Unheld,
     walk: Option<Walk>,
 }
@@ -150,6 +153,7 @@ impl ShardActor {
             deliveries,
             adoption: Adoption::default(),
             backlogs: Backlogs::default(),
+            catching_up: CatchingUp::default(),
             unheld: Unheld::default(),
             walk: None,
         }
@@ -167,7 +171,8 @@ impl ShardActor {
 
     /// Sends a command to a customer. `reply` is always called, once.
     ///
-    /// While stored events wait for a customer, their time stands still: no timer fires and no message goes out before those events.
+    /// While stored events wait for a customer, their time stands still: no timer fires and no message goes out before those events. So
+    /// does everybody's while the shard catches up.
     fn send(
         &mut self,
         context: &Rc<ShardContext>,
@@ -176,6 +181,12 @@ impl ShardActor {
         reply: Reply,
         ctx: &mut Context<Self>,
     ) {
+        if let Some(at) = self.catch_up_time() {
+            return match command {
+                Command::Wake | Command::Permit { .. } => reply(self, ctx, Fate::Retry(RetryReason::ShardBusy)),
+                _ => self.send_at(context, id, (command, Some(at)), reply, ctx),
+            };
+        }
         match (self.backlogs.in_the_way(id), &command) {
             (Some(reason), Command::Wake | Command::Permit { .. }) => reply(self, ctx, Fate::Retry(reason)),
             // A decision is never earlier than the one before it.

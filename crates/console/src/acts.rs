@@ -188,6 +188,7 @@ async fn turn_switch(visitor: &Visitor, form: &Address, off: bool) -> Result<(),
         by: visitor.name.clone(),
         scope,
         off,
+        drop_before: None,
         reason: form.owned("reason"),
         duration_ms: duration_ms(form),
     };

@@ -124,6 +124,22 @@ pub enum Command {
     },
     /// A kill switch that held the customer was turned off before its end.
     Unhold,
+    /// Checks an event during a catch-up, and writes nothing. A duplicate or an invalid event gets the answer of [`Command::Ingest`]. Any
+    /// other is answered [`Answer::Parked`](crate::Answer::Parked), so that the shard stores it.
+    Screen(Box<Event>),
+    /// Takes one step of a finished catch-up, as of the time when that step was due: an overdue send, a timer, or else the event. Only the
+    /// event is answered [`Answer::Ingest`](crate::Answer::Ingest), and [`Answer::Unknown`](crate::Answer::Unknown) means that nothing is left.
+    CatchUp {
+        /// The next stored event, as [`in_order`](crate::catch_up::in_order) returns it.
+        next: Option<Box<Event>>,
+    },
+    /// A step of a catch-up: the send would have been attempted now.
+    Overdue {
+        /// The send.
+        send: SendId,
+        /// It is not sent. Otherwise it stays in the outbox. Either way its enrolment continues.
+        drop: bool,
+    },
     /// Decides about a newly published version without other input: segments are evaluated, what it faulted is tried again.
     Adopt,
     /// Records that a decision about this command failed, so that a retry is a repeat and a timer does not fire for ever.

@@ -5,6 +5,7 @@ pub(crate) mod approve;
 mod end_journey;
 pub(crate) mod ingest;
 mod note_outcome;
+mod overdue;
 mod pause;
 pub(crate) mod permit;
 mod redeliver;
@@ -21,6 +22,9 @@ use crate::{Answer, Command};
 
 /// Carries a command out; due timers come first.
 pub(crate) fn run(turn: &mut Turn<'_>, command: Command) -> Result<Answer, GivenUp> {
+    if let Command::Screen(event) = command {
+        return Err(ingest::screen(turn, *event).err().unwrap_or(GivenUp::Parked));
+    }
     // These decide nothing, so they succeed where decisions fail. A report about a parked customer is only noted, too.
     let only_notes = matches!(command, Command::SetAside { .. } | Command::NoteOutcome { .. })
         || (matches!(command, Command::Report { .. }) && turn.is_parked());
@@ -56,6 +60,8 @@ pub(crate) fn run(turn: &mut Turn<'_>, command: Command) -> Result<Answer, Given
         Command::Pause(pause) => Ok(pause::run(turn, pause)),
         Command::Resume { by, reason } => resume::run(turn, by, reason),
         Command::Unhold => Ok(unhold::run(turn)),
+        Command::Overdue { send, drop } => Ok(overdue::run(turn, send, drop)),
+        Command::Screen(_) | Command::CatchUp { .. } => Err(GivenUp::Unknown),
         Command::SetAside { failed, dead_letter } => Ok(set_aside::run(turn, *failed, &dead_letter)),
     }
 }

@@ -26,7 +26,7 @@ use crate::step_messages::StepMessages;
 use crate::turn::{GivenUp, Output, Turn};
 use crate::{
     AddressChange, Answer, Command, Decision, Environment, EventAtRest, IngestAnswer, Input, MissingEvent, Parked,
-    SectionSet, Sections, Seen, Stored, WakeViolation, commands,
+    SectionSet, Sections, Seen, Stored, WakeViolation, catch_up, commands,
 };
 
 /// A customer of whom hardly anything is known, with its actor. `cargo bench -p benches --bench memory` measures this and what
@@ -126,6 +126,8 @@ impl Customer {
     /// Decides about one command. Total: a refusal is part of the decision. All or nothing: a decision that changes no section
     /// has changed nothing.
     pub fn apply(&mut self, command: Command, environment: &Environment<'_>) -> Decision {
+        let (command, at) = catch_up::resolve(self, command, environment);
+        let environment = &Environment { at, ..*environment };
         let first_new = self.state.head.next_input;
         let mut turn = self.turn(environment);
         let decided = commands::run(&mut turn, command).and_then(|answer| Ok((answer, finish(&mut turn)?)));

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use baton_journey::library::Library;
 use baton_model::catalogue::Unkeyed;
+use baton_model::catch_up::CatchUp;
 use baton_model::format::Format;
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::kill_switch::Lifted;
@@ -17,7 +18,7 @@ use jiff::{SignedDuration, Timestamp};
 pub struct Environment<'a> {
     /// The published documents that are in use.
     pub library: &'a Library,
-    /// The cluster; part of every send id.
+    /// The cluster; part of every send id, unless there is a [`Settings::lineage`].
     pub cluster: ClusterId,
     /// The current activation of the shard.
     pub epoch: Epoch,
@@ -53,6 +54,10 @@ pub struct Settings {
     /// Holds that were lifted before their end: whoever waits for that is to be asked
     /// ([`Command::Unhold`](crate::Command::Unhold)).
     pub lifted_holds: Vec<Lifted>,
+    /// The cluster whose send ids this one continues, if it was restored.
+    pub lineage: Option<ClusterId>,
+    /// The catch-up after that restore, if there was one.
+    pub catch_up: Option<CatchUp>,
     /// The providers that cannot tell a repeated attempt from a second message.
     pub unkeyed: Unkeyed,
     /// The country of national phone numbers whose customer has none.
@@ -78,6 +83,8 @@ impl Default for Settings {
             journey_holds: BTreeMap::new(),
             channel_holds: BTreeMap::new(),
             lifted_holds: Vec::new(),
+            lineage: None,
+            catch_up: None,
             unkeyed: Unkeyed::default(),
             default_country: None,
             format: Format::NEWEST,

@@ -150,6 +150,13 @@ pub enum Input {
     },
     /// A kill switch was turned off before its end.
     Unheld,
+    /// A catch-up reached the instant at which a send would have been attempted.
+    Overdue {
+        /// The send.
+        send: SendId,
+        /// It was dropped instead of being kept for later.
+        drop: bool,
+    },
     /// New documents were taken over.
     Adopted(DefinitionsVersion),
     /// A decision failed and its command was set aside.

@@ -13,6 +13,7 @@
 
 mod answer;
 mod calendar;
+pub mod catch_up;
 mod command;
 mod commands;
 mod customer;

@@ -4,6 +4,7 @@
 //! due, a message that was not sent then is taken by its provider at once, and no provider answers about one that is kept back now.
 
 mod carried;
+mod lineage;
 mod permit;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -200,6 +201,9 @@ impl<'s> Replay<'s> {
             Input::Paused(pause) => Command::Pause(pause),
             Input::Resumed { by, reason } => Command::Resume { by, reason },
             Input::Unheld => Command::Unhold,
+            // Under other documents the message was sent when it was released.
+            Input::Overdue { .. } if self.versions.is_none() => return Ok(Answer::Done),
+            Input::Overdue { send, drop } => Command::Overdue { send, drop },
             Input::Adopted(_) => Command::Adopt,
             // Under other documents it need not fail.
             Input::SetAside { event, dead_letter } if self.versions.is_some() => {

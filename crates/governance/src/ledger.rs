@@ -20,7 +20,7 @@ pub struct Ledger {
     sends: Sends,
     /// Suppression policies with a cool-down: until when they hold although their rule does not.
     cooldowns: BTreeMap<PolicyId, Cooldown>,
-    /// The resends and retries among the sends. No enrolment waits for one.
+    /// The resends, retries and overdue sends. No step waits for one, so each keeps what it is written from.
     resends: BTreeMap<SendId, Resend>,
     /// The sends that the statistics count as unknown, and for which instant. The state alone does not tell: earlier formats counted
     /// such a send as sent, and a dead letter may still have been delivered after an operator has dropped it.
@@ -31,7 +31,7 @@ pub struct Ledger {
 /// A send that somebody asked for.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Resend {
-    /// The message that a resend repeats, or that a retry replaces.
+    /// The message that a resend repeats, or that a retry replaces. For an overdue send, the send itself.
     pub of: SendId,
     /// What it is written from; `None` once it is final.
     pub carried: Option<Carried>,
@@ -127,12 +127,17 @@ impl Ledger {
 
     /// Whether the send is a resend or a retry, and so does not belong to its enrolment.
     pub fn is_requested(&self, send: SendId) -> bool {
-        self.resends.contains_key(&send)
+        self.resends.get(&send).is_some_and(|resend| resend.of != send)
+    }
+
+    /// Whether the send was due during a catch-up, and its enrolment has continued as if it had been sent then.
+    pub fn is_overdue(&self, send: SendId) -> bool {
+        self.resends.get(&send).is_some_and(|resend| resend.of == send)
     }
 
     /// Whether the send repeats a message that was accepted. Unlike a retry, it is exempt from caps and gaps.
     pub fn is_resend(&self, send: SendId) -> bool {
-        self.resends.get(&send).is_some_and(|resend| resend.of.retry() != send)
+        self.resends.get(&send).is_some_and(|resend| resend.of != send && resend.of.retry() != send)
     }
 
     /// The message that a resend repeats; any other send is its own original.

@@ -12,6 +12,7 @@ pub mod audit;
 pub mod bucket;
 pub mod cap_use;
 pub mod catalogue;
+pub mod catch_up;
 pub mod clock_time;
 pub mod decision;
 pub mod encoding;

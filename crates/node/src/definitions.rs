@@ -4,6 +4,7 @@
 //! again at start, since an enrolment may stand on any of them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::time::timeout;
 
 use crate::config::check::DAYS_MAX;
-use crate::settings::{days, history};
+use crate::settings::{SettingsKeeper, days, history};
 use crate::shards::{ServedShard, Shards};
 use crate::sole_writer::Writer;
 use crate::sources::Means;
@@ -65,6 +66,7 @@ pub(crate) struct DefinitionStore {
     loading: Mutex<()>,
     /// Told when there is something new.
     loaded: Notify,
+    settings: OnceLock<Arc<SettingsKeeper>>,
 }
 
 /// Why the documents of the disk cannot be used.
@@ -112,12 +114,19 @@ impl DefinitionStore {
             published: RwLock::default(),
             loading: Mutex::new(()),
             loaded: Notify::new(),
+            settings: OnceLock::new(),
         })
     }
 
     /// The compiled documents; replaced as a whole at each publish.
     pub(crate) fn library(&self) -> Arc<RwLock<Arc<Library>>> {
         Arc::clone(&self.library)
+    }
+
+    /// Keeps the settings of decisions at least as new as the documents. Restored shards begin to decide when the documents appear, and
+    /// must know by then whose send ids they continue and whether they catch up.
+    pub(crate) fn update_before_loading(&self, settings: &Arc<SettingsKeeper>) {
+        self.settings.get_or_init(|| Arc::clone(settings)).update();
     }
 
     /// The compiled templates.
@@ -140,6 +149,10 @@ impl DefinitionStore {
         let _loading = self.loading.lock().await;
         // Read first: rows may be there of a version that is still being restored.
         let whole = self.system.group().gate().definitions_version;
+        self.system.refresh().await.map_err(|error| LoadDefinitionsError::Rows { reason: error.to_string() })?;
+        if let Some(settings) = self.settings.get() {
+            settings.update();
+        }
         let read = self.system.read(documents).await;
         let mut published = read.map_err(|error| LoadDefinitionsError::Rows { reason: error.to_string() })?;
         published.retain(|document| document.version <= whole);

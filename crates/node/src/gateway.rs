@@ -7,6 +7,7 @@ mod audience;
 mod backups;
 mod bad_addresses;
 mod catalogs;
+mod catch_up;
 mod check;
 mod closing;
 mod cluster;

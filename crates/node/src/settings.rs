@@ -1,6 +1,6 @@
 //! What is equal on every node, as the core takes it.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use baton_consensus::group::groups::Groups;
 use baton_customer::Settings;
@@ -31,6 +31,8 @@ pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed, default_
         history_retention: days(cluster.history_days),
         records_retention: days(cluster.records_days),
         lifted_holds: topology.kill_switches.lifted.clone(),
+        lineage: topology.restoration.map(|restoration| restoration.lineage),
+        catch_up: topology.restoration.and_then(|restoration| restoration.catch_up),
         unkeyed: unkeyed.clone(),
         default_country: default_country.map(str::to_owned),
         format: Format(cluster.format),
@@ -42,6 +44,8 @@ pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed, default_
     }
     for KillSwitch { scope, hold } in topology.kill_switches.on.iter().cloned() {
         match scope {
+            // Shards that catch up send nothing anyway, and decide as of a time before the switch.
+            Scope::Everything if topology.catch_up().is_some() => {}
             Scope::Everything => settings.cluster_hold = Some(hold),
             Scope::Journey(journey) => drop(settings.journey_holds.insert(journey, hold)),
             Scope::Channel(channel) => drop(settings.channel_holds.insert(channel, hold)),
@@ -50,25 +54,42 @@ pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed, default_
     settings
 }
 
-/// Keeps the settings of decisions as the cluster has them, until the system group's replica stops.
-pub(crate) async fn keep_decision_settings(
+/// Keeps the settings of decisions as the cluster has them.
+pub(crate) struct SettingsKeeper {
+    pub(crate) shared: SharedSettings,
     system: Arc<SystemGroup>,
-    shared: SharedSettings,
     unkeyed: Unkeyed,
     default_country: Option<String>,
-) {
-    let mut topology = system.watch_topology();
-    let mut known = None;
-    loop {
-        let now = Arc::clone(&topology.borrow_and_update());
-        let said = (now.cluster.clone(), now.kill_switches.clone());
-        if known.as_ref() != Some(&said) {
-            *shared.write().unwrap_or_else(PoisonError::into_inner) =
-                Arc::new(decision_settings(&now, &unkeyed, default_country.as_deref()));
-            known = Some(said);
+    /// What they were made from.
+    known: Mutex<Arc<Topology>>,
+}
+
+impl SettingsKeeper {
+    pub(crate) fn new(system: Arc<SystemGroup>, unkeyed: Unkeyed, default_country: Option<String>) -> Self {
+        let known = system.topology();
+        let shared = Arc::new(RwLock::new(Arc::new(decision_settings(&known, &unkeyed, default_country.as_deref()))));
+        Self { shared, system, unkeyed, default_country, known: Mutex::new(known) }
+    }
+
+    /// Brings them up to date with the topology.
+    pub(crate) fn update(&self) {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = self.system.topology();
+        if (&now.cluster, &now.kill_switches, now.restoration)
+            != (&known.cluster, &known.kill_switches, known.restoration)
+        {
+            *self.shared.write().unwrap_or_else(PoisonError::into_inner) =
+                Arc::new(decision_settings(&now, &self.unkeyed, self.default_country.as_deref()));
+            *known = now;
         }
-        if topology.changed().await.is_err() {
-            return;
+    }
+
+    /// Updates them until the system group's replica stops.
+    pub(crate) async fn run(self: Arc<Self>) {
+        let mut topology = self.system.watch_topology();
+        self.update();
+        while topology.changed().await.is_ok() {
+            self.update();
         }
     }
 }

@@ -132,7 +132,18 @@ fn part(shard: Option<u32>) -> Part {
 }
 
 fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
-    let pb::RestorePieceRequest { backup, shard, as_of, rows, by, origin, keys, excluded_keys } = request;
+    let pb::RestorePieceRequest {
+        backup,
+        shard,
+        as_of,
+        rows,
+        by,
+        origin,
+        keys,
+        excluded_keys,
+        cluster_id,
+        backup_time,
+    } = request;
     if backup.is_empty() {
         return Err(wrong("backup", "is missing: write the id of the backup"));
     }
@@ -142,7 +153,11 @@ fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
     }
     let origin = origin.map(|origin| PieceOrigin { shard: ShardId(origin.shard), shard_count: origin.shard_count });
     let part = if keys && shard.is_none() { Part::Keys } else { part(shard) };
-    Ok(Piece { backup, part, as_of: as_of_from_pb(as_of)?, rows, by: who(by)?, origin, excluded_keys })
+    let as_of = as_of_from_pb(as_of)?;
+    let cluster =
+        (!cluster_id.is_empty()).then(|| cluster_id.parse()).transpose().map_err(|error| wrong("cluster_id", error))?;
+    let backup_at = crate::request::instant("backup_time", backup_time)?.unwrap_or(as_of.at);
+    Ok(Piece { backup, cluster, backup_at, part, as_of, rows, by: who(by)?, origin, excluded_keys })
 }
 
 fn as_of_to_pb(gate: &Gate) -> pb::AsOf {

@@ -1,6 +1,7 @@
 //! `baton.admin.v1.ClusterService`: what operators ask. Every node is asked for what it leads, and the answers become one.
 
 mod balancer;
+mod catch_up;
 mod diagnostics;
 pub(crate) mod found;
 mod merge;
@@ -276,6 +277,13 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
             Ok(pb::KillSwitches { switches: switches.iter().map(balancer::kill_switch_to_pb).collect() })
         };
         self.way.decide(request, decide, method!(ClusterServiceClient::set_kill_switch)).await
+    }
+
+    async fn preview_catch_up(
+        &self,
+        request: Request<pb::PreviewCatchUpRequest>,
+    ) -> Result<Response<pb::CatchUpPreview>, Status> {
+        answer(catch_up::preview(self, request)).await
     }
 
     async fn get_audit_log(&self, request: Request<pb::GetAuditLogRequest>) -> Result<Response<pb::AuditLog>, Status> {

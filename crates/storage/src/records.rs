@@ -25,6 +25,7 @@
 //! 0x3b  u16        source 0x00 topic 0x00 partition    how far a partition is read
 //! 0x3c  u16        source 0x00 topic 0x00 partition    the last records of a partition that are no events
 //! 0x3d  u16                                            whether the figures have every customer
+//! 0x3f  u16                                            the shard has applied the events that it stored during a catch-up
 //! 0x40  u16        kind 0x00 id 0x00 version           a published document, in the system group
 //! 0x41  u16                                            the cluster, in the system group
 //! 0x42  u16        node                                a node, in the system group
@@ -44,6 +45,7 @@
 //! 0x51  u16        hash hash                           an international number by its national digits, in the suppression list
 //! 0x52  u16        hash                                who registered a push token last, in the suppression list
 //! 0x53  u16        shard                               a shard whose bounces and tokens were copied, in the suppression list
+//! 0x58  u16                                            the restore of the cluster, in the system group
 //! ```
 //!
 //! Numbers are big endian, instants biased, so that bytes sort as they mean. A customer id holds no control character, so
@@ -59,6 +61,7 @@ mod attention;
 mod audit;
 mod backlog;
 mod backups;
+mod catch_up;
 mod cluster;
 mod customer;
 mod customer_rows;
@@ -97,7 +100,9 @@ mod tallies;
 mod timers;
 mod words;
 
-pub use addresses::{Indexed, address_writes, customers_with, index_some, indexed, indexed_write, profile_of};
+pub use addresses::{
+    Indexed, address_writes, customers_with, index_some, indexed, indexed_write, profile_of, stored_address_write,
+};
 pub use adoption::{Adoption, Behind, adoption, adoption_write, behind};
 pub use approvals::approvals;
 pub use attempts::attempts;
@@ -105,6 +110,7 @@ pub use attention::{attention_write, each_needing_attention};
 pub use audit::{audit, audit_write};
 pub use backlog::{Deferred, backlog, backlogs, deferred, deferred_write};
 pub use backups::{has_customers, offset_rows, restored, restored_write, shard_rows, shared_rows};
+pub use catch_up::{caught_up_write, is_caught_up, restoration, restoration_write, take_restoration};
 pub use cluster::{
     ClusterRecord, NodeRecord, PlacedReplica, ShardRecord, cluster, cluster_write, node_forget, node_write, nodes,
     shard_write, shards,

@@ -35,6 +35,7 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
     if cluster.shards.is_empty() {
         findings.push(finding("there are no shards yet: not all nodes have joined".to_owned()));
     }
+    findings.extend(crate::catch_up::finding(cluster));
     let unready = cluster.nodes.iter().filter(|node| !node.ready);
     findings.extend(unready.map(|node| Finding {
         text: format!("node {} is not ready: {}", node.id, node.obstacles.join("; ")),

@@ -3,6 +3,7 @@
 //! What comes from outside is parsed here, once: a message becomes a valid model type, or an error that names the field
 //! and says what to write instead. What goes out is a plain function of a model type. One file per message kind.
 
+pub mod catch_up;
 pub mod comparable;
 pub mod credential;
 pub mod decision;

@@ -19,6 +19,7 @@ use baton_storage::records::{self, Adoption, Indexed, ReadError};
 
 use crate::shard::ShardActor;
 use crate::shard::backlog::Backlogs;
+use crate::shard::catch_up::CatchingUp;
 use crate::shard::context::ShardContext;
 use crate::shard::counts::Counts;
 use crate::shard::decided::Fate;
@@ -53,6 +54,7 @@ struct Known {
     counts: Counts,
     adoption: Adoption,
     backlogs: Backlogs,
+    is_caught_up: bool,
     indexed: Option<Indexed>,
     figures: (Option<records::Counting>, records::JournalPlace),
 }
@@ -63,6 +65,7 @@ impl Known {
             counts: Counts::read(rows)?,
             adoption: records::adoption(rows)?,
             backlogs: Backlogs::of(records::backlogs(rows)?),
+            is_caught_up: records::is_caught_up(rows)?,
             indexed: records::indexed(rows)?,
             figures: (records::counting(rows)?, records::journal_place(rows)?),
         })
@@ -226,7 +229,7 @@ impl ShardActor {
     }
 
     fn open(&mut self, epoch: Epoch, library: Arc<Library>, known: Known, ctx: &mut Context<Self>) {
-        let Known { counts, adoption, backlogs, indexed, figures } = known;
+        let Known { counts, adoption, backlogs, is_caught_up, indexed, figures } = known;
         let at = self.ports.replica.gate().at;
         let (ports, attempts) = (self.ports.clone(), Rc::clone(&self.deliveries.attempts));
         let context = ShardContext::new(self.shard, epoch, ports, library, at, attempts, ctx.address());
@@ -234,6 +237,7 @@ impl ShardActor {
         self.writer.open(epoch, &self.config, counts);
         self.adoption.open(adoption);
         self.backlogs = backlogs;
+        self.catching_up = CatchingUp::new(is_caught_up);
         tracing::info!(shard = %self.shard, %epoch, "the shard decides");
         // Before anything is decided.
         self.open_figures(&context, figures, ctx);

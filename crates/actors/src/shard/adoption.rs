@@ -79,7 +79,7 @@ impl ShardActor {
     pub(super) fn let_everybody_look(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let library = Arc::clone(&context.library.borrow());
         let (version, known) = (library.current().version, &self.adoption.known);
-        if known.everybody >= version || self.adoption.in_progress == Some(version) {
+        if known.everybody >= version || self.adoption.in_progress == Some(version) || self.is_catching_up() {
             return;
         }
         if !library.concerns_everybody_since(known.everybody) {

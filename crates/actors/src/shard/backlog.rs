@@ -3,10 +3,12 @@
 //! Invariants: while events wait for a customer, no newer one reaches that customer. Each is decided as of the time when it came, so after
 //! the timers that were due before it and before all others. A row goes after its event was decided: if a crash comes between, the event is
 //! a repeat.
+//!
+//! A shard that catches up after a restore stores every event here, and applies them itself (`catch_up.rs`).
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Range;
+use std::ops::{Bound as Limit, Range};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -89,6 +91,24 @@ impl Backlogs {
         self.ready.extend(self.busy.drain(..));
     }
 
+    /// The customers after that one, in the order of their ids, with the numbers of their events.
+    pub(super) fn after(&self, customer: Option<&CustomerId>) -> impl Iterator<Item = (CustomerId, Range<u64>)> {
+        let rest =
+            self.by_id.range::<CustomerId, _>((customer.map_or(Limit::Unbounded, Limit::Excluded), Limit::Unbounded));
+        rest.map(|(customer, backlog)| (customer.clone(), backlog.numbers.clone()))
+    }
+
+    /// Forgets that many of a customer's first events, and returns their numbers.
+    pub(super) fn remove(&mut self, customer: &CustomerId, count: u64) -> Range<u64> {
+        let Some(Backlog { numbers, .. }) = self.by_id.get_mut(customer) else { return 0..0 };
+        let removed = numbers.start..numbers.start + count;
+        numbers.start = removed.end;
+        if numbers.is_empty() {
+            self.by_id.remove(customer);
+        }
+        removed
+    }
+
     /// The number of one more event; `None` if there is no room.
     fn append(&mut self, customer: &CustomerId) -> Option<u64> {
         let Backlog { numbers, .. } = self.by_id.entry(customer.clone()).or_insert_with(|| {
@@ -105,11 +125,9 @@ impl Backlogs {
     /// A try has ended: so many events were decided, and that kept the next one from it. Gives the numbers of those.
     fn tried(&mut self, customer: &CustomerId, decided: u64, stopped_by: Option<RetryReason>) -> Range<u64> {
         self.releasing -= 1;
-        let Some(backlog) = self.by_id.get_mut(customer) else { return 0..0 };
-        let done = backlog.numbers.start..backlog.numbers.start + decided;
-        backlog.numbers.start = done.end;
+        let done = self.remove(customer, decided);
+        let Some(backlog) = self.by_id.get_mut(customer) else { return done };
         match stopped_by {
-            _ if backlog.numbers.is_empty() => drop(self.by_id.remove(customer)),
             Some(RetryReason::CustomerParked) if !backlog.is_lifted => backlog.is_parked = true,
             Some(_) => self.busy.push(customer.clone()),
             None => self.ready.push_back(customer.clone()),
@@ -129,7 +147,12 @@ impl ShardActor {
     ) {
         let Some(number) = self.backlogs.append(customer) else {
             self.ports.observer.refused(Bound::CustomerSize);
-            let detail = format!("{EVENTS_MAX} events wait for this customer, who is parked: resume the customer");
+            let advice = if self.is_catching_up() {
+                ": finish the catch-up first"
+            } else {
+                ", who is parked: resume the customer"
+            };
+            let detail = format!("{EVENTS_MAX} events wait for this customer{advice}");
             let rejection = Rejection { reason: ReasonCode::CustomerTooLarge, field: String::new(), detail };
             let position = self.position(context, self.writer.applied());
             return reply(self, ctx, Fate::Applied(Answer::Ingest(IngestAnswer::Rejected(rejection)), position));
@@ -145,6 +168,7 @@ impl ShardActor {
     /// Reads the oldest events of those who are ready, as far as the bound allows.
     pub(super) fn release_backlogs(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         while self.backlogs.releasing < RELEASING_MAX
+            && !self.is_catching_up()
             && let Some(customer) = self.backlogs.ready.pop_front()
         {
             let Some(backlog) = self.backlogs.by_id.get_mut(&customer) else { continue };

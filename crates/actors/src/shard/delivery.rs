@@ -139,7 +139,7 @@ impl ShardActor {
 
     /// Whether any attempt may begin now.
     fn may_attempt(&self) -> bool {
-        self.deliveries.rests == 0 && self.deliveries.inheritance.is_known()
+        self.deliveries.rests == 0 && self.deliveries.inheritance.is_known() && !self.is_catching_up()
     }
 
     /// How many more attempts may begin now for that queue.

@@ -60,6 +60,7 @@ impl ShardActor {
             return;
         }
         self.start_waiting_calls(context, ctx);
+        self.continue_catch_up(context, ctx);
         self.wake_customers(context, ctx);
         self.release_backlogs(context, ctx);
         self.start_attempts(context, ctx);
@@ -83,9 +84,11 @@ impl ShardActor {
             standby_customers: cached,
             outbox: outbox.len(),
             adopting: self.adoption.is_in_progress(),
+            catching_up: leading.is_some() && self.is_catching_up(),
         };
         self.status.send_if_modified(|current| std::mem::replace(current, status.clone()) != status);
-        let due = leading.as_ref().map_or(0, |context| self.timers.due(context.now()));
+        let due =
+            leading.as_ref().filter(|_| !self.is_catching_up()).map_or(0, |context| self.timers.due(context.now()));
         self.ports.observer.timers_due(due);
         self.ports.observer.active(self.customers.len(), self.customers.bytes());
         self.ports.observer.standby(cached, bytes);

@@ -200,6 +200,7 @@ impl ShardActor {
     fn take_events(&mut self, context: &Rc<ShardContext>, call: Ingest, pass: Option<Rc<()>>, ctx: &mut Context<Self>) {
         let Ingest { events, parked, done } = call;
         let stores = parked == WhenParked::Store && context.format() >= Format::BACKLOGS;
+        let is_catching_up = self.is_catching_up();
         let open = events.len();
         let call = Call { answers: vec![None; open], open, done: Some(done), broken: BTreeSet::new(), _pass: pass };
         let call = Rc::new(RefCell::new(call));
@@ -213,6 +214,7 @@ impl ShardActor {
                 reply_call.borrow_mut().answer(index, &reply_customer, event_answer(fate));
             });
             match self.backlogs.in_the_way(&customer) {
+                _ if is_catching_up => self.collect(context, (&customer, event), reply, ctx),
                 Some(_) if stores => self.defer(context, (&customer, event), reply, ctx),
                 Some(reason) => reply(self, ctx, Fate::Retry(reason)),
                 None => {

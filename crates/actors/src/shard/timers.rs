@@ -76,7 +76,7 @@ impl Timers {
 impl ShardActor {
     /// Wakes every customer with a due timer, as far as the bound allows, and sets the alarm for the next one.
     pub(super) fn wake_customers(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        if self.walk.is_some() {
+        if self.walk.is_some() || self.is_catching_up() {
             return;
         }
         self.wake_due(context, ctx);

@@ -51,6 +51,7 @@ impl ShardActor {
     pub(super) fn ask_unheld(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         if self.transfers.is_in_progress()
+            || self.is_catching_up()
             || self.unheld.settings.as_ref().is_some_and(|known| Arc::ptr_eq(known, &settings))
         {
             return;

@@ -55,6 +55,14 @@ impl ShardActor {
             self.end_walk(false);
             return;
         };
+        if let Some(catch_up) = self.catch_up() {
+            // Nothing is due until the operator has finished. After that, the walk waits for the stored events.
+            if let (None, Some(walk)) = (catch_up.finish, &self.walk) {
+                context.advance_to(walk.to);
+                self.end_walk(true);
+            }
+            return;
+        }
         self.start_attempts(&context, ctx);
         if self.adoption.is_in_progress() || !self.is_still() {
             return;

@@ -4,6 +4,7 @@ mod advance_clock;
 mod audit;
 mod backup;
 mod balancer;
+mod catch_up;
 mod check;
 mod close;
 mod diagnose;
@@ -78,6 +79,8 @@ pub enum ClusterVerb {
     Throttle(balancer::Throttle),
     /// Hold what a journey or a channel sends, or everything; without a scope, list what is held
     KillSwitch(kill_switch::KillSwitch),
+    /// Preview what a restored cluster would send if its catch-up were finished now
+    CatchUp(catch_up::CatchUp),
     /// As `baton backup`, but the folder itself is the backup
     #[command(hide = true)]
     Backup(backup::OneBackup),
@@ -118,6 +121,7 @@ impl ClusterVerb {
             Self::ResumeBalancer(verb) => verb.run(connection).await,
             Self::Throttle(verb) => verb.run(connection).await,
             Self::KillSwitch(verb) => verb.run(connection).await,
+            Self::CatchUp(verb) => verb.run(connection).await,
             Self::Backup(verb) => verb.run(connection, surroundings).await,
             Self::Restore(verb) => verb.run(connection, surroundings).await,
             Self::Audit(verb) => verb.run(connection).await,

@@ -77,7 +77,8 @@ impl Restore {
         bar.finish_and_clear();
         let version = manifest.parts.iter().map(|part| part.definitions_version).max().unwrap_or(0);
         let decide = decide(connection, version).await?;
-        Ok(keys::add_to(answer(&whole, decide), &whole, keys.as_ref()))
+        let catch_up = baton_wire::catch_up::finding(&cluster(connection).await?).map(|finding| finding.text);
+        Ok(keys::add_to(answer(&whole, decide, catch_up), &whole, keys.as_ref()))
     }
 }
 
@@ -95,17 +96,18 @@ async fn look(place: &Place, manifest: &Manifest) -> Result<(), Failure> {
     Ok(())
 }
 
-fn answer(whole: &Whole, decide: bool) -> Answer {
+fn answer(whole: &Whole, decide: bool, catch_up: Option<String>) -> Answer {
     let Manifest { id, shard_count, lost, .. } = &whole.manifest;
     let (count, bytes) = (*shard_count as usize - lost.len(), whole.manifest.bytes());
     let state = if decide { "they decide again" } else { "not all of them decide yet: see baton cluster status" };
     let address = whole.place.address();
     let restored =
         format!("{count} shards and the documents, {}, from {address} are restored; {state}", HumanBytes(bytes));
-    let lines = [Some(restored), named(lost, "were lost before: nothing is known of their customers")];
+    let catching_up = catch_up.is_some();
+    let lines = [Some(restored), catch_up, named(lost, "were lost before: nothing is known of their customers")];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
     let exit = if lost.is_empty() { Exit::Done } else { Exit::Incomplete };
-    let value = json!({"backup": id, "bytes": bytes, "decides": decide, "lost": lost, "place": address.to_string()});
+    let value = json!({"backup": id, "bytes": bytes, "catching_up": catching_up, "decides": decide, "lost": lost, "place": address.to_string()});
     Answer { exit, ..Answer::new(value, text) }
 }
 

@@ -20,8 +20,7 @@ use crate::stimulus::Stimulus;
 use crate::turn::{GivenUp, Turn};
 use crate::unsigned::{self, is_unsigned};
 use crate::{Answer, IngestAnswer, Input, Rejection};
-pub(crate) use placing::Placed;
-use placing::place;
+pub(crate) use placing::{Placed, place};
 
 /// Takes an event.
 pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, GivenUp> {
@@ -40,6 +39,16 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
         pass::react(turn, Stimulus::Event(stored));
     }
     Ok(Answer::Ingest(IngestAnswer::Accepted))
+}
+
+/// Fails if the event would be a duplicate or be rejected. The caller gives the turn up.
+pub(super) fn screen(turn: &mut Turn<'_>, mut event: Event) -> Result<(), GivenUp> {
+    if is_repeat(turn, &event) {
+        return Err(GivenUp::Repeat);
+    }
+    let placed = place(&event, turn.at, turn.environment.settings).map_err(GivenUp::Rejected)?;
+    check_started(turn, &event)?;
+    learn(turn, &mut event, placed)
 }
 
 /// Takes an event that a step had happen: an input of its own, which happens when the step was due.

@@ -44,7 +44,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Ans
 }
 
 /// What a message is written from: what its enrolment carries, or what is kept of that for one that somebody asked for.
-fn carried(turn: &Turn<'_>, send: SendId) -> Option<Carried> {
+pub(super) fn carried(turn: &Turn<'_>, send: SendId) -> Option<Carried> {
     if let Some(resend) = turn.state.ledger.resends().get(&send) {
         return resend.carried.clone();
     }

@@ -147,9 +147,14 @@ fn by_rule(turn: &mut Turn<'_>, journey: &Journey, id: EnrolmentId, rule: &ExitR
 }
 
 /// Ends an enrolment that came to its end by itself, once the messages it left on the way (`advance: on_decision`) have ended;
-/// until then ways out still cancel them.
+/// until then ways out still cancel them. Overdue messages keep it alive only for that purpose, because a live enrolment blocks the next
+/// entry.
 pub(crate) fn complete(turn: &mut Turn<'_>, id: EnrolmentId, ending: Ending) {
-    if turn.state.ledger.is_awaited(id) {
+    let ledger = &turn.state.ledger;
+    let has_exits = || turn.enrolment(id).and_then(|it| turn.journey_of(it)).is_some_and(|it| !it.exits.is_empty());
+    let is_only_overdue =
+        || ledger.pending().all(|send| send.enrolment != id || ledger.resends().contains_key(&send.id));
+    if ledger.is_awaited(id) && (!is_only_overdue() || has_exits()) {
         if let Some(enrolment) = turn.enrolment_mut(id) {
             enrolment.position.waiting = Waiting::Finishing { reason: ending.name, goal: ending.goal };
         }

@@ -22,11 +22,15 @@ use crate::{Customer, Enrolment, Enrolments, HistoryRow, Input, RunCounts, Runs,
 pub fn carried(
     customer: &Customer,
     send: &Send,
-    recorded: Recorded,
+    mut recorded: Recorded,
     versions: Arc<Library>,
     cluster: ClusterId,
     settings: &Settings,
 ) -> Result<Option<Carried>, TooMuch> {
+    let begins_late = recorded.inputs.first().is_some_and(|first| first.number > InputNumber(1));
+    let before =
+        if begins_late { with_what_is_known(customer, &recorded.inputs) } else { Customer::new(customer.id().clone()) };
+    let id = recorded.rename_sends(customer, cluster, settings, send.id);
     let mut inputs = recorded.inputs;
     let resent = inputs.iter().find_map(|row| match &row.input {
         Input::Resent { again, carried, .. } if *again == send.id => Some(carried.clone()),
@@ -36,18 +40,17 @@ pub fn carried(
         return Ok(resent);
     }
     let still = customer.sections().enrolments.live.get(&send.enrolment).map(Enrolment::carried);
-    let Some(written) = place_of_permit(&inputs, send.id) else {
+    let Some(written) = place_of_permit(&inputs, id) else {
         return Ok(still);
     };
-    let begins_late = inputs.first().is_some_and(|first| first.number > InputNumber(1));
-    let before = if begins_late { with_what_is_known(customer, &inputs) } else { Customer::new(customer.id().clone()) };
     inputs.truncate(written);
     let mut replay = Replay::begin(before, Then::of(&inputs), Documents::OfThen(versions), cluster, settings);
     for input in inputs {
         replay.happen(input)?;
     }
-    let live = &replay.customer.sections().enrolments.live;
-    Ok(live.get(&send.enrolment).map(Enrolment::carried).or(still))
+    let then = replay.customer.sections();
+    let of_overdue = then.ledger.resends().get(&id).and_then(|overdue| overdue.carried.clone());
+    Ok(of_overdue.or_else(|| then.enrolments.live.get(&send.enrolment).map(Enrolment::carried)).or(still))
 }
 
 /// A customer whose first inputs are no longer kept, before those that are: what was stated then is likely to hold still.

@@ -61,7 +61,9 @@ pub(super) fn place_of_permit(inputs: &[HistoryRow], send: SendId) -> Option<usi
     let (mut asked, mut attempted, mut accepted) = (None, None, None);
     for (place, row) in inputs.iter().enumerate() {
         match &row.input {
-            Input::Permit { send: about, .. } if *about == send => asked = Some(place),
+            Input::Permit { send: about, .. } | Input::Overdue { send: about, drop: true } if *about == send => {
+                asked = Some(place);
+            }
             Input::Outcome { send: about, outcome }
             | Input::OutcomeNoted { send: about, outcome }
             | Input::Attempted { send: about, outcome, .. }

@@ -83,7 +83,14 @@ fn advance(turn: &mut Turn<'_>, id: EnrolmentId) -> Option<()> {
 fn outcome(turn: &mut Turn<'_>, visiting: Visiting<'_>, message: &Message) -> Option<Outcome> {
     let (step, visit) = (&visiting.step.id, visiting.position.visit);
     match visit_status(&turn.state.ledger, visiting.id, step, visit) {
-        VisitStatus::Waiting => (message.advance == Advance::OnDecision).then(|| on(turn, visiting, "decided")),
+        VisitStatus::Waiting => {
+            let ledger = &turn.state.ledger;
+            let is_overdue = || {
+                !ledger.resends().is_empty()
+                    && ledger.visit(visiting.id, step, visit).all(|send| send.is_final() || ledger.is_overdue(send.id))
+            };
+            (message.advance == Advance::OnDecision || is_overdue()).then(|| on(turn, visiting, "decided"))
+        }
         VisitStatus::Accepted { at } => accepted(turn, visiting, message, at),
         VisitStatus::Failed { reason } => Some(refused(turn, visiting, message.on_failed, reason)),
         VisitStatus::NotSent { reason } => {

@@ -38,7 +38,7 @@ impl Turn<'_> {
             zone: zone.get().unwrap_or(&settings.fallback_zone),
             zone_assumed: zone.get().is_none(),
             erased: false,
-            cluster: self.environment.cluster,
+            cluster: settings.lineage.unwrap_or(self.environment.cluster),
             epoch: self.environment.epoch,
             at: self.at,
         };

@@ -54,7 +54,7 @@ pub(super) fn next(
     ledger: &Ledger,
     world: &World<'_>,
 ) -> Option<Send> {
-    if message.strategy == Strategy::All || ledger.is_requested(send.id) {
+    if message.strategy == Strategy::All || ledger.resends().contains_key(&send.id) {
         return None;
     }
     let tried = |channel: &ChannelId| {

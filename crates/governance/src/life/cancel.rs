@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_model::ids::{EnrolmentId, SendId, Visit};
-use baton_model::reason::Reason;
+use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Send, SendState};
 use baton_model::text_id::StepId;
 
@@ -15,7 +15,10 @@ use crate::world::World;
 
 /// Ends the pending sends of an enrolment that ended: `cancelled`, or `unknown` where an attempt may have been delivered.
 pub fn cancel(enrolment: EnrolmentId, reason: &Reason, ledger: &mut Arc<Ledger>, world: &World<'_>) -> Vec<Decided> {
-    cancel_all(|send| send.enrolment == enrolment, reason, ledger, world)
+    // The enrolment has counted its overdue sends as sent, so completing the journey does not cancel them.
+    let before = Arc::clone(ledger);
+    let stays = |send: &Send| reason.code == ReasonCode::Completed && before.is_overdue(send.id);
+    cancel_all(|send| send.enrolment == enrolment && !stays(send), reason, ledger, world)
 }
 
 /// Ends the pending sends of one visit to a step that an enrolment gives up.

@@ -51,7 +51,7 @@ pub(super) fn contest(subject: &Subject<'_>, standings: &[Standing<'_>], checks:
 /// Whether `other` must yield to the message at hand. Only marketing competes: what passes no cap takes its place anyway.
 fn yields(subject: &Subject<'_>, other: &Send) -> bool {
     let competes = other.kind.category == Category::Marketing && other.kind.priority < subject.send.kind.priority;
-    competes && attempts::made(other).is_none()
+    competes && attempts::made(other).is_none() && !subject.ledger.is_overdue(other.id)
 }
 
 /// Whether the cap has a place once `displaced` are gone.

@@ -97,6 +97,7 @@ pub const METHODS: &[Method] = &[
     unary("/baton.admin.v1.ClusterService/ListOperations", READ),
     unary("/baton.admin.v1.ClusterService/SetKillSwitch", EMERGENCY),
     unary("/baton.admin.v1.ClusterService/Check", OPERATOR),
+    unary("/baton.admin.v1.ClusterService/PreviewCatchUp", OPERATOR),
     unary("/baton.admin.v1.ClusterService/PlanRebalance", OPERATOR),
     unary("/baton.admin.v1.ClusterService/ApplyPlan", OPERATOR),
     unary("/baton.admin.v1.ClusterService/MoveReplica", OPERATOR),

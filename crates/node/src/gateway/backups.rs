@@ -23,6 +23,7 @@ use baton_shard::gate::Gate;
 use baton_storage::priority::at_low_priority;
 use baton_storage::records::resharding::Share;
 use baton_storage::records::suppression_list::{self, backed_up_rows};
+use baton_storage::records::take_restoration;
 use baton_storage::records::{
     LinkKey, ReadError, counting_write, has_customers, indexed_write, keyring_rows, offset_rows, restored,
     restored_write, shard_rows, shared_rows, take_kill_switches, take_link_key, take_opt_outs,
@@ -95,6 +96,7 @@ impl Backups for Gateway {
             let damaged = |error| refused(format!("the piece is damaged: {error}"));
             let link_key = take_link_key(&mut rows).map_err(damaged)?;
             let switches = take_kill_switches(&mut rows).map_err(damaged)?;
+            let restoration = take_restoration(&mut rows).map_err(damaged)?;
             let opt_outs = if self.list.exists() { take_opt_outs(&mut rows).map_err(damaged)? } else { Vec::new() };
             let version = self.definitions.version();
             if version > DefinitionsVersion(0) {
@@ -110,6 +112,7 @@ impl Backups for Gateway {
                     if let Some(link_key) = link_key {
                         self.restore_link_key(&piece, link_key).await?;
                     }
+                    self.inherit_restoration(&piece, restoration).await?;
                     self.list.write(of_list.into_iter().map(Into::into).collect()).await?;
                     for some in opt_outs.chunks(OPT_OUTS_AT_ONCE) {
                         self.list
@@ -232,6 +235,7 @@ impl Gateway {
             let now = self.clock.now();
             let call = Call::new(format!("restore {}", piece.backup), &piece.by);
             let restore = |placing: &mut Placing| {
+                placing.end_restore(piece, &switches, now);
                 placing.restore_kill_switches(switches, now);
                 Ok(())
             };

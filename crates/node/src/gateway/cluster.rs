@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use baton_model::catch_up::Preview;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::kill_switch::KillSwitch;
 use baton_placement::balancer::Balancer;
@@ -71,6 +72,7 @@ impl Cluster for Gateway {
             shards,
             definitions_version: self.definitions.version(),
             kill_switches: self.kill_switches(),
+            catch_up: topology.catch_up(),
             format: topology.format(),
             controller: self.system.leader(),
         };
@@ -93,6 +95,10 @@ impl Cluster for Gateway {
             Ok(total)
         };
         check.boxed()
+    }
+
+    fn preview_catch_up(&self, drop_before: Option<Timestamp>) -> BoxFuture<'_, Result<Preview, ClusterError>> {
+        self.preview_led(drop_before).boxed()
     }
 
     fn advance_clock(&self, to: Timestamp) -> BoxFuture<'_, Result<(), ClusterError>> {
@@ -234,6 +240,7 @@ impl Gateway {
             outbox: count(status.outbox),
             replicas: placed.map(|replica| replica.node).collect(),
             bytes: served.as_ref().map_or(0, |served| served.group.disk_bytes()),
+            catching_up: status.catching_up,
             pinned: topology.placement.pins.iter().any(|pin| pin.shard == shard),
         }
     }

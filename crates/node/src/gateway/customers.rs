@@ -254,6 +254,10 @@ fn entry(row: HistoryRow) -> TimelineEntry {
         Input::Paused(pause) => TimelineFact::Other(format!("{} paused the customer: {}", pause.by, pause.reason)),
         Input::Resumed { by, .. } => TimelineFact::Other(format!("{by} resumed the customer")),
         Input::Unheld => TimelineFact::Other("a kill switch was turned off".to_owned()),
+        Input::Overdue { send, drop: true } => {
+            TimelineFact::Other(format!("{send} was due before the failure that led to a restore"))
+        }
+        Input::Overdue { send, drop: false } => TimelineFact::Routine(format!("{send} was due during a catch-up")),
         Input::Adopted(version) => TimelineFact::Routine(format!("version {version} of the documents was adopted")),
         Input::SetAside { dead_letter, .. } => TimelineFact::Other(format!("a command was set aside as {dead_letter}")),
     };

@@ -25,13 +25,13 @@ impl Gateway {
         customer: &CustomerId,
         send: SendId,
     ) -> Result<MessageContent, AskError> {
-        let known = self.customer(customer).await?;
+        let mut known = self.customer(customer).await?;
         let state = known.sections().ledger.get(send).map(|send| send.state);
         let invalid = |message: String| AskError::Invalid { field: FIELD, message };
-        match (self.permit_then(customer, send).await?, state) {
+        match (self.permit_then(&mut known, send).await?, state) {
             (PermitThen::Given { permitted, documents }, _) => {
                 let at = permitted.at;
-                self.written(customer, *permitted, &documents, Some(at)).await
+                self.written(customer, Permitted { send, ..*permitted }, &documents, Some(at)).await
             }
             (_, None) => Err(AskError::NotFound { what: "message", id: send.to_string() }),
             (_, Some(SendState::Deferred { .. } | SendState::Released { .. } | SendState::Attempting { .. })) => {
@@ -47,9 +47,11 @@ impl Gateway {
     }
 
     /// The permit of the attempt that counts.
-    async fn permit_then(&self, customer: &CustomerId, send: SendId) -> Result<PermitThen, AskError> {
-        let (recorded, versions) = (self.recorded(customer).await?, self.definitions.newest());
+    async fn permit_then(&self, customer: &mut Customer, send: SendId) -> Result<PermitThen, AskError> {
+        let id = customer.id().clone();
+        let (mut recorded, versions) = (self.recorded(&id).await?, self.definitions.newest());
         let (settings, cluster) = (without_holds(self.decision_settings()), self.cluster);
+        let send = recorded.rename_sends(customer, cluster, &settings, send);
         let live = move || permit_then(recorded, send, versions, cluster, &settings);
         // Thousands of decisions, and nobody else on these threads.
         let permit = tokio::task::spawn_blocking(live).await.map_err(|error| internal(&error))?;

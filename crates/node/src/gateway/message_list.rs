@@ -159,7 +159,7 @@ pub(super) fn matching(ledger: &Ledger, filter: &MessageFilter) -> Vec<Found> {
 }
 
 fn found(ledger: &Ledger, send: SendRecord) -> Found {
-    let resend_of = ledger.resends().get(&send.id).map(|resend| resend.of);
+    let resend_of = ledger.resends().get(&send.id).map(|resend| resend.of).filter(|of| *of != send.id);
     Found { resend_of, retried_as: ledger.last_retry(send.id).map(|retry| retry.id), send }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use baton_consensus::group::leadership::Leadership;
 use baton_model::audit::AuditRecord;
+use baton_model::catch_up::Finish;
 use baton_model::ids::{Epoch, NodeId, ShardId};
 use baton_model::kill_switch::{KillSwitch, Scope};
 use baton_model::profile::Pause;
@@ -141,7 +142,7 @@ impl Placement for Gateway {
 
     fn set_kill_switch(&self, request: KillSwitchRequest) -> BoxFuture<'_, Result<Vec<KillSwitch>, ClusterError>> {
         let set = async move {
-            let KillSwitchRequest { scope, on, by } = request;
+            let KillSwitchRequest { scope, on, drop_before, by } = request;
             let now = self.clock.now();
             let off = if on.is_some() { "" } else { " --off" };
             let call = Call::new(format!("kill-switch {scope}{off}"), by.as_str());
@@ -156,6 +157,8 @@ impl Placement for Gateway {
                 if let Some(reason) = unknown {
                     return Err(ClusterError::Refused { reason });
                 }
+                placing
+                    .finish_catch_up(scope == Scope::Everything && hold.is_none(), Finish { at: now, drop_before })?;
                 placing.set_kill_switch(&scope, hold, now);
                 Ok(())
             };

@@ -85,6 +85,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         link_key,
         keyring,
         list_group: _,
+        restoration,
     } = topology;
     let numbers =
         |nodes: &mut dyn Iterator<Item = NodeId>| nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(" ");
@@ -115,6 +116,14 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
             |browser| browser.origins.iter().fold("browser".to_owned(), |may, origin| format!("{may}, {origin}")),
         );
         (format!("key {}", key.name), format!("[{may}] from {}{until}", key.issued_at))
+    }));
+    words.extend(restoration.and_then(|restoration| restoration.catch_up).map(|catch_up| {
+        let state = match catch_up.finish.map(|finish| finish.drop_before) {
+            None => format!("from a backup of {}", catch_up.backup_at),
+            Some(None) => "finished".to_owned(),
+            Some(Some(before)) => format!("finished, without the messages that were due before {before}"),
+        };
+        ("catch-up".to_owned(), state)
     }));
     words.extend(kill_switches.on.iter().map(|switch| {
         let Pause { by, reason, until, .. } = &switch.hold;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use baton_model::access::Keyring;
 use baton_model::audit::Change;
+use baton_model::catch_up::{CatchUp, Restoration};
 use baton_model::format::Format;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_model::kill_switch::KillSwitches;
@@ -13,7 +14,8 @@ use baton_placement::operation::{Operation, OperationId};
 use baton_storage::records::suppression_list::{self, ListGroup};
 use baton_storage::records::{
     ClusterRecord, DutyRecord, LinkKey, NodeRecord, PlacementRecord, ReadError, ShardRecord, audit_write, balancer,
-    cluster, cluster_write, duties, keyring, kill_switches, link_key, nodes, operations, placement, shards,
+    cluster, cluster_write, duties, keyring, kill_switches, link_key, nodes, operations, placement, restoration,
+    shards,
 };
 use jiff::Timestamp;
 use tokio::sync::watch;
@@ -47,6 +49,8 @@ pub(crate) struct Topology {
     pub(crate) keyring: Keyring,
     /// The Raft group of the suppression list; none below format 8.
     pub(crate) list_group: Option<ListGroup>,
+    /// Its restore, if it was restored from format 8 on.
+    pub(crate) restoration: Option<Restoration>,
 }
 
 impl Topology {
@@ -58,6 +62,11 @@ impl Topology {
     /// What nodes write for each other, once the cluster is known.
     pub(crate) fn format(&self) -> Option<Format> {
         self.cluster.as_ref().map(|cluster| Format(cluster.format))
+    }
+
+    /// The catch-up after a restore, until the operator finishes it.
+    pub(crate) fn catch_up(&self) -> Option<CatchUp> {
+        self.restoration?.unfinished()
     }
 
     /// Whether that was a node, and is none any more. One that joins is not known everywhere at once, but its number is not either.
@@ -116,6 +125,7 @@ impl SystemGroup {
                 link_key,
                 keyring: keyring(records)?,
                 list_group: suppression_list::group(records)?,
+                restoration: restoration(records)?,
             })
         })
         .await

@@ -48,6 +48,10 @@ pub struct PartRows {
 pub struct Piece {
     /// Of which backup.
     pub backup: String,
+    /// Of which cluster, if the caller says.
+    pub cluster: Option<baton_model::ids::ClusterId>,
+    /// The newest customer time in the backup.
+    pub backup_at: jiff::Timestamp,
     /// Of which part.
     pub part: Part,
     /// Where the part stood.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use baton_model::catch_up::{CatchUp, Preview};
 use baton_model::event::EventWarning;
 use baton_model::format::Format;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, NodeId, Seq, ShardId};
@@ -21,6 +22,9 @@ pub trait Cluster: Send + Sync {
     /// Walks every enrolment of every shard: does each have something that wakes it, and do timers, index rows and
     /// counters agree with the sections they come from?
     fn check(&self) -> BoxFuture<'_, Result<CheckReport, ClusterError>>;
+
+    /// What finishing the catch-up would do in the shards that this node leads.
+    fn preview_catch_up(&self, drop_before: Option<Timestamp>) -> BoxFuture<'_, Result<Preview, ClusterError>>;
 
     /// Steps the test clock: everything due until `to` happens, in its order, then customer time stands at `to`.
     fn advance_clock(&self, to: Timestamp) -> BoxFuture<'_, Result<(), ClusterError>>;
@@ -78,6 +82,8 @@ pub struct ClusterView {
     pub balancer: Balancer,
     /// What nobody is sent anything by.
     pub kill_switches: Vec<KillSwitch>,
+    /// The catch-up after a restore, until the operator finishes it.
+    pub catch_up: Option<CatchUp>,
     /// What nodes write for each other; `None` before the cluster is known here.
     pub format: Option<Format>,
     /// The node that leads the system group, if one is known.
@@ -190,6 +196,8 @@ pub struct ShardView {
     pub replicas: Vec<NodeId>,
     /// An operator has chosen who is to lead it.
     pub pinned: bool,
+    /// It has not yet applied the events of a catch-up.
+    pub catching_up: bool,
     /// What it takes on this node's disk, about.
     pub bytes: u64,
 }

@@ -164,6 +164,8 @@ pub struct KillSwitchRequest {
     pub scope: Scope,
     /// Why and for how long; `None` turns it off.
     pub on: Option<(String, SignedDuration)>,
+    /// When this finishes a catch-up: messages that were due before that time are not sent.
+    pub drop_before: Option<jiff::Timestamp>,
     /// Who asks.
     pub by: Owner,
 }

@@ -33,7 +33,7 @@ pub(super) fn pause(reason: String, duration_ms: i64) -> Result<BalancerRequest,
 }
 
 pub(super) fn kill_switch(request: pb::SetKillSwitchRequest) -> Result<KillSwitchRequest, RequestError> {
-    let pb::SetKillSwitchRequest { by, scope, off, reason, duration_ms } = request;
+    let pb::SetKillSwitchRequest { by, scope, off, reason, duration_ms, drop_before } = request;
     let scope = match scope {
         Some(pb::set_kill_switch_request::Scope::Journey(id)) => {
             Scope::Journey(JourneyId::new(&id).map_err(|error| wrong("journey", error))?)
@@ -45,7 +45,8 @@ pub(super) fn kill_switch(request: pb::SetKillSwitchRequest) -> Result<KillSwitc
         _ => return Err(wrong("scope", "is missing: name a journey or a channel, or write `everything`")),
     };
     let on = if off { None } else { Some(because(reason, duration_ms)?) };
-    Ok(KillSwitchRequest { scope, on, by: owner(&by)? })
+    let drop_before = crate::request::instant("drop_before", drop_before)?;
+    Ok(KillSwitchRequest { scope, on, drop_before, by: owner(&by)? })
 }
 
 pub(super) fn kill_switch_to_pb(switch: &KillSwitch) -> pb::KillSwitch {

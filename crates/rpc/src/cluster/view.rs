@@ -16,6 +16,10 @@ pub(super) fn to_pb(view: ClusterView, closed: bool) -> pb::Cluster {
         definitions_version: view.definitions_version.0,
         balancer: Some(balancer::to_pb(view.balancer)),
         kill_switches: view.kill_switches.iter().map(balancer::kill_switch_to_pb).collect(),
+        catch_up: view.catch_up.map(|catch_up| pb::CatchUp {
+            backup_time: Some(instant::to_pb(catch_up.backup_at)),
+            start_time: Some(instant::to_pb(catch_up.since)),
+        }),
         format: view.format.map_or(0, |format| format.0),
         controller: view.controller.map_or(0, |node| node.0),
         closed,
@@ -87,6 +91,7 @@ fn shard_to_pb(view: &ShardView) -> pb::Shard {
         outbox: view.outbox,
         replicas: view.replicas.iter().map(|node| node.0).collect(),
         pinned: view.pinned,
+        catching_up: view.catching_up,
         bytes: view.bytes,
     }
 }

@@ -100,7 +100,14 @@ impl OwnCalls {
     ) -> Result<(), OwnCallError> {
         let scope = Some(admin::set_kill_switch_request::Scope::Channel(channel.to_string()));
         let duration_ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        let request = admin::SetKillSwitchRequest { by: by.to_owned(), scope, off: false, reason, duration_ms };
+        let request = admin::SetKillSwitchRequest {
+            by: by.to_owned(),
+            scope,
+            off: false,
+            reason,
+            duration_ms,
+            drop_before: None,
+        };
         Ok(self.cluster.set_kill_switch(bounded(request)).await.map(drop)?)
     }
 }

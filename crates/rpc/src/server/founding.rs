@@ -150,6 +150,7 @@ founds_only! {
     resume_balancer(ResumeBalancerRequest) -> Balancer,
     set_throttles(SetThrottlesRequest) -> Balancer,
     set_kill_switch(SetKillSwitchRequest) -> KillSwitches,
+    preview_catch_up(PreviewCatchUpRequest) -> CatchUpPreview,
     get_audit_log(GetAuditLogRequest) -> AuditLog,
     get_join_token(GetJoinTokenRequest) -> JoinToken,
     renew_join_token(RenewJoinTokenRequest) -> JoinToken,

@@ -413,6 +413,7 @@ impl Cluster for Scripted {
             definitions_version: DefinitionsVersion(4),
             balancer: Balancer::default(),
             kill_switches: Vec::new(),
+            catch_up: None,
             format: Some(Format::NEWEST),
             controller: None,
         };
@@ -423,6 +424,13 @@ impl Cluster for Scripted {
         let none = ClusterError::Unavailable { reason: "shard 3 has no leader".to_owned() };
         let report = self.report.lock().unwrap().clone().ok_or(none);
         async move { report }.boxed()
+    }
+
+    fn preview_catch_up(
+        &self,
+        _: Option<Timestamp>,
+    ) -> BoxFuture<'_, Result<baton_model::catch_up::Preview, ClusterError>> {
+        async { Err(ClusterError::Refused { reason: "the cluster is not catching up".to_owned() }) }.boxed()
     }
 
     fn advance_clock(&self, _to: Timestamp) -> BoxFuture<'_, Result<(), ClusterError>> {

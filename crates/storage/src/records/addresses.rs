@@ -1,10 +1,10 @@
 //! Which customers of a shard have an address.
 //!
-//! Keys: kind 0x34, a byte for the trait, the address, 0x00 and the customer; values say nothing. Kind 0x3a alone; value, layout version 1:
+//! Keys: kind 0x34, a byte for the trait, the address, 0x00 and the customer; the value is 1, or 2 for a stored event. Kind 0x3a alone; value, layout version 1:
 //! how far those are indexed who were there before the index.
 //!
 //! Whoever has an address has its row, once the index is complete. The reverse need not hold: a customer may have changed it while being
-//! indexed. So a row counts only if the profile agrees.
+//! indexed. So a row counts only if the profile agrees, or if it is for an event that is still stored.
 
 use baton_customer::AddressChange;
 use baton_model::address::{Address, AddressKind};
@@ -17,7 +17,10 @@ use bytes::Bytes;
 use super::cluster::{one, write};
 use super::key::{self, Kind};
 use super::layout::layout_enum;
-use super::{ReadError, profile};
+use super::{ReadError, backlog, profile};
+
+/// The value of a row whose address is in a stored event, and not yet in the profile.
+const OF_STORED_EVENT: &[u8] = &[2];
 
 /// How far the customers of a shard are in its index. From when there is such a row, every decision keeps the index.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,6 +47,11 @@ pub fn indexed_write(indexed: Option<&Indexed>) -> RowWrite {
 /// The rows of what a decision changed.
 pub fn address_writes(customer: &CustomerId, changes: &[AddressChange]) -> impl Iterator<Item = RowWrite> {
     changes.iter().map(|change| row(&change.address, customer, change.has))
+}
+
+/// The row of an address that is in a stored event of the customer.
+pub fn stored_address_write(customer: &CustomerId, address: &Address) -> RowWrite {
+    RowWrite { value: Some(Bytes::from_static(OF_STORED_EVENT)), ..row(address, customer, true) }
 }
 
 /// The rows of at most `max` customers behind `after`, and how far the index is with them.
@@ -79,7 +87,10 @@ pub fn customers_with(records: &dyn Records, address: &Address, max: usize) -> R
         && let Some(row) = rows.next().transpose()?
     {
         let customer = key::read_member(&row.key, prefix_len)?;
-        if Address::in_traits(address.kind(), &profile_of(records, &customer)?.traits).as_ref() == Some(address) {
+        let is_stored = row.value == OF_STORED_EVENT && !backlog(records, &customer)?.is_empty();
+        if is_stored
+            || Address::in_traits(address.kind(), &profile_of(records, &customer)?.traits).as_ref() == Some(address)
+        {
             found.push(customer);
         }
     }

@@ -24,10 +24,17 @@ pub fn offset_rows() -> KeyRange {
 }
 
 /// What every shard decides under, and what signs its links: the key of links, the published documents, the numbers that said stop, the
-/// items of catalogs and the kill switches, in the system group. These come last: they count with the last piece of a backup.
-pub fn shared_rows() -> [KeyRange; 5] {
-    [key::Kind::LinkKey, key::Kind::Document, key::Kind::OptOut, key::Kind::Item, key::Kind::KillSwitches]
-        .map(|kind| KeyRange::prefix(key::prefix(kind)))
+/// items of catalogs, the restore and the kill switches, in the system group. These come last: they count with the last piece of a backup.
+pub fn shared_rows() -> [KeyRange; 6] {
+    [
+        key::Kind::LinkKey,
+        key::Kind::Document,
+        key::Kind::OptOut,
+        key::Kind::Item,
+        key::Kind::Restoration,
+        key::Kind::KillSwitches,
+    ]
+    .map(|kind| KeyRange::prefix(key::prefix(kind)))
 }
 
 /// Notes in a shard of which backup its rows are.

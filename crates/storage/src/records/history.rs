@@ -39,6 +39,7 @@ layout_enum!(CustomerInput {
     15 => Attempted { send, outcome, asked, only_noted },
     16 => Resent { send, again, carried, by, reason },
     17 => JourneyEnded { journey, key, by, reason },
+    18 => Overdue { send, drop },
 });
 layout_struct!(Asked { provider, answer });
 layout_enum!(AttemptOutcome {

@@ -54,6 +54,8 @@ pub(crate) enum Kind {
     Leftovers = 0x3c,
     /// Whether the figures have every customer.
     Counting = 0x3d,
+    /// The shard has applied the events that it stored during a catch-up.
+    CaughtUp = 0x3f,
     /// A published document, in the system group.
     Document = 0x40,
     /// The cluster itself, in the system group.
@@ -94,6 +96,8 @@ pub(crate) enum Kind {
     TokenOwner = 0x52,
     /// A shard whose customers' bounces and tokens were copied, in the suppression list.
     CopiedShard = 0x53,
+    /// The restore of the cluster, in the system group.
+    Restoration = 0x58,
 }
 
 /// Under a customer, what comes before this byte is a section, and what it begins tells of events.

@@ -228,6 +228,13 @@ impl ClusterService for Fake {
         Err(unused())
     }
 
+    async fn preview_catch_up(
+        &self,
+        _: Request<admin::PreviewCatchUpRequest>,
+    ) -> Result<Response<admin::CatchUpPreview>, Status> {
+        Err(unused())
+    }
+
     async fn set_kill_switch(
         &self,
         _: Request<admin::SetKillSwitchRequest>,

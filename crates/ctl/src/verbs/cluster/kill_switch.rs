@@ -1,14 +1,22 @@
 //! `baton cluster kill-switch`
 
-use baton_wire::json;
+use std::time::Duration;
+
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::set_kill_switch_request::Scope;
-use jiff::SignedDuration;
+use baton_wire::{catch_up, instant, json};
+use jiff::{SignedDuration, Timestamp};
+use tokio::time::{Instant, sleep};
 
+use super::view;
 use crate::reading::when;
 use crate::verbs::by::by;
 use crate::verbs::length::length;
 use crate::{Answer, Connection, Failure};
+
+/// How long the command waits for the shards to apply the events of a catch-up that it has finished, and how often it looks.
+const CATCH_UP_WAIT_MAX: Duration = Duration::from_mins(1);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Hold what a journey or a channel sends, or everything; without a scope, list what is held.
 #[derive(Debug, clap::Args)]
@@ -23,9 +31,12 @@ pub struct KillSwitch {
     /// Every message
     #[arg(long)]
     everything: bool,
-    /// What waited is released at once
+    /// What waited is released at once. With --everything, this also finishes the catch-up after a restore
     #[arg(long, requires = "scope", conflicts_with_all = ["reason", "duration"])]
     off: bool,
+    /// When finishing a catch-up, do not send the messages that were due before this time (RFC 3339)
+    #[arg(long, value_name = "TIME", requires = "off", conflicts_with_all = ["journey", "channel"])]
+    drop_before: Option<Timestamp>,
     /// Why
     #[arg(long, default_value = "", hide_default_value = true)]
     reason: String,
@@ -39,23 +50,38 @@ pub struct KillSwitch {
 
 impl KillSwitch {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let Self { journey, channel, everything, off, reason, duration, by } = self;
+        let Self { journey, channel, everything, off, drop_before, reason, duration, by } = self;
         let scope = journey.map(Scope::Journey).or(channel.map(Scope::Channel));
         let scope = scope.or(everything.then_some(Scope::Everything(true)));
         if scope.is_none() {
-            let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
-            let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
-            return Ok(answer(&admin::KillSwitches { switches: cluster.kill_switches }));
+            let cluster = view(connection).await?;
+            let catch_up = catch_up::finding(&cluster).map(|finding| finding.text);
+            return Ok(answer(&admin::KillSwitches { switches: cluster.kill_switches }, catch_up));
         }
         let duration_ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        let request = admin::SetKillSwitchRequest { by, scope, off, reason, duration_ms };
+        let drop_before = drop_before.map(instant::to_pb);
+        let request = admin::SetKillSwitchRequest { by, scope, off, reason, duration_ms, drop_before };
         let call = async |node: baton_client::Node, request| node.cluster().set_kill_switch(request).await;
-        Ok(answer(&connection.client().ask(request, call).await?))
+        let switches = connection.client().ask(request, call).await?;
+        Ok(answer(&switches, if everything && off { await_catch_up(connection).await } else { None }))
     }
 }
 
-fn answer(switches: &admin::KillSwitches) -> Answer {
-    let lines: Vec<String> = switches.switches.iter().map(in_words).collect();
+/// Waits for shards that apply the events of a catch-up, and says so if some still do.
+async fn await_catch_up(connection: &Connection) -> Option<String> {
+    let until = Instant::now() + CATCH_UP_WAIT_MAX;
+    loop {
+        // The switch is off, whether or not the cluster can be viewed.
+        let finding = catch_up::finding(&view(connection).await.ok()?)?;
+        if Instant::now() >= until {
+            return Some(finding.text);
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+fn answer(switches: &admin::KillSwitches, catch_up: Option<String>) -> Answer {
+    let lines: Vec<String> = switches.switches.iter().map(in_words).chain(catch_up).collect();
     let text = if lines.is_empty() { "nothing is held".to_owned() } else { lines.join("\n") };
     Answer::new(json::from_pb(switches), text)
 }

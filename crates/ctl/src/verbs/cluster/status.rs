@@ -133,6 +133,7 @@ mod tests {
             replicas: vec![1, 2],
             pinned: false,
             bytes: 1 << 20,
+            catching_up: false,
         };
         admin::Cluster {
             closed: false,
@@ -142,6 +143,7 @@ mod tests {
             definitions_version: 3,
             balancer: None,
             kill_switches: Vec::new(),
+            catch_up: None,
             format: 2,
             controller: 1,
         }

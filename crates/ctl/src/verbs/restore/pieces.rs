@@ -78,6 +78,8 @@ impl<'a> Sender<'a> {
             shard: part.shard.map(|shard| shard * self.shard_count / manifest.shard_count.max(1)),
             as_of: Some(as_of),
             by: self.by.to_owned(),
+            cluster_id: manifest.cluster.clone(),
+            backup_time: manifest.parts.iter().map(|part| part.at).max().map(instant::to_pb),
             origin,
             ..Default::default()
         }

@@ -1,6 +1,6 @@
 //! The shards that are placed on this node, and what their actors need from the world.
 
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 
 use baton_actors::{Arbiters, CustomerMemory, ShardPorts};
 use baton_model::ids::{ClusterId, NodeId};
@@ -22,7 +22,7 @@ use crate::other_replicas::Neighbours;
 use crate::provider_health::ProviderHealth;
 use crate::providers::Providers;
 use crate::reputation::Reputation;
-use crate::settings::{SharedSettings, decision_settings, keep_decision_settings};
+use crate::settings::{SettingsKeeper, SharedSettings};
 use crate::shards::{ShardReplica, Shards, ShardsConfig};
 use crate::start_error::StartError;
 use crate::suppression::SuppressionList;
@@ -50,14 +50,10 @@ pub(super) async fn start(
     let arbiters = Arc::new(Arbiters::start(threads(config))?);
     let (unkeyed, accounts) = (providers.unkeyed(), providers.accounts.clone());
     let country = config.delivery.default_country.clone();
-    let settings: SharedSettings =
-        Arc::new(RwLock::new(Arc::new(decision_settings(&system.topology(), &unkeyed, country.as_deref()))));
-    context.background.spawn(keep_decision_settings(
-        Arc::clone(system),
-        Arc::clone(&settings),
-        unkeyed.clone(),
-        country,
-    ));
+    let keeper = Arc::new(SettingsKeeper::new(Arc::clone(system), unkeyed.clone(), country));
+    let settings = Arc::clone(&keeper.shared);
+    definitions.update_before_loading(&keeper);
+    context.background.spawn(keeper.run());
     let links = Arc::new(Links { system: Arc::clone(system), url: config.public.url.clone() });
     let (clock, metrics) = (context.clock(), Arc::clone(&context.metrics));
     let courier = providers.courier(context.clock(), Some(&(Arc::clone(&links) as _)))?;

@@ -1,5 +1,7 @@
 //! Kill switches: written as all that operators change, and kept on every node from there.
 
+mod catch_up;
+
 use baton_model::kill_switch::{KillSwitch, KillSwitches, Scope};
 use baton_model::profile::Pause;
 use baton_storage::records::kill_switches_write;

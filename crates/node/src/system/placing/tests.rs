@@ -49,6 +49,7 @@ fn cluster() -> Placing {
         format: 1,
     };
     let topology = Topology {
+        restoration: None,
         cluster: Some(cluster),
         list_group: None,
         nodes: (1..=4).map(|number| (NodeId(number), node(number))).collect(),

@@ -39,6 +39,7 @@ fn shard(shard: u32, leader: u64, epoch: u64) -> ShardView {
         outbox: 0,
         replicas: vec![NodeId(leader), NodeId(9)],
         pinned: false,
+        catching_up: false,
         bytes: epoch * 1_000,
     }
 }

@@ -1,0 +1,70 @@
+//! The next customers who have to catch up: those with stored events, and those with an overdue timer or send.
+
+use std::collections::BTreeMap;
+use std::ops::{ControlFlow, Range};
+
+use baton_customer::catch_up::is_behind;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::text_id::CustomerId;
+use baton_ports::record_store::Records;
+use baton_storage::records::{self, Behind, Deferred, ReadError};
+use jiff::Timestamp;
+
+use super::CUSTOMERS_AT_ONCE;
+
+/// The most customers that one read looks at, so that it does not occupy a storage thread for long.
+const SCANNED_MAX: usize = 4_096;
+
+pub(super) struct Page {
+    /// Each with their stored events, in the order of arrival.
+    pub(super) customers: BTreeMap<CustomerId, Vec<Deferred>>,
+    /// The next page begins after this customer; `None` on the last page.
+    pub(super) last: Option<CustomerId>,
+}
+
+impl Page {
+    /// Reads customers after `after`, up to `limit` at most. `stored` has all those in that range who have stored events.
+    pub(super) fn read(
+        rows: &dyn Records,
+        (after, limit): (Option<CustomerId>, Option<CustomerId>),
+        stored: Vec<(CustomerId, Range<u64>)>,
+        until: Timestamp,
+    ) -> Result<Self, ReadError> {
+        let Behind { customers, last } = match overdue(rows, after.as_ref(), limit.as_ref(), until) {
+            // A customer who cannot be read must not stop the others, so all those nearby are asked.
+            Err(ReadError::Row { .. }) => {
+                records::behind(rows, DefinitionsVersion(u64::MAX), after.as_ref(), CUSTOMERS_AT_ONCE)?
+            }
+            found => found?,
+        };
+        let last = last.into_iter().chain(limit).min();
+        let is_on_page = |customer: &CustomerId| last.as_ref().is_none_or(|last| customer <= last);
+        let mut customers: BTreeMap<_, _> =
+            customers.into_iter().filter(is_on_page).map(|id| (id, Vec::new())).collect();
+        for (customer, numbers) in stored.into_iter().filter(|(customer, _)| is_on_page(customer)) {
+            let events = records::deferred(rows, &customer, numbers)?;
+            customers.insert(customer, events);
+        }
+        Ok(Self { customers, last })
+    }
+}
+
+fn overdue(
+    rows: &dyn Records,
+    after: Option<&CustomerId>,
+    limit: Option<&CustomerId>,
+    until: Timestamp,
+) -> Result<Behind, ReadError> {
+    let (mut found, mut scanned) = (Behind::default(), 0);
+    records::each_without_past(rows, after, |customer| {
+        scanned += 1;
+        found.customers.extend(is_behind(&customer, until).then(|| customer.id().clone()));
+        let is_full = scanned == SCANNED_MAX || found.customers.len() == CUSTOMERS_AT_ONCE;
+        if is_full || limit.is_some_and(|limit| customer.id() >= limit) {
+            found.last = Some(customer.id().clone());
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
+    })?;
+    Ok(found)
+}

@@ -1,0 +1,98 @@
+//! Catching up after a restore: a customer's stored events, timers and sends are decided in time order, each as of its own time.
+//!
+//! The shard sorts the events with [`in_order`], and repeats [`Command::CatchUp`] until nothing is left. Each command is one ordinary
+//! decision, so the history can be replayed, and starting over after a crash only meets duplicates. [`add_to_preview`] does the same on a copy.
+
+mod preview;
+
+use baton_journey::step::call::CALL;
+use baton_model::address::Address;
+use baton_model::catch_up::{CatchUp, Finish};
+use baton_model::event::Event;
+use baton_model::send::{Send, SendState};
+use jiff::Timestamp;
+
+use crate::commands::ingest::place;
+use crate::unsigned::is_unsigned;
+use crate::{Command, Customer, Environment, Settings};
+pub use preview::add_to_preview;
+
+/// The most steps before one event, or after the last. Timers that are still due then fire as any late timers do.
+pub const STEPS_MAX: u32 = 100_000;
+
+/// The earliest time as of which anything is decided: an older event would have triggered nothing at the time of the backup.
+pub fn earliest(catch_up: &CatchUp, settings: &Settings) -> Timestamp {
+    baton_model::time::saturating_add(catch_up.backup_at, -settings.trigger_max_age)
+}
+
+/// Sorts stored events by when they happened, and gives each that time as its timestamp. Events of one instant keep their order.
+pub fn in_order(stored: impl IntoIterator<Item = (Event, Timestamp)>, settings: &Settings) -> Vec<Event> {
+    let mut events: Vec<Event> =
+        stored.into_iter().map(|(event, received_at)| dated(event, received_at, settings)).collect();
+    events.sort_by_key(|event| event.timestamp);
+    events
+}
+
+/// Whether a timer or a send of the customer is due by that time.
+pub fn is_behind(customer: &Customer, until: Timestamp) -> bool {
+    let sections = customer.sections();
+    sections.timers.armed.values().any(|due| *due <= until) || sections.ledger.pending().any(is_in_outbox)
+}
+
+/// The addresses by which sources are to find the customer while the event is only stored.
+pub fn addresses(event: &Event) -> impl Iterator<Item = Address> {
+    Address::all_in(&event.traits).filter(|_| !is_unsigned(event))
+}
+
+/// What a command of a catch-up stands for, and as of when. Any other command is returned as it is.
+pub(crate) fn resolve(customer: &Customer, command: Command, environment: &Environment<'_>) -> (Command, Timestamp) {
+    let settings = environment.settings;
+    let Some(catch_up) = &settings.catch_up else { return (command, environment.at) };
+    let as_of = |event: &Event| event.timestamp.unwrap_or(environment.at).max(earliest(catch_up, settings));
+    match (command, catch_up.finish) {
+        (Command::Screen(event), _) => {
+            let event = dated(*event, environment.at, settings);
+            let at = as_of(&event);
+            (Command::Screen(Box::new(event)), at)
+        }
+        (Command::CatchUp { next }, Some(finish)) => {
+            let at = next.as_deref().map_or(finish.at, as_of);
+            let rest = || (next.map_or(Command::CatchUp { next: None }, Command::Ingest), at);
+            step_until(customer, at.min(finish.at), finish).unwrap_or_else(rest)
+        }
+        (Command::SetAside { failed, dead_letter }, _) if matches!(*failed, Command::CatchUp { .. }) => {
+            let (failed, at) = resolve(customer, *failed, environment);
+            (Command::SetAside { failed: Box::new(failed), dead_letter }, at)
+        }
+        (command, _) => (command, environment.at),
+    }
+}
+
+/// The next send or timer that is due by that time.
+fn step_until(customer: &Customer, until: Timestamp, finish: Finish) -> Option<(Command, Timestamp)> {
+    let sections = customer.sections();
+    let (at, ledger) = (sections.head.at, sections.ledger);
+    let overdue = |send: &Send| {
+        let drop = send.kind.channel.as_str() != CALL && finish.drop_before.is_some_and(|before| at < before);
+        let is_open = is_in_outbox(send) && !ledger.is_requested(send.id) && (drop || !ledger.is_overdue(send.id));
+        (is_open && at <= finish.at).then_some((Command::Overdue { send: send.id, drop }, at))
+    };
+    let timer = || sections.timers.armed.values().min().filter(|due| **due <= until).map(|due| (Command::Wake, *due));
+    ledger.pending().find_map(overdue).or_else(timer)
+}
+
+/// The event with the time at which it happened as its timestamp.
+fn dated(mut event: Event, received_at: Timestamp, settings: &Settings) -> Event {
+    let Some(catch_up) = &settings.catch_up else { return event };
+    let earliest = earliest(catch_up, settings);
+    // A request that is replayed from a log has the `sentAt` of its first delivery, which says nothing about the sender's clock.
+    event.sent_at.take_if(|sent_at| (earliest..catch_up.since).contains(sent_at));
+    // An event that cannot be placed is rejected when it is decided.
+    let at = place(&event, received_at, settings).map_or(event.timestamp, |placed| Some(placed.occurred_at));
+    let historical = event.historical || at.is_some_and(|at| at < earliest);
+    Event { timestamp: at, sent_at: None, historical, ..event }
+}
+
+fn is_in_outbox(send: &Send) -> bool {
+    matches!(send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. })
+}

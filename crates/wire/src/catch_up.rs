@@ -1,0 +1,24 @@
+//! The catch-up of a restored cluster, as health and the command line report it.
+
+use crate::health::Finding;
+use crate::instant;
+use crate::pb::admin::v1 as admin;
+
+/// Why a restored cluster sends nothing yet.
+pub fn finding(cluster: &admin::Cluster) -> Option<Finding> {
+    if let Some(admin::CatchUp { backup_time, start_time }) = cluster.catch_up {
+        let text = format!(
+            "the cluster is catching up from a backup of {}: it stores events and sends nothing. Preview with `baton cluster catch-up`, \
+             and finish with `baton cluster kill-switch --everything --off`",
+            backup_time.and_then(|time| instant::from_pb(time).ok()).unwrap_or_default()
+        );
+        return Some(Finding { text, since: start_time });
+    }
+    let shards: Vec<_> =
+        cluster.shards.iter().filter(|shard| shard.catching_up).map(|shard| shard.id.to_string()).collect();
+    let text = format!(
+        "shards {} are applying the events of the catch-up, and send nothing until they are done",
+        shards.join(", ")
+    );
+    (!shards.is_empty()).then_some(Finding { text, since: None })
+}
