@@ -1,5 +1,6 @@
 //! Dittofeed: a `JourneyDefinition`, alone or in its resource, and the segments that it names.
 
+mod path;
 mod segment;
 mod step;
 
@@ -159,7 +160,11 @@ fn entry(resource: &Value, place: &str, segments: &Segments, report: &mut Report
             report.note(place, text);
             return (json!({"event": event}), None);
         };
-        let fields = json!({"event": event, "key": rule::field("event.properties", key)});
+        let key = path::field("event.properties", key).unwrap_or_else(|what| {
+            report.note(place, format!("the `key` of its entry is left open, as there is none for: {what}"));
+            format!("? {what}")
+        });
+        let fields = json!({"event": event, "key": key});
         return (fields, once.filter(|_| !several));
     }
     let segment = segments.id(entry["segment"].as_str().unwrap_or_default(), report);

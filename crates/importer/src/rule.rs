@@ -35,11 +35,15 @@ pub(crate) fn not(rule: Value) -> Value {
 /// `customer.traits.plan`, or `customer.traits['my plan']` where a name needs quotes. Points in `path` lead further down.
 pub(crate) fn field(root: &str, path: &str) -> String {
     let parts = path.split('.').filter(|part| !part.is_empty() && *part != "$");
-    parts.fold(root.to_owned(), |root, part| {
-        let is_name = part.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
-            && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-        if is_name { format!("{root}.{part}") } else { format!("{root}[{}]", quoted(part)) }
-    })
+    parts.fold(root.to_owned(), |root, part| member(&root, part))
+}
+
+/// One field of an object, in brackets if its name needs them.
+pub(crate) fn member(object: &str, name: &str) -> String {
+    let is_plain = name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+        && !["in", "true", "false", "null"].contains(&name);
+    if is_plain { format!("{object}.{name}") } else { format!("{object}[{}]", quoted(name)) }
 }
 
 /// A text in CEL.

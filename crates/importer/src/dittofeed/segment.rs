@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use super::path;
 use crate::rule::{self, Rule};
 
 /// How deep conditions may stand in each other; deeper ones stand in themselves.
@@ -33,7 +34,7 @@ impl Tree<'_> {
         match text("type") {
             "And" => Ok(rule::all(self.parts(node, depth)?)),
             "Or" => Ok(rule::any(self.parts(node, depth)?)),
-            "Trait" => condition(&rule::field("customer.traits", text("path")), &node["operator"]),
+            "Trait" => condition(&path::field("customer.traits", text("path"))?, &node["operator"]),
             "Performed" => performed(node),
             "LastPerformed" => last_performed(node),
             "SubscriptionGroup" => Ok(json!({"subscribed": text("subscriptionGroupId")})),
@@ -102,9 +103,10 @@ fn last_performed(node: &Value) -> Rule {
             "LessThan" => "lt",
             _ => return Err(node.to_string()),
         };
+        let name = path::property(property["path"].as_str().unwrap_or_default())?;
         let aggregate = |value: &Value| {
             let is = json!({bound: value});
-            let mut aggregate = json!({"event": node["event"], "property": property["path"], "fn": "last", "is": is});
+            let mut aggregate = json!({"event": node["event"], "property": name, "fn": "last", "is": is});
             if let Some(filter) = &filter {
                 aggregate["where"] = filter.clone();
             }
@@ -135,7 +137,7 @@ fn email(node: &Value) -> Rule {
 fn properties(list: &Value) -> Result<Option<Value>, String> {
     let conditions = list.as_array().into_iter().flatten().map(|property| {
         let path = property["path"].as_str().unwrap_or_default();
-        condition(&rule::field("event.properties", path), &property["operator"])
+        condition(&path::field("event.properties", path)?, &property["operator"])
     });
     let conditions = conditions.collect::<Result<Vec<_>, _>>()?;
     Ok((!conditions.is_empty()).then(|| rule::all(conditions)))
@@ -147,8 +149,9 @@ fn condition(field: &str, operator: &Value) -> Rule {
     match operator["type"].as_str().unwrap_or_default() {
         "Equals" => Ok(json!(rule::equals(field, value))),
         "NotEquals" => Ok(json!({"not": rule::equals(field, value)})),
-        "Exists" => Ok(json!(format!("has({field})"))),
-        "NotExists" => Ok(json!({"not": format!("has({field})")})),
+        // In Dittofeed an empty string does not exist. A missing field makes the comparison false.
+        "Exists" => Ok(json!(format!("{field} != ''"))),
+        "NotExists" => Ok(json!({"not": format!("{field} != ''")})),
         "GreaterThanOrEqual" => rule::compares(field, ">=", value),
         "LessThan" => rule::compares(field, "<", value),
         "Within" => Ok(json!(format!("now - timestamp({field}) < duration('{}s')", operator["windowSeconds"]))),

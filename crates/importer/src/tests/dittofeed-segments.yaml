@@ -9,7 +9,7 @@ segments:
            properties: [{path: source, operator: {type: Equals, value: "1"}}]}
         - {type: Or, id: "4", children: ["5", "6"]}
         - {type: Trait, id: "5", path: seats, operator: {type: GreaterThanOrEqual, value: 3}}
-        - {type: Trait, id: "6", path: trial end, operator: {type: NotExists}}
+        - {type: Trait, id: "6", path: '$["trial end"]', operator: {type: NotExists}}
   - id: 7f2d0d4e-6c1e-4b43-8a5e-000000000002
     name: Active
     definition:

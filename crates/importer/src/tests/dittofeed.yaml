@@ -39,7 +39,7 @@ rule:
       within: 168h
   - any:
     - customer.traits.seats >= 3.0
-    - not: has(customer.traits['trial end'])
+    - not: customer.traits['trial end'] != ''
 ---
 kind: Segment
 id: active
