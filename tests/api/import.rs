@@ -9,7 +9,7 @@ use baton_wire::json::from_pb;
 use serde_json::Value;
 use tokio::process::Command;
 
-use crate::harness::{Node, eventually, life};
+use crate::harness::{Node, Shop, eventually, life};
 
 /// Enough that an import can be interrupted in the middle.
 const ROWS: usize = 3_000;
@@ -168,4 +168,23 @@ async fn there_once(node: &Node) {
         }
     }
     assert_eq!((rows.len(), events), (ROWS - 2, ROWS - 2));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ids_that_look_like_mistakes_get_a_warning() {
+    let (shop, folder) = (Shop::start(1, "").await, tempfile::tempdir().unwrap());
+    let (rows, topic) = (folder.path().join("rows.csv"), folder.path().join("topic.yaml"));
+    std::fs::write(&rows, "id,total\n7001.0,12.0\n").unwrap();
+    let import =
+        format!("event import {} --map customer_id=id --map properties.total=total --set name=Seen", rows.display());
+    let said = shop.operator.does(&import).await;
+    assert!(said.contains("line 2: `7001.0`: add --integer-ids") && !said.contains("12.0"), "{said}");
+    assert!(!shop.operator.does(&format!("{import} --integer-ids")).await.contains("warning"));
+    assert_eq!((shop.events("7001.0").await.len(), shop.events("7001").await.len()), (1, 1));
+
+    std::fs::write(&topic, "kind: Topic\nid: “offers”\ndefault: subscribed\n").unwrap();
+    for verb in ["validate", "apply"] {
+        let said = shop.operator.does(&format!("{verb} -f {}", topic.display())).await;
+        assert!(said.contains("topic.yaml: the id of this Topic is `“offers”`"), "{said}");
+    }
 }

@@ -11,8 +11,10 @@ mod csv_records;
 mod csv_table;
 mod doubts;
 mod events;
+mod file_options;
 mod form;
 mod heading;
+mod ids;
 mod items;
 mod json_rows;
 mod json_texts;
@@ -32,11 +34,9 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::sync::Arc;
 
-use encoding_rs::Encoding;
-use jiff::tz::TimeZone;
-
 use csv_table::CsvTable;
 pub use events::{Events, Imported};
+pub use file_options::FileOptions;
 use form::Form;
 pub use items::ImportedItem;
 use json_rows::JsonRows;
@@ -56,12 +56,8 @@ pub struct Options {
     pub columns: Vec<Mapping>,
     /// Fields that are the same in every event; the source of each is its value.
     pub constants: Vec<Mapping>,
-    /// The zone of times that do not say theirs.
-    pub zone: Option<TimeZone>,
-    /// What the text is written in, if it is neither UTF-8 nor UTF-16.
-    pub encoding: Option<&'static Encoding>,
-    /// The sheet of a workbook.
-    pub sheet: Option<String>,
+    /// How the file is read.
+    pub file: FileOptions,
 }
 
 /// Why a file cannot be imported at all.
@@ -110,7 +106,7 @@ impl Import {
 
     /// Opens a file, whether or not its rows can be events.
     fn look(path: &Path, options: Options) -> Result<Self, OpenError> {
-        let source = Source::open(path, options.encoding)?;
+        let source = Source::open(path, options.file.encoding)?;
         let beginning = source.text_beginning();
         let form = form::of(source.beginning(), &beginning, &source.ending(), !options.columns.is_empty());
         let form = form.map_err(|what| OpenError::Refused(format!("this is {what}")))?;
@@ -120,7 +116,7 @@ impl Import {
             Form::Json => Table::Json,
             Form::Csv => Table::Csv(CsvTable::find(&beginning, &sources).map_err(refused)?),
             Form::Workbook => {
-                let workbook = Workbook::read(source.bytes()?, options.sheet.as_deref(), &sources);
+                let workbook = Workbook::read(source.bytes()?, options.file.sheet.as_deref(), &sources);
                 Table::Workbook(workbook.map_err(OpenError::Refused)?)
             }
         };

@@ -45,6 +45,14 @@ pub struct Document {
     pub(crate) body: Body,
 }
 
+impl Document {
+    /// A warning if the id has curly quotes or invisible characters, as a word processor adds them. YAML keeps those as part of the id.
+    pub fn id_warning(&self) -> Option<String> {
+        let (kind, id, advice) = (self.kind, &self.id, crate::source::look_alikes::advice(&self.id)?);
+        Some(format!("{}: the id of this {kind} is `{id}`, exactly as written: {advice}", self.source.name))
+    }
+}
+
 /// What a document is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {

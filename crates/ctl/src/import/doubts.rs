@@ -1,10 +1,10 @@
-//! What can be read and looks damaged all the same: letters of another encoding, and ids that end in zeros because a spreadsheet keeps
-//! fifteen digits.
+//! What can be read and looks damaged all the same: letters of another encoding, ids that end in zeros because a spreadsheet keeps
+//! fifteen digits, and ids that were written as floats.
 
 use serde_json::Value;
 
 use super::reading::trimmed;
-use super::{Row, Said};
+use super::{Mapping, Options, Row, Said, ids};
 
 /// Fewer long ids may end in zeros by chance.
 const LONG_IDS_MIN: u64 = 3;
@@ -22,6 +22,10 @@ struct Column {
     name: String,
     /// The first text with letters that belong to another encoding.
     garbled: Option<String>,
+    /// It holds ids that are taken as they are written.
+    is_of_ids: bool,
+    /// The first id such as `7001.0`.
+    float: Option<String>,
     long_ids: u64,
     /// Long ids without a digit that would be lost.
     rounded_ids: u64,
@@ -29,8 +33,13 @@ struct Column {
 
 impl Doubts {
     /// Before the first row.
-    pub(super) fn new(names: impl Iterator<Item = String>) -> Self {
-        Self { columns: names.map(|name| Column { name, ..Column::default() }).collect() }
+    pub(super) fn new(options: &Options) -> Self {
+        let column = |mapping: &Mapping| Column {
+            name: mapping.source.clone(),
+            is_of_ids: mapping.holds_ids() && !options.file.integer_ids,
+            ..Column::default()
+        };
+        Self { columns: options.columns.iter().map(column).collect() }
     }
 
     /// Looks at a row of a table.
@@ -40,6 +49,9 @@ impl Doubts {
             let Value::String(text) = cell else { continue };
             if column.garbled.is_none() && is_garbled(text) {
                 column.garbled = Some(format!("line {}: `{}`", row.line, trimmed(text)));
+            }
+            if column.is_of_ids && column.float.is_none() && ids::integer(cell).is_some() {
+                column.float = Some(format!("line {}: `{}`", row.line, trimmed(text)));
             }
             let text = trimmed(text);
             if text.len() > DIGITS_KEPT && text.bytes().all(|one| one.is_ascii_digit()) {
@@ -52,13 +64,16 @@ impl Doubts {
     /// One sentence for each doubt.
     pub(super) fn told(self) -> impl Iterator<Item = String> {
         self.columns.into_iter().flat_map(|column| {
-            let Column { name, garbled, long_ids, rounded_ids } = column;
+            let Column { name, garbled, float, long_ids, rounded_ids, .. } = column;
+            let float = float.map(|id| {
+                format!("column `{name}` has ids that are written as floats, {id}: add --integer-ids to read them without the fraction")
+            });
             let garbled = garbled.map(|text| format!("column `{name}` has letters of another encoding, {text}: export it as UTF-8"));
             let is_rounded = long_ids >= LONG_IDS_MIN && long_ids == rounded_ids;
             let rounded = is_rounded.then(|| {
                 format!("all long numbers in column `{name}` end in zeros: a spreadsheet has rounded them; format it as text and export again")
             });
-            garbled.into_iter().chain(rounded)
+            garbled.into_iter().chain(rounded).chain(float)
         })
     }
 }
@@ -78,7 +93,8 @@ mod tests {
     #[test]
     fn damage_that_can_be_read_is_told() {
         let rows = [("KÃ¶ln", "1234567890123450000"), ("Köln", "1234567890123460000"), ("ÃO", "1234567890123470000")];
-        let mut doubts = Doubts::new(["city", "order"].map(str::to_owned).into_iter());
+        let columns = ["traits.city=city", "message_id=order"].map(|text| text.parse().unwrap()).to_vec();
+        let mut doubts = Doubts::new(&Options { columns, ..Options::default() });
         for (line, (city, order)) in (2..).zip(rows) {
             let said = Said::Cells(vec![city.into(), order.into()]);
             doubts.add(&Row { line, bytes: 0, said, content: 0, earlier: None });

@@ -3,6 +3,7 @@
 use baton_wire::pb::v1 as pb;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use super::doubts::Doubts;
 use super::names::Names;
 use super::progress::Place;
 use super::{Import, Row, RowError, Rows};
@@ -23,12 +24,13 @@ pub struct Events<'a> {
     import: &'a Import,
     rows: Rows,
     names: Names,
+    doubts: Doubts,
     place: Place,
 }
 
 impl<'a> Events<'a> {
     pub(super) fn new(import: &'a Import, rows: Rows) -> Self {
-        Self { import, rows, names: Names::new(), place: Place::default() }
+        Self { import, rows, names: Names::new(), doubts: Doubts::new(&import.options), place: Place::default() }
     }
 
     /// How far the file is read.
@@ -36,15 +38,9 @@ impl<'a> Events<'a> {
         self.place
     }
 
-    /// The next event, after somebody else has looked at its row.
-    pub(super) fn next_with(&mut self, look: impl FnOnce(&Row)) -> Option<Result<Imported, RowError>> {
-        let row = self.rows.next()?;
-        let (line, content) = row.as_ref().map_or_else(|error| (error.line, 0), |row| (row.line, row.content));
-        if !row.as_ref().is_err_and(|error| error.ends_file) {
-            let content = xxh3_64_with_seed(&content.to_be_bytes(), self.place.content);
-            self.place = Place { line, rows: self.place.rows + 1, content };
-        }
-        Some(row.inspect(look).and_then(|row| self.event(row)))
+    /// What looks damaged in the rows that were read, one sentence for each column and kind of damage.
+    pub fn doubts(self) -> impl Iterator<Item = String> + use<> {
+        self.doubts.told()
     }
 
     fn event(&mut self, row: Row) -> Result<Imported, RowError> {
@@ -59,6 +55,12 @@ impl Iterator for Events<'_> {
     type Item = Result<Imported, RowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.next_with(|_| {})
+        let row = self.rows.next()?;
+        let (line, content) = row.as_ref().map_or_else(|error| (error.line, 0), |row| (row.line, row.content));
+        if !row.as_ref().is_err_and(|error| error.ends_file) {
+            let content = xxh3_64_with_seed(&content.to_be_bytes(), self.place.content);
+            self.place = Place { line, rows: self.place.rows + 1, content };
+        }
+        Some(row.inspect(|row| self.doubts.add(row)).and_then(|row| self.event(row)))
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value};
 
 use super::row::Said;
-use super::{Import, Mapping, OpenError, Options, Row, RowError, Table};
+use super::{Import, Mapping, OpenError, Options, Row, RowError, Table, ids};
 
 /// An item and where it stands.
 #[derive(Debug, Clone, PartialEq)]
@@ -78,6 +78,7 @@ impl Import {
                 format!("`{}` names no item: write a text or a whole number", columns[0].source),
             ));
         };
+        ids::check_decoded(&id).map_err(|message| RowError::new(line, message))?;
         Ok(ImportedItem { line, bytes, id, fields })
     }
 }

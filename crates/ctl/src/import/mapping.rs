@@ -92,6 +92,12 @@ impl Mapping {
         self.path == ["customer_id"]
     }
 
+    /// Whether its values are ids or phone numbers, and it was not told how to read them.
+    pub(super) fn holds_ids(&self) -> bool {
+        let by_name = || self.path.last().is_some_and(|name| super::ids::is_name_of_id(name));
+        self.reading.map_or_else(by_name, |reading| reading == Reading::Id)
+    }
+
     /// Whether it says when a row happened.
     pub(super) fn is_of_time(&self) -> bool {
         self.path == ["timestamp"]

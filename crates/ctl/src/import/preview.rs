@@ -6,7 +6,6 @@ use std::sync::Arc;
 use baton_wire::event::CustomerEvent;
 use serde_json::Value;
 
-use super::doubts::Doubts;
 use super::heading::Heading;
 use super::reading::trimmed;
 use super::{CsvTable, Import, Imported, Mapping, OpenError, Options, Row, RowError, Rows, Said, Table};
@@ -71,9 +70,8 @@ impl Preview {
         if !has_customers {
             return Ok(preview);
         }
-        let mut doubts = Doubts::new(import.options.columns.iter().map(|mapping| mapping.source.clone()));
         let mut events = import.events(|bytes| bytes)?;
-        while let Some(event) = events.next_with(|row| doubts.add(row)) {
+        for event in &mut events {
             match event.and_then(checked) {
                 Ok(event) => {
                     preview.good += 1;
@@ -89,7 +87,7 @@ impl Preview {
                 }
             }
         }
-        preview.doubts.extend(doubts.told());
+        preview.doubts.extend(events.doubts());
         Ok(preview)
     }
 }

@@ -82,6 +82,8 @@ impl Reading {
     fn value(self, text: &str, column: &Column<'_>) -> Result<Value, String> {
         match self {
             Self::Id if is_of_totals(text) => Err("is a row of totals, not of a customer: delete it".to_owned()),
+            // Python's form of a long id that has become a float.
+            Self::Id if text.contains("e+") => sound(&text.replace("e+", "E+"), column).map(|_| text.into()),
             Self::AsItIs | Self::Text | Self::Verbatim | Self::Id => sound(text, column),
             Self::Number(decimal) => number_of(text, decimal, column),
             Self::Truth => truth::of(text).map(Value::from).ok_or_else(|| "is neither true nor false".to_owned()),

@@ -148,9 +148,9 @@ fn a_workbook_has_dates_and_sheets() {
         ["customer_id=customer", "timestamp=when", "properties.total=total:number", "traits.birthday=birthday:date"];
     let read = |more: &[&str], sheet: Option<&str>| {
         let (columns, sheet) = (mappings(&[&columns, more].concat()), sheet.map(str::to_owned));
-        let zone = baton_model::time::zone("Europe/Berlin");
+        let file = FileOptions { timezone: baton_model::time::zone("Europe/Berlin"), sheet, ..FileOptions::default() };
         let constants = mappings(&["name=Seen"]);
-        import_with("orders.xlsx", WORKBOOK, Options { columns, constants, zone, sheet, ..Options::default() })
+        import_with("orders.xlsx", WORKBOOK, Options { columns, constants, file })
     };
     let error = read(&[], None).err().unwrap().to_string();
     assert_eq!(error, "several sheets can be meant: add --sheet with one of Orders, Orders Copy");
@@ -242,17 +242,41 @@ fn text_that_is_not_unicode_is_read_if_its_encoding_is_named() {
     let constants = &["type=identify"];
     let refused = told(import("a.csv", text, columns, constants).unwrap());
     assert!(refused[0].starts_with("line 2: column `city` is not UTF-8: save the file as `CSV UTF-8`"), "{refused:?}");
-    let encoding = Some(encoding_rs::WINDOWS_1252);
-    let options =
-        Options { columns: mappings(columns), constants: mappings(constants), encoding, ..Options::default() };
+    let file = FileOptions { encoding: Some(encoding_rs::WINDOWS_1252), ..FileOptions::default() };
+    let options = Options { columns: mappings(columns), constants: mappings(constants), file };
     assert!(told(import_with("a.csv", text, options).unwrap())[0].contains("\"Köln\""));
+}
+
+#[test]
+fn an_id_that_the_named_encoding_cannot_decode_is_refused() {
+    let file = FileOptions { encoding: Some(encoding_rs::UTF_8), ..FileOptions::default() };
+    let rows = import_with(
+        "a.jsonl",
+        b"{\"userId\": \"Zo\xeb\", \"event\": \"Seen\"}",
+        Options { file, ..Options::default() },
+    );
+    assert!(told(rows.unwrap())[0].contains("has lost characters"));
+}
+
+#[test]
+fn only_ids_lose_a_fraction_of_zero_and_only_on_request() {
+    let file = FileOptions { integer_ids: true, ..FileOptions::default() };
+    let columns = ["customer_id=id", "properties.order_id=id", "properties.price=id", "properties.raw_id=id:text"];
+    let options = Options { columns: mappings(&columns), constants: mappings(&["name=Seen"]), file: file.clone() };
+    let rows = import_with("a.csv", b"id\n7001.0\n7.000\n1.5\nv1.0\n", options).unwrap();
+    let events: Vec<_> = rows.into_iter().map(|row| json::as_set(&row.unwrap().event)).collect();
+    assert_eq!(events.iter().map(|event| &event["customer_id"]).collect::<Vec<_>>(), ["7001", "7.000", "1.5", "v1.0"]);
+    assert_eq!(events[0]["properties"], json!({"order_id": "7001", "price": "7001.0", "raw_id": "7001.0"}));
+    let rows =
+        import_with("a.jsonl", br#"{"userId": 7001.0, "event": "Seen"}"#, Options { file, ..Options::default() });
+    assert_eq!(rows.unwrap().remove(0).unwrap().event.customer_id, "7001");
 }
 
 #[test]
 fn times_without_an_offset_are_of_the_zone_that_is_named() {
     let text = "id,when,Created (UTC)\n1,01.03.2026 10:00,2026-03-01 09:00\n";
-    let zone = baton_model::time::zone("Europe/Berlin");
-    let options = Options { columns: mappings(&["customer_id=id", "timestamp=when"]), zone, ..Options::default() };
+    let file = FileOptions { timezone: baton_model::time::zone("Europe/Berlin"), ..FileOptions::default() };
+    let options = Options { columns: mappings(&["customer_id=id", "timestamp=when"]), file, ..Options::default() };
     let named = mappings(&["name=Seen"]);
     let rows = import_with("a.csv", text.as_bytes(), Options { constants: named, ..options }).unwrap();
     assert_eq!(rows[0].as_ref().unwrap().event.timestamp, "2026-03-01T09:00:00Z");

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::mapping::Mapping;
 use super::reading::{Column, DayOrder, DecimalSign, Proofs, Reading};
-use super::{Import, OpenError, Row, RowError, Said, Table};
+use super::{Import, OpenError, Row, RowError, Said, Table, ids};
 
 /// The times in an event of a client library, as [`segment::folded`] spells them.
 const MOMENTS: [&str; 4] = ["timestamp", "originaltimestamp", "sentat", "receivedat"];
@@ -49,6 +49,9 @@ impl Import {
     pub(super) fn event(&self, row: Row) -> Result<pb::Event, RowError> {
         let Row { line, said, .. } = row;
         let event = self.object(said).and_then(segment::event).map_err(|message| RowError::new(line, message))?;
+        for id in [&event.customer_id, &event.message_id] {
+            ids::check_decoded(id).map_err(|message| RowError::new(line, message))?;
+        }
         // When a file was sent says nothing of a clock: corrected by it, the events of an archive would have happened today.
         Ok(pb::Event { sent_at: String::new(), ..event })
     }
@@ -110,7 +113,8 @@ impl Import {
             has_plain_points: self.has_plain_points(),
             proofs,
         };
-        mapping.reading(is_typed).read(cell, &column)
+        let integer = (self.options.file.integer_ids && mapping.holds_ids()).then(|| ids::integer(cell)).flatten();
+        mapping.reading(is_typed).read(integer.map(Value::from).as_ref().unwrap_or(cell), &column)
     }
 
     /// The object without what the mappings take from it, and with its times as exports write them.
@@ -118,6 +122,13 @@ impl Import {
         for mapping in &self.options.columns {
             if !segment::is_field(&mapping.source) {
                 object.remove(&mapping.source);
+            }
+        }
+        for (_, value) in
+            object.iter_mut().filter(|(name, _)| self.options.file.integer_ids && ids::is_name_of_id(name))
+        {
+            if let Some(integer) = ids::integer(value) {
+                *value = integer.into();
             }
         }
         let is_mapped = self.options.columns.iter().chain(&self.options.constants).any(Mapping::is_of_time);
@@ -144,7 +155,7 @@ impl Import {
     /// The zone of times in a column that do not say theirs. Some headings do: `Created (UTC)`.
     fn zone(&self, column: &str) -> Option<&TimeZone> {
         let says_utc = column.split(|one: char| !one.is_alphanumeric()).any(|word| word.eq_ignore_ascii_case("UTC"));
-        self.options.zone.as_ref().or(says_utc.then_some(&UTC))
+        self.options.file.timezone.as_ref().or(says_utc.then_some(&UTC))
     }
 
     /// Programs write a point before fractions. Spreadsheets write what is usual in their country, and a semicolon where it is a comma.

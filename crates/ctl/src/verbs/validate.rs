@@ -17,13 +17,17 @@ impl Validate {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let files = self.sources.read()?;
         let note = documents::note(&files);
-        let request = pb::ValidateRequest { files, ..pb::ValidateRequest::default() };
-        let response =
+        let request = pb::ValidateRequest { files, detailed: true, ..pb::ValidateRequest::default() };
+        let mut response =
             connection.client().ask(request, async |node, request| node.definitions().validate(request).await).await?;
+        // The details are for the warnings; the texts would only repeat the files.
+        response.changes.clear();
         let value = json::from_pb(&response);
         if response.errors.is_empty() {
             let text = || format!("valid: {} documents are new or changed", response.changed.len());
-            return Ok(Answer::new(value, note.unwrap_or_else(text)));
+            let warnings = response.warnings.iter().map(|warning| format!("warning: {warning}"));
+            let lines: Vec<String> = std::iter::once(note.unwrap_or_else(text)).chain(warnings).collect();
+            return Ok(Answer::new(value, lines.join("\n")));
         }
         let mut lines: Vec<String> = response.errors.iter().map(reading::document_error).collect();
         lines.push(format!("{} errors", response.errors.len()));

@@ -21,7 +21,7 @@ pub(super) struct Checked {
     pub changed: Vec<Document>,
     /// How many are as they are published.
     pub unchanged: usize,
-    /// What would not work as this node is configured.
+    /// What would not work as this node is configured, and ids that look like mistakes.
     pub warnings: Vec<String>,
 }
 
@@ -55,6 +55,7 @@ impl DefinitionStore {
         let mut warnings = self.check_links(&compiled, &whole, &changed)?;
         warnings
             .extend(compiled.definitions.event_sources.values().filter_map(|source| self.source_means.warning(source)));
+        warnings.extend(changed.iter().filter_map(Document::id_warning));
         Ok(Checked { compiled, next, changed, unchanged, warnings })
     }
 }

@@ -61,6 +61,7 @@ fn what_cannot_be_meant_says_what_to_write() {
     check(Reading::Truth, "maybe", "is neither true nor false");
     check(Reading::Id, "1.23457E+11", "is a number that a spreadsheet has rounded: format the column as text");
     check(Reading::Id, "Total", "is a row of totals");
+    check(Reading::Id, "1.2345678901234568e+18", "is a number that a spreadsheet has rounded");
     check(Reading::Text, "#REF!", "is an error of a spreadsheet");
     check(Reading::Moment(None), "01/03/2026 09:00", "can be two days: write `c:time-dmy`");
     check(Reading::Date(None), "01/03/2026", "can be two days: write `c:date-dmy`");

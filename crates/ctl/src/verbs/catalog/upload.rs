@@ -6,13 +6,12 @@ use std::path::PathBuf;
 
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
-use encoding_rs::Encoding;
-use jiff::tz::TimeZone;
+
 use serde_json::{Value, json};
 
 use super::{each_page, remove, send};
-use crate::import::{Import, ImportedItem, Mapping, OpenError, Options};
-use crate::verbs::event::import::{encoding, zone};
+use crate::import::{FileOptions, Import, ImportedItem, Mapping, OpenError, Options};
+
 use crate::{Answer, Connection, Exit, Failure};
 
 /// The most bytes of a file that one call takes: an eighth of what a request may carry, since a table names its columns once.
@@ -37,15 +36,8 @@ pub struct Upload {
     /// The file is the whole catalog: remove the items and fields that it does not have
     #[arg(long)]
     replace: bool,
-    /// The zone of times that do not say theirs, such as `Europe/Berlin`
-    #[arg(long, value_name = "ZONE", value_parser = zone)]
-    timezone: Option<TimeZone>,
-    /// What the text is written in if it is not Unicode, such as `windows-1252`
-    #[arg(long, value_parser = encoding)]
-    encoding: Option<&'static Encoding>,
-    /// The sheet of a workbook, if several can be meant
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    file_options: FileOptions,
 }
 
 /// What an upload has come to.
@@ -61,8 +53,7 @@ struct Tally {
 
 impl Upload {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let (columns, zone, sheet) = (self.columns.clone(), self.timezone.clone(), self.sheet.clone());
-        let options = Options { columns, constants: Vec::new(), zone, encoding: self.encoding, sheet };
+        let options = Options { columns: self.columns.clone(), constants: Vec::new(), file: self.file_options.clone() };
         let import = Import::of_items(&self.file, &self.id, options).map_err(|error| match error {
             OpenError::File(error) => Failure::file(&self.file, &error),
             error => {

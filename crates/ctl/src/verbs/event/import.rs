@@ -6,10 +6,7 @@ mod watch;
 
 use std::path::{Path, PathBuf};
 
-use encoding_rs::Encoding;
-use jiff::tz::TimeZone;
-
-use crate::import::{Counts, Events, Import, Mapping, OpenError, Options, Progress, ProgressError};
+use crate::import::{Counts, Events, FileOptions, Import, Mapping, OpenError, Options, Progress, ProgressError};
 use crate::{Answer, Connection, Exit, Failure};
 use sending::{Batch, Tally};
 use watch::Watch;
@@ -34,15 +31,8 @@ pub struct ImportEvents {
     /// Show how the file is understood, and send nothing
     #[arg(long)]
     preview: bool,
-    /// The zone of times that do not say theirs, such as `Europe/Berlin`
-    #[arg(long, value_name = "ZONE", value_parser = zone)]
-    timezone: Option<TimeZone>,
-    /// What the text is written in if it is not Unicode, such as `windows-1252`
-    #[arg(long, value_parser = encoding)]
-    encoding: Option<&'static Encoding>,
-    /// The sheet of a workbook, if several can be meant
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    file_options: FileOptions,
     /// Keep in this file how far the import has come, and continue from there
     #[arg(long, value_name = "FILE")]
     resume: Option<PathBuf>,
@@ -98,6 +88,7 @@ impl ImportEvents {
             }
         }
         watch.end();
+        tally.doubt(events.doubts());
         Ok(tally.answer(self.resume.is_some()))
     }
 
@@ -133,27 +124,8 @@ impl ImportEvents {
     }
 
     fn options(&self) -> Options {
-        Options {
-            columns: self.columns.clone(),
-            constants: self.constants.clone(),
-            zone: self.timezone.clone(),
-            encoding: self.encoding,
-            sheet: self.sheet.clone(),
-        }
+        Options { columns: self.columns.clone(), constants: self.constants.clone(), file: self.file_options.clone() }
     }
-}
-
-pub(in crate::verbs) fn zone(name: &str) -> Result<TimeZone, String> {
-    baton_model::time::zone(name)
-        .ok_or_else(|| "no such zone is known: write one such as `Europe/Berlin` or `UTC`".to_owned())
-}
-
-pub(in crate::verbs) fn encoding(name: &str) -> Result<&'static Encoding, String> {
-    let known = Encoding::for_label(name.trim().as_bytes());
-    known.ok_or_else(|| {
-        "no such encoding is known: write one such as `windows-1252`, `windows-1251`, `iso-8859-2` or `shift_jis`"
-            .to_owned()
-    })
 }
 
 impl Failure {

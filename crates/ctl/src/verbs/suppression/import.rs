@@ -5,15 +5,15 @@ use std::path::PathBuf;
 use baton_wire::instant;
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
-use encoding_rs::Encoding;
+
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
+
 use serde_json::{Value, json};
 
 use super::export::FORMULA_STARTS;
 use super::{By, CAUSES, TYPES, new_id};
-use crate::import::{self, ImportedItem, Mapping, OpenError, Options};
-use crate::verbs::event::import::{encoding, zone};
+use crate::import::{self, FileOptions, ImportedItem, Mapping, OpenError, Options};
+
 use crate::{Answer, Connection, Exit, Failure};
 
 /// What the column with the addresses is usually called.
@@ -43,15 +43,8 @@ pub struct ImportEntries {
     /// The scope of rows that name none: `everything`, `marketing` or `topic:ID` [default: marketing for an unsubscribe, else everything]
     #[arg(long)]
     scope: Option<String>,
-    /// The time zone of times that do not name theirs, such as `Europe/Berlin`
-    #[arg(long, value_name = "ZONE", value_parser = zone)]
-    timezone: Option<TimeZone>,
-    /// The encoding of the file if it is not Unicode, such as `windows-1252`
-    #[arg(long, value_parser = encoding)]
-    encoding: Option<&'static Encoding>,
-    /// The sheet of a workbook, if it has several
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    file_options: FileOptions,
     #[command(flatten)]
     by: By,
 }
@@ -109,8 +102,7 @@ impl ImportEntries {
     fn open_with(&self, address: &str, time: Option<&str>) -> Result<Result<import::Import, String>, Failure> {
         let time = time.map(|column| Mapping::of_item(&format!("time={column}:time"))).transpose();
         let columns = time.map_err(|error| Failure::usage(error, "--time names a column"))?.into_iter().collect();
-        let (zone, sheet) = (self.timezone.clone(), self.sheet.clone());
-        let options = Options { columns, constants: Vec::new(), zone, encoding: self.encoding, sheet };
+        let options = Options { columns, constants: Vec::new(), file: self.file_options.clone() };
         match import::Import::of_items(&self.file, address, options) {
             Err(OpenError::File(error)) => Err(Failure::file(&self.file, &error)),
             opened => Ok(opened.map_err(|error| error.to_string())),

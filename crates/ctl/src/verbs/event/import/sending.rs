@@ -76,6 +76,11 @@ impl Tally {
         self.problem(error.to_string());
     }
 
+    /// Warns of what looks damaged in the file.
+    pub(super) fn doubt(&mut self, doubts: impl Iterator<Item = String>) {
+        self.warnings.extend(doubts.map(|doubt| format!("warning: {doubt}")));
+    }
+
     /// Sends a batch. `false` if some of it stayed unanswered: then the rest of the file is not tried.
     pub(super) async fn send(
         &mut self,
