@@ -70,6 +70,27 @@ async fn a_rejected_call_costs_no_other_and_the_operator_sees_it() {
     assert!(shop.metrics().await.contains("baton_event_warnings_total{reason=\"rejected\"}"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn extra_slashes_do_not_count_and_the_operator_sees_unknown_paths() {
+    let shop = Shop::start(1, "").await;
+    let paths = ["/v1/import/", "//v1/batch", "/v1//batch//?a=b", "/api/s/s2s/batch/"];
+    for (path, call) in paths.into_iter().zip(clicks("ada", paths.len())) {
+        assert_eq!(shop.post(path, &json!({"batch": [call]})).await.json(), json!({"success": true}), "{path}");
+    }
+    assert_eq!(shop.events("ada").await.len(), paths.len());
+    assert_eq!(shop.ask(&format!("//v1/projects/{}/settings/", shop.key), &[], b"").await.status, 200);
+    for path in ["/v1/batches", "/v1/v1/batch", &format!("/v1/projects/{}/plan", shop.key)] {
+        assert_eq!(shop.post(path, &json!({})).await.json()["code"], "no_call", "{path}");
+    }
+    shop.post("/wp-login.php", &json!({})).await;
+    let health = shop.operator.does("cluster health").await;
+    assert!(
+        health.contains("1 × path: a request to `/v1/v1/batch`") && health.contains("`/v1/projects/KEY/plan`"),
+        "{health}"
+    );
+    assert!(shop.metrics().await.contains("baton_access_refusals_total{reason=\"no_call\"} 3"));
+}
+
 /// Sends a batch as libraries do: again while the node says so, which it does on a busy machine.
 async fn taken(shop: &Shop, batch: &Value) -> Reply {
     tests::waiting::eventually("it is taken", async || {

@@ -8,6 +8,8 @@
 //!
 //! Everything needs a key, also in an open cluster.
 
+pub(crate) mod paths;
+
 use std::sync::Arc;
 use std::time::Duration;
 

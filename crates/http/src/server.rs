@@ -24,6 +24,7 @@ use crate::callback::CallbackApi;
 use crate::connections::{BoundedListener, CONNECTIONS_MAX, PUBLIC_CONNECTIONS_MAX};
 use crate::guard::{Caller, HttpEntrance, guard, with_origin};
 use crate::segment::SegmentApi;
+use crate::segment::paths::Paths;
 use crate::webhook::WebhookApi;
 use crate::{inbox, public, routes, track};
 
@@ -91,13 +92,20 @@ impl HttpServer {
             CallbackApi::new(Arc::clone(&entrance.gatekeeper), callbacks, url.clone(), request_max).router(&path);
         let webhooks =
             WebhookApi::new(Arc::clone(&entrance.gatekeeper), webhooks, url.clone(), request_max).router(&path);
+        let paths =
+            Paths { gatekeeper: Arc::clone(&entrance.gatekeeper), intake: Arc::clone(&intake), prefix: path.clone() };
         let events = SegmentApi::new(Arc::clone(&entrance.gatekeeper), intake, url, request_max)
             .router(&path)
             .merge(webhooks)
             .merge(callbacks)
             .merge(track::router(tracker, &path))
             .merge(inbox::router(inboxes, &path, request_max));
-        Self::serving(address, entrance, events.merge(public::router(preferences, &path)), PUBLIC_CONNECTIONS_MAX)
+        Self::serving(
+            address,
+            entrance,
+            paths.before(events.merge(public::router(preferences, &path))),
+            PUBLIC_CONNECTIONS_MAX,
+        )
     }
 
     fn serving(

@@ -8,6 +8,7 @@
 //!
 //! A request is signed, or has a key, also in an open cluster.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -147,9 +148,13 @@ async fn shake_hands(State(api): State<Arc<WebhookApi>>, Path(source): Path<Stri
 /// One that comes several times has its values behind each other (RFC 9110 §5.3).
 pub(crate) fn without_credentials(headers: &HeaderMap) -> BTreeMap<String, String> {
     let joined = |name: &HeaderName| {
-        let values: Vec<_> =
-            headers.get_all(name).iter().map(|value| String::from_utf8_lossy(value.as_bytes())).collect();
+        let values: Vec<_> = headers.get_all(name).iter().map(|value| header_text(value.as_bytes())).collect();
         (name.as_str().to_owned(), values.join(", "))
     };
     headers.keys().filter(|name| !CREDENTIALS.contains(&name.as_str())).map(joined).collect()
+}
+
+/// UTF-8, or else Latin-1, which the HTTP clients of Node.js and Python send (RFC 9110 §5.5).
+fn header_text(bytes: &[u8]) -> Cow<'_, str> {
+    str::from_utf8(bytes).map_or_else(|_| encoding_rs::mem::decode_latin1(bytes), Cow::Borrowed)
 }

@@ -1,5 +1,6 @@
 //! The warnings that senders of events were given, for operators, who see them even if nobody reads the answers.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
@@ -9,7 +10,8 @@ use baton_model::text_id::CustomerId;
 use baton_ports::gateway::CountedWarning;
 use jiff::Timestamp;
 
-/// The most different warnings that are kept: more than anybody mends at once. Beyond, the one that was not given for longest goes.
+/// The most different warnings that are kept: more than anybody mends at once. Beyond, the oldest of the most common reason
+/// goes, so that the paths which a scanner tries do not push out other warnings.
 const WARNINGS_MAX: usize = 50;
 
 /// A warning repeats what a stranger may have written: so much is kept of its field and its message, each on one line.
@@ -39,7 +41,12 @@ impl EventWarnings {
             return;
         }
         if given.len() >= WARNINGS_MAX {
-            let oldest = given.iter().min_by_key(|(_, known)| known.last).map(|(warning, _)| warning.clone());
+            let mut counts = BTreeMap::<&str, usize>::new();
+            for known in given.keys() {
+                *counts.entry(&known.reason).or_default() += 1;
+            }
+            let oldest = given.iter().min_by_key(|(warning, known)| (Reverse(counts[&*warning.reason]), known.last));
+            let oldest = oldest.map(|(warning, _)| warning.clone());
             oldest.and_then(|warning| given.remove(&warning));
         }
         given.insert(warning, Given { count: 1, last: at, customer: customer.cloned() });
@@ -55,7 +62,7 @@ impl EventWarnings {
             customer: given.customer.clone(),
         };
         let mut told: Vec<_> = given.iter().map(counted).collect();
-        told.sort_by_key(|warning| std::cmp::Reverse(warning.count));
+        told.sort_by_key(|warning| Reverse(warning.count));
         told
     }
 }
@@ -72,6 +79,8 @@ mod tests {
             let customer = CustomerId::new(&format!("c{second}")).unwrap();
             warnings.note(&warning(number), Some(&customer), Timestamp::from_second(second).unwrap());
         };
+        let rare = EventWarning::new("unfit", "id", String::new());
+        warnings.note(&rare, None, Timestamp::MIN);
         for number in 0..=WARNINGS_MAX {
             note(number, i64::try_from(number).unwrap());
         }
@@ -83,5 +92,6 @@ mod tests {
             (&warning(7), 2, "c100")
         );
         assert!(told.iter().all(|told| told.warning != warning(0)), "the first one was not given for longest");
+        assert!(told.iter().any(|told| told.warning == rare));
     }
 }

@@ -6,7 +6,7 @@ pub(crate) mod persist;
 
 use std::sync::Arc;
 
-use baton_model::access::Key;
+use baton_model::access::{KEY_PREFIX, Key};
 use baton_model::event::EventWarning;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
@@ -50,6 +50,15 @@ impl Intake for LibraryIntake {
             answers
         };
         take.boxed()
+    }
+
+    fn note_unknown_path(&self, path: &str) {
+        // Libraries put their key into some paths.
+        let parts: Vec<&str> =
+            path.split('/').map(|part| if part.contains(KEY_PREFIX) { "KEY" } else { part }).collect();
+        let message =
+            format!("a request to `{}` was answered 404: check the URL that the sender uses", parts.join("/"));
+        self.gateway.note_warning(&EventWarning::new("unknown_path", "path", message), None);
     }
 }
 

@@ -72,6 +72,8 @@ impl Intake for Told {
     fn take(&self, _: Arc<Key>, _: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>> {
         unreachable!("nobody has a key here")
     }
+
+    fn note_unknown_path(&self, _: &str) {}
 }
 
 impl Webhooks for Told {
