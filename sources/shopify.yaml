@@ -1,33 +1,92 @@
-# Shopify: subscribe to `customers/create`, `customers/update`, `checkouts/create`, `orders/create` and `orders/fulfilled`.
+# Shopify: subscribe to `customers/create`, `customers/update`, `checkouts/create`, `checkouts/update`, `orders/create`,
+# `orders/fulfilled`, `customers_email_marketing_consent/update` and, for SMS, `customers_marketing_consent/update`.
 # The secret is the app's client secret, or the one below the shop's webhooks. Shopify signs the body and not its topic.
+# Consent is recorded for the purposes `personalised_marketing` (email) and `sms_marketing`: write the ids of yours.
 kind: Source
 id: shopify
 webhook: {verify: shopify, secret: shopify}
 events:
   - when: headers['x-shopify-topic'] in ['customers/create', 'customers/update']
-    # Whoever has the address, or else a new customer.
+    # The customer who has the address, or else a new one.
     customer: [{trait: email, is: item.email}, "'shopify-' + string(item.id)"]
     timestamp: item.updated_at
     traits: {email: item.email, phone: item.phone, first_name: item.first_name, last_name: item.last_name}
 
-  - when: headers['x-shopify-topic'] == 'checkouts/create'
-    customer: [{trait: email, is: item.customer.email}, {trait: email, is: item.email}, "'shopify-' + string(item.customer.id)"]
+  # A checkout starts once, with the first request that names the buyer. That is often an update.
+  - when: >-
+      headers['x-shopify-topic'] in ['checkouts/create', 'checkouts/update'] &&
+      (size(item.email) > 0 || has(item.customer.id)) && (!has(item.completed_at) || item.completed_at == null)
+    # A guest has no `customer`, and is named after the checkout. Later requests find the guest by address.
+    customer: &shopper
+      - {trait: email, is: item.customer.email}
+      - {trait: email, is: item.email}
+      - "'shopify-' + string(item.customer.id)"
+      - "'shopify-guest-' + item.token"
     event: Checkout Started
     id: item.token
-    timestamp: item.created_at
+    timestamp: item.updated_at
+    traits: &address
+      email: "has(item.customer.email) && item.customer.email != null ? item.customer.email : item.email != '' ? item.email : null"
     properties: {checkout_id: item.token, total: double(item.total_price), currency: item.currency, url: item.abandoned_checkout_url}
 
   - when: headers['x-shopify-topic'] in ['orders/create', 'orders/fulfilled']
-    # An order may have no `customer`.
-    customer: [{trait: email, is: item.customer.email}, {trait: email, is: item.email}, "'shopify-' + string(item.customer.id)"]
+    customer:
+      - {trait: email, is: item.customer.email}
+      - {trait: email, is: item.email}
+      - "'shopify-' + string(item.customer.id)"
+      - "'shopify-guest-' + item.checkout_token"
+      - "size(item.email) > 0 ? 'shopify-guest-' + string(item.id) : null"
     event: {expr: "headers['x-shopify-topic'] == 'orders/create' ? 'Order Completed' : 'Order Shipped'"}
     id: "headers['x-shopify-topic'] + '/' + string(item.id)"
     timestamp: item.updated_at
-    traits: {email: item.customer.email}
+    traits: *address
     properties:
-      # As a text: it has more digits than JavaScript keeps.
+      # As a string: it has more digits than JavaScript keeps.
       order_id: string(item.id)
       checkout_id: item.checkout_token
       total: double(item.total_price)
       currency: item.currency
       skus: item.line_items.map(line, line.sku)
+
+  # The buyer may correct the address after the checkout has started.
+  - when: headers['x-shopify-topic'] == 'checkouts/update' && (size(item.email) > 0 || size(item.customer.email) > 0)
+    customer: *shopper
+    timestamp: item.updated_at
+    traits: *address
+
+  # The marketing checkbox. It counts from the start of the checkout, so that a later unsubscribe or pending confirmation wins.
+  # An empty box withdraws nothing.
+  - when: >-
+      headers['x-shopify-topic'] in ['checkouts/create', 'checkouts/update'] &&
+      item.buyer_accepts_marketing && (size(item.email) > 0 || size(item.customer.email) > 0)
+    customer: *shopper
+    event: Consent Changed
+    id: item.token
+    timestamp: item.created_at
+    traits: *address
+    properties: {purpose: {value: personalised_marketing}, status: {value: granted}, source: {value: shopify checkout}}
+
+  # Older API versions also have the consent in `customers/create` and `customers/update`.
+  # `not_subscribed` means that the customer never subscribed at Shopify, so it does not withdraw a consent from elsewhere.
+  - when: item.email_marketing_consent.state in ['subscribed', 'unsubscribed', 'pending', 'redacted']
+    customer:
+      - {trait: email, is: item.email_address}
+      - {trait: email, is: item.email}
+      - "'shopify-' + string(has(item.customer_id) ? item.customer_id : item.id)"
+    event: Consent Changed
+    timestamp: item.email_marketing_consent.consent_updated_at
+    traits: {email: item.email_address}
+    properties:
+      purpose: {value: personalised_marketing}
+      status: "item.email_marketing_consent.state == 'subscribed' ? 'granted' : 'denied'"
+      source: {value: shopify}
+
+  - when: item.sms_marketing_consent.state in ['subscribed', 'unsubscribed', 'pending', 'redacted']
+    customer: [{trait: email, is: item.email}, {trait: phone, is: item.phone}, "'shopify-' + string(item.id)"]
+    event: Consent Changed
+    timestamp: item.sms_marketing_consent.consent_updated_at
+    traits: {phone: item.phone}
+    properties:
+      purpose: {value: sms_marketing}
+      status: "item.sms_marketing_consent.state == 'subscribed' ? 'granted' : 'denied'"
+      source: {value: shopify}

@@ -31,7 +31,8 @@ events:
     properties: {ticket_id: item.detail.id, severity: item.detail.priority}
 
   # A webhook of a trigger can name the requester as you know them. It does not have the previous status, so `Closed`, which follows
-  # `Solved`, is left out, and a ticket that is closed without being solved stays open in Baton. Give it this body:
+  # `Solved`, is left out, and a ticket that is closed without being solved stays open in Baton. Give the trigger the
+  # condition `Status changed`, or each later comment resolves the ticket again, and this body:
   #   {"ticket_id": "{{ticket.id}}", "status": "{{ticket.status}}", "updated_at": "{{ticket.updated_at_with_timestamp}}",
   #    "user_id": "{{ticket.requester.external_id}}", "email": "{{ticket.requester.email}}"}
   - when: has(item.ticket_id) && item.status != 'Closed'

@@ -18,7 +18,8 @@ fn payloads() -> Value {
         ["shopify/checkouts-create", "shopify-603851970716743426", "Checkout Started",
             {"checkout_id": "123123123", "total": 421.88, "currency": "USD",
              "url": "https://checkout.local/548380009/checkouts/123123123/recover?key=example-secret-token"}],
-        ["shopify/orders-fulfilled", "shopify-115310627314723954", "Order Shipped",
+        // The sample has another customer id with the same address.
+        ["shopify/orders-fulfilled", "shopify-603851970716743426", "Order Shipped",
             {"order_id": "820982911946154508", "total": 404.95, "currency": "USD", "skus": ["SKU2006-001"]}],
         ["stripe/plan-created"],
         ["stripe/checkout-session-completed", "70", "Checkout Completed",
@@ -97,4 +98,46 @@ async fn variants_of_the_payloads_make_the_right_event_or_none() {
             assert!(shop.events(customer).await.iter().any(|known| known["name"] == event), "{name}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shopify_reaches_guests_and_follows_their_consent() {
+    let shop = Shop::start(1, "sources.secrets.shopify.secret = 's'\nclock.test_start = '2026-03-02T09:00:00Z'").await;
+    shop.operator.does(&format!("apply -f {FOLDER}/shopify.yaml")).await;
+    let at = |minute: u8| format!("2026-03-02T08:{minute:02}:00Z");
+    let hook = async |topic: &str, minute: u8, mut body: Value| {
+        (body["created_at"], body["updated_at"]) = (at(0).into(), at(minute).into());
+        let body = body.to_string().into_bytes();
+        let headers = [signature("shopify", "s", &body, now()), vec![format!("X-Shopify-Topic: {topic}")]].concat();
+        assert_eq!(shop.deliver("shopify", &headers, &body).await.json()["set_aside"], 0, "{topic} at {minute}");
+    };
+    let has = async |customer: &str, words: &[&str]| {
+        let known = shop.operator.does(&format!("customer get {customer}")).await;
+        assert!(words.iter().all(|word| known.contains(word)), "{words:?}: {known}");
+    };
+    let (guest, email) = ("shopify-guest-t1", "gus@example.org");
+    let checkout = |email: Value| json!({"token": "t1", "email": email, "customer": null, "completed_at": null});
+    hook("checkouts/create", 0, checkout(Value::Null)).await;
+    hook("checkouts/update", 1, checkout("gus@exampel.org".into())).await;
+    let mut ticked = checkout(email.into());
+    ticked["buyer_accepts_marketing"] = true.into();
+    hook("checkouts/update", 2, ticked.clone()).await;
+    has(guest, &[email, "granted"]).await;
+    let consent = |state: &str, minute| json!({"state": state, "consent_updated_at": at(minute)});
+    let changed = |state, minute| json!({"customer_id": 9, "email_address": email, "email_marketing_consent": consent(state, minute)});
+    hook("customers_email_marketing_consent/update", 3, changed("not_subscribed", 3)).await;
+    has(guest, &["granted"]).await;
+    hook("customers_email_marketing_consent/update", 4, changed("unsubscribed", 4)).await;
+    hook("orders/create", 5, json!({"id": 1, "email": email, "customer": {"id": 9}, "buyer_accepts_marketing": true}))
+        .await;
+    has(guest, &[email, "denied"]).await;
+    let names = shop.each(guest, "name").await.to_string();
+    assert_eq!((names.matches("Checkout Started").count(), names.matches("Order Completed").count()), (1, 1));
+
+    let buyer = json!({"id": 72, "email": "new@example.org"});
+    hook("checkouts/update", 6, json!({"token": "t2", "customer": buyer, "completed_at": at(6)})).await;
+    hook("customers_marketing_consent/update", 7, json!({"id": 72, "sms_marketing_consent": consent("subscribed", 7)}))
+        .await;
+    has("shopify-72", &["new@example.org", "sms_marketing", "granted"]).await;
+    assert!(!shop.each("shopify-72", "name").await.to_string().contains("Checkout Started"));
 }
