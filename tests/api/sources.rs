@@ -1,6 +1,7 @@
 //! Sources that are webhooks. Kafka and NATS are in `tests/external/brokers.rs`.
 
 mod examples;
+mod identities;
 pub(crate) mod parked;
 
 use base64::prelude::{BASE64_STANDARD, Engine};

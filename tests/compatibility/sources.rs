@@ -4,7 +4,7 @@ use baton_customer::AddressChange;
 use baton_model::address::{Address, AddressKind};
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::DefinitionsVersion;
-use baton_model::source::{Leftover, LeftoverKind, Loss, PartitionId, Pin, Progress, SourceCounts};
+use baton_model::source::{Leftover, LeftoverKind, Loss, Mark, PartitionId, Pin, Progress, SourceCounts, Stamp};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_storage::records::{self, Deferred, Indexed};
@@ -27,6 +27,7 @@ fn how_far_a_partition_is_read_is_written_and_read_as_ever() {
         pin: Some(Pin { until: 500, version: DefinitionsVersion(2), found }),
         counts: SourceCounts { payloads: 1, events: 2, unmatched: 3, set_aside: 4 },
         loss: Some(Loss { at: at(10), records: 5 }),
+        mark: None,
     };
     let leftover = |kind| Leftover { kind, at: at(20), offset: Some(7), reason: "why".into(), excerpt: "{}".into() };
     let leftovers = [LeftoverKind::Unmatched, LeftoverKind::SetAside].map(leftover);
@@ -34,8 +35,14 @@ fn how_far_a_partition_is_read_is_written_and_read_as_ever() {
     assert_eq!(written.as_slice(), golden("offsets-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();
     let keyspace = stored(&folder, "offsets-1.txt");
-    assert_eq!(records::all_progress(keyspace.as_ref()).unwrap(), [progress]);
+    assert_eq!(records::all_progress(keyspace.as_ref()).unwrap(), std::slice::from_ref(&progress));
     assert_eq!(records::leftovers(keyspace.as_ref(), &partition).unwrap(), leftovers);
+
+    let mark = Some(Mark { last: Stamp { offset: 499, millis: 30_000 }, latest_millis: 40_000 });
+    let (marked, folder) = (Progress { mark, ..progress }, tempfile::tempdir().unwrap());
+    let written = [text(&records::progress_write(&marked))];
+    assert_eq!(written.as_slice(), golden("offsets-2.txt", &written));
+    assert_eq!(records::progress(stored(&folder, "offsets-2.txt").as_ref(), &partition).unwrap(), Some(marked));
 }
 
 #[test]

@@ -54,7 +54,7 @@ type Running = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 type Case = (&'static str, fn() -> Running);
 
 /// All there is. A case that fails panics.
-const CASES: [Case; 20] = [
+const CASES: [Case; 25] = [
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("a_leader_without_room_gives_its_leads_away", || {
         Box::pin(low_disk_of_a_leader::a_leader_without_room_gives_its_leads_away())
@@ -80,6 +80,18 @@ const CASES: [Case; 20] = [
     ("what_a_nats_stream_has_lost_is_told", || Box::pin(brokers::offsets::lost_records_are_told(Kind::Nats))),
     ("a_kafka_topic_is_read_on_after_a_restore", || Box::pin(brokers::offsets::a_restore_reads_on())),
     ("a_nats_work_queue_keeps_what_is_not_durable", || Box::pin(brokers::nats::a_work_queue_is_emptied())),
+    (
+        "a_nats_work_queue_is_read_after_a_restore",
+        || Box::pin(brokers::nats::a_work_queue_is_read_on_after_a_restore()),
+    ),
+    ("nats_limits_are_followed", || Box::pin(brokers::nats::a_limit_on_pending_messages_is_followed())),
+    ("a_recreated_kafka_topic_is_noticed", || {
+        Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(Kind::Kafka))
+    }),
+    ("a_recreated_nats_stream_is_noticed", || {
+        Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(Kind::Nats))
+    }),
+    ("a_nats_header_in_latin1_is_reported", || Box::pin(brokers::nats::a_header_that_is_not_utf8_is_reported())),
     ("nats_with_a_wrong_login_is_told", || Box::pin(brokers::nats::a_wrong_login_is_told())),
     ("nodes_of_a_release_work_with_nodes_of_today", || Box::pin(released_nodes::they_work_with_nodes_of_today())),
     ("systemd_accepts_the_unit_of_a_node", || Box::pin(async { service_unit::systemd_accepts_it() })),

@@ -5,6 +5,7 @@ use std::process::Stdio;
 use async_nats::jetstream::{self, stream};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
 /// With which NATS lets Baton in.
@@ -30,14 +31,25 @@ pub struct Server {
 impl Server {
     /// One whose topic keeps some megabytes of each partition, or whose stream is so. The error says which program is missing.
     pub async fn start(kind: Kind, stream: stream::Config) -> Result<Self, String> {
+        Self::start_with(kind, stream, "").await
+    }
+
+    /// NATS with that configuration file.
+    pub async fn start_nats(configuration: &str) -> Result<Self, String> {
+        Self::start_with(Kind::Nats, stream::Config::default(), configuration).await
+    }
+
+    async fn start_with(kind: Kind, stream: stream::Config, configuration: &str) -> Result<Self, String> {
         let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("nats.conf"), format!("debug: false\n{configuration}")).unwrap();
         let (line, before_address) = match kind {
             Kind::Kafka => {
                 ("kcat -X test.mock.num.brokers=1 -d mock -P -t any -b x:1".to_owned(), "bootstrap.servers=")
             }
-            Kind::Nats => {
-                (format!("nats-server -js -sd . -a 127.0.0.1 -p -1 --user baton --pass {PASSWORD}"), "connections on ")
-            }
+            Kind::Nats => (
+                format!("nats-server -c nats.conf -js -sd . -a 127.0.0.1 -p -1 --user baton --pass {PASSWORD}"),
+                "connections on ",
+            ),
         };
         let (program, words) = line.split_once(' ').unwrap();
         let mut command = Command::new(program);
@@ -107,6 +119,17 @@ impl Server {
         let lines: Vec<String> = records.iter().map(|(key, value)| format!("{key}|{value}\n")).collect();
         kcat.stdin.take().unwrap().write_all(lines.concat().as_bytes()).await.unwrap();
         assert!(kcat.wait().await.unwrap().success());
+    }
+
+    /// Appends a NATS message with a header that no client library would send.
+    pub async fn produce_with_header(&self, header: &[u8]) {
+        let (headers, mut stream) =
+            ([b"NATS/1.0\r\n", header, b"\r\n\r\n"].concat(), TcpStream::connect(&self.address).await.unwrap());
+        let login = format!(r#"{{"verbose":false,"headers":true,"user":"baton","pass":"{PASSWORD}"}}"#);
+        let head = format!("CONNECT {login}\r\nHPUB orders.raw {0} {0}\r\n", headers.len());
+        stream.write_all(&[head.as_bytes(), &headers, b"\r\nPING\r\n"].concat()).await.unwrap();
+        let mut lines = BufReader::new(stream).lines();
+        while lines.next_line().await.unwrap().unwrap() != "PONG" {}
     }
 
     /// `STOP` or `CONT`.

@@ -8,6 +8,7 @@ mod partition;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use baton_model::source::Stamp;
 use baton_ports::broker::{Broker, BrokerError, Partition, Reading};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -53,7 +54,7 @@ impl Kafka {
                 client.explain(&topic, &error)
             })
         };
-        spawn_blocking(ask).map(|asked| asked.unwrap_or_else(|ended| Err(BrokerError(ended.to_string())))).boxed()
+        blocking(ask)
     }
 }
 
@@ -78,9 +79,24 @@ impl Broker for Kafka {
         })
     }
 
+    fn sample(&self, topic: &str, partition: u32, from: u64) -> BoxFuture<'_, Result<Option<Stamp>, BrokerError>> {
+        let (mut config, topic) = (self.config.clone(), topic.to_owned());
+        config.set("group.id", &self.group).set("enable.partition.eof", "true");
+        blocking(move || {
+            let client = Client::new(&config)?;
+            partition::first(&client, &topic, partition, from).map_err(|error| client.explain(&topic, &error))
+        })
+    }
+
     fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>> {
         let mut config = self.config.clone();
-        config.set("group.id", &self.group).set("client.id", &reading.reader);
+        config.set("group.id", &self.group).set("client.id", reading.reader());
         futures::future::ready(partition::open(config, reading)).boxed()
     }
+}
+
+fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, BrokerError> + Send + 'static,
+) -> BoxFuture<'static, Result<T, BrokerError>> {
+    spawn_blocking(work).map(|done| done.unwrap_or_else(|ended| Err(BrokerError(ended.to_string())))).boxed()
 }

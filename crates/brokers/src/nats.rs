@@ -3,6 +3,7 @@
 //! Each reading has a durable consumer of its own, which replaces those before it: one that was taken over would deliver what was not
 //! acknowledged late, and out of order.
 
+mod consumers;
 mod partition;
 
 use std::fmt::Display;
@@ -11,18 +12,20 @@ use std::time::Duration;
 
 use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, pull};
 use async_nats::jetstream::context::GetStreamErrorKind;
-use async_nats::jetstream::stream::{RetentionPolicy, State, Stream};
+use async_nats::jetstream::stream::{ConsumerError, ConsumerErrorKind, RetentionPolicy, State, Stream};
 use async_nats::jetstream::{self, ErrorCode};
 use async_nats::{Client, ConnectOptions};
+use baton_model::source::Stamp;
 use baton_ports::broker::{Broker, BrokerError, FETCH_RECORDS_MAX, Partition, Reading};
+use futures::FutureExt;
 use futures::future::BoxFuture;
-use futures::{FutureExt, TryStreamExt};
 use tokio::sync::OnceCell;
 
 use crate::connection::{ANSWER_MAX, Connection, Login};
 use partition::NatsPartition;
 
-/// Messages that are delivered and not acknowledged: those that are being taken, the fetch before them, and some ahead.
+/// Messages that are delivered and not acknowledged: those that are being taken, the fetch before them, and some ahead. The
+/// server, the account or the stream may allow fewer.
 const UNACKNOWLEDGED_MAX: usize = 4 * FETCH_RECORDS_MAX;
 
 /// After this time the server delivers a message again, which ends the reading.
@@ -87,29 +90,39 @@ impl Nats {
         let (client, stream) = (self.client().await?, self.stream(&reading.topic).await?);
         // A work queue has one consumer, which begins at its oldest message. Other streams may forget what no consumer waits for.
         let is_queue = stream.cached_info().config.retention == RetentionPolicy::WorkQueue;
-        let earlier = earlier_consumers(&stream, &reading).await?;
+        let earlier = consumers::replaced_by(&stream, &reading).await?;
         if is_queue {
-            delete(&stream, &earlier).await?;
+            consumers::delete(&stream, &earlier).await?;
         }
         let unique: String = client.new_inbox().chars().rev().take_while(char::is_ascii_alphanumeric).take(8).collect();
         let from = DeliverPolicy::ByStartSequence { start_sequence: reading.from };
         let config = pull::Config {
-            durable_name: Some(format!("{}-{}-{unique}", reading.reader, reading.epoch)),
+            durable_name: Some(format!("{}-{}-{unique}", reading.reader(), reading.epoch)),
             deliver_policy: if is_queue { DeliverPolicy::All } else { from },
             ack_policy: AckPolicy::Explicit,
             ack_wait: ACKNOWLEDGE_WITHIN,
             max_ack_pending: i64::try_from(UNACKNOWLEDGED_MAX).unwrap_or(i64::MAX),
             ..pull::Config::default()
         };
-        let consumer = stream.create_consumer(config).await.map_err(|error| failed("no consumer is made", error))?;
+        let consumer = match stream.create_consumer(config.clone()).await {
+            // For 0 the server chooses a number within all its limits.
+            Err(error) if is_over_limit(&error) => {
+                stream.create_consumer(pull::Config { max_ack_pending: 0, ..config }).await
+            }
+            created => created,
+        };
+        let consumer = consumer.map_err(|error| failed("no consumer is made", error))?;
         if !is_queue {
-            delete(&stream, &earlier).await?;
+            consumers::delete(&stream, &earlier).await?;
         }
         let bytes = AHEAD_BYTES.max(2 * client.server_info().max_payload);
-        let asked = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(FETCH_RECORDS_MAX);
+        let limit = |count: i64| usize::try_from(count).ok().filter(|count| *count > 0).unwrap_or(usize::MAX);
+        let granted = &consumer.cached_info().config;
+        let (batch, window) = (FETCH_RECORDS_MAX.min(limit(granted.max_batch)), limit(granted.max_ack_pending));
+        let asked = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(batch);
         let messages =
             asked.heartbeat(HEARTBEAT).messages().await.map_err(|error| failed("no message is asked for", error))?;
-        Ok(Box::new(NatsPartition::new(stream, messages, reading.from)))
+        Ok(Box::new(NatsPartition::new(client.clone(), stream, messages, reading.from, window)))
     }
 }
 
@@ -124,6 +137,11 @@ impl Broker for Nats {
         async move { Ok(extent(&self.stream(&name).await?.cached_info().state)) }.boxed()
     }
 
+    fn sample(&self, topic: &str, _: u32, from: u64) -> BoxFuture<'_, Result<Option<Stamp>, BrokerError>> {
+        let name = topic.to_owned();
+        async move { Ok(sample(&self.stream(&name).await?.cached_info().state, from)) }.boxed()
+    }
+
     fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>> {
         self.begin(reading).boxed()
     }
@@ -134,21 +152,16 @@ fn extent(state: &State) -> Range<u64> {
     state.first_sequence.max(1)..state.last_sequence + 1
 }
 
-/// Those of this reader from its epoch or an earlier one.
-async fn earlier_consumers(stream: &Stream, reading: &Reading) -> Result<Vec<String>, BrokerError> {
-    let epoch = |name: &str| {
-        let (epoch, unique) = name.strip_prefix(&reading.reader)?.strip_prefix('-')?.split_once('-')?;
-        epoch.parse::<u64>().ok().filter(|_| !unique.contains('-'))
-    };
-    let names: Vec<String> = stream.consumer_names().try_collect().await.map_err(|error| failed("consumers", error))?;
-    Ok(names.into_iter().filter(|name| epoch(name).is_some_and(|epoch| epoch <= reading.epoch.0)).collect())
+/// The first or else the last message. The state of a stream has their times, so Baton needs no permission to get single messages.
+fn sample(state: &State, from: u64) -> Option<Stamp> {
+    let ends = [(state.first_sequence, state.first_timestamp), (state.last_sequence, state.last_timestamp)];
+    let (offset, time) = ends.into_iter().find(|(offset, _)| state.messages > 0 && *offset >= from)?;
+    let millis = i64::try_from(time.unix_timestamp_nanos() / 1_000_000).ok().filter(|millis| *millis > 0)?;
+    Some(Stamp { offset, millis })
 }
 
-async fn delete(stream: &Stream, consumers: &[String]) -> Result<(), BrokerError> {
-    for name in consumers {
-        stream.delete_consumer(name).await.map_err(|error| failed(format_args!("consumer `{name}` stays"), error))?;
-    }
-    Ok(())
+fn is_over_limit(error: &ConsumerError) -> bool {
+    matches!(error.kind(), ConsumerErrorKind::JetStream(said) if said.error_code() == ErrorCode::CONSUMER_MAX_PENDING_ACK_EXCESS)
 }
 
 fn failed(what: impl Display, error: impl Display) -> BrokerError {

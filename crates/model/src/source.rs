@@ -29,6 +29,13 @@ pub struct Payload {
     pub body: Bytes,
 }
 
+impl Payload {
+    /// Its offset and time.
+    pub fn stamp(&self) -> Stamp {
+        Stamp { offset: self.offset, millis: self.at.map_or(0, Timestamp::as_millisecond) }
+    }
+}
+
 impl fmt::Debug for Payload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Payload").field("name", &self.name).field("body", &Masked(&self.body)).finish_non_exhaustive()
@@ -135,6 +142,33 @@ pub struct Progress {
     pub counts: SourceCounts,
     /// The last time that records were gone before they were read.
     pub loss: Option<Loss>,
+    /// Identifies the topic that the offsets belong to; `None` until a record was seen, and before format 8.
+    pub mark: Option<Mark>,
+}
+
+/// The offset and time of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Stamp {
+    /// Its offset.
+    pub offset: u64,
+    /// Its time in milliseconds since 1970; 0 if it has none.
+    pub millis: i64,
+}
+
+/// What was seen of a partition. A topic that is recreated under the same name reuses its offsets, for records with other times.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Mark {
+    /// The last record.
+    pub last: Stamp,
+    /// The latest time of any record. Kafka's producers choose the times, so it need not be that of the last record.
+    pub latest_millis: i64,
+}
+
+impl Mark {
+    /// The mark after another record.
+    pub fn after(earlier: Option<Self>, last: Stamp) -> Self {
+        Self { last, latest_millis: earlier.map_or(last.millis, |mark| mark.latest_millis.max(last.millis)) }
+    }
 }
 
 /// What makes records come out the same when they are read again.
@@ -156,7 +190,7 @@ pub type Found = BTreeMap<(u64, u32), Option<CustomerId>>;
 pub struct Loss {
     /// When that was noticed.
     pub at: Timestamp,
-    /// How many offsets were skipped.
+    /// How many offsets were skipped; 0 if the topic was recreated, since the number is unknown then.
     pub records: u64,
 }
 

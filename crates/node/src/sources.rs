@@ -10,6 +10,7 @@
 pub(crate) mod batch;
 mod means;
 mod reader;
+mod recreation;
 mod seen;
 mod topics;
 mod webhook;

@@ -5,7 +5,8 @@
 use std::ops::Range;
 
 use baton_model::ids::Epoch;
-use baton_model::source::Payload;
+use baton_model::source::{Payload, Stamp};
+use baton_model::text_id::SourceId;
 use futures::future::BoxFuture;
 
 /// The most records of one fetch: as many events as one call to a shard takes.
@@ -22,6 +23,10 @@ pub trait Broker: Send + Sync {
     /// The offsets that a partition has: from its oldest record to the one that comes next.
     fn extent(&self, topic: &str, partition: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>>;
 
+    /// A record at or after an offset within the extent, if there is one. It is the first such record if `from` is the start of the
+    /// extent, and elsewhere if the broker can tell without consuming anything.
+    fn sample(&self, topic: &str, partition: u32, from: u64) -> BoxFuture<'_, Result<Option<Stamp>, BrokerError>>;
+
     /// Begins to read.
     fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>>;
 }
@@ -29,16 +34,27 @@ pub trait Broker: Send + Sync {
 /// What is to be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reading {
-    /// Who reads, as the broker's tools show it: letters, digits, `-` and `_`. Of one name there is one reader at a time.
-    pub reader: String,
-    /// No reader of this name had a greater one before.
+    /// The last eight characters of the cluster's id.
+    pub cluster: String,
+    /// The source that reads. It has one reader of a partition at a time.
+    pub source: SourceId,
+    /// No reader of this source in this cluster had a greater one before.
     pub epoch: Epoch,
+    /// The cluster was restored from a backup, so the broker may still have a reader of the cluster that it replaces.
+    pub is_restored: bool,
     /// The topic.
     pub topic: String,
     /// Its partition.
     pub partition: u32,
     /// The first offset.
     pub from: u64,
+}
+
+impl Reading {
+    /// The reader as the broker's tools show it: letters, digits, `-` and `_`.
+    pub fn reader(&self) -> String {
+        format!("baton-{}-{}", self.cluster, self.source)
+    }
 }
 
 /// A partition that is being read.
@@ -57,6 +73,8 @@ pub struct Fetched {
     pub records: Vec<Payload>,
     /// There is no other record before this offset.
     pub next: u64,
+    /// The client has reconnected by itself since the last records, possibly to a recreated topic.
+    pub has_reconnected: bool,
 }
 
 /// What went wrong, for operators. It has no secret and nothing of a record.

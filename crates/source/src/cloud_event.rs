@@ -5,6 +5,7 @@ use baton_model::source::Payload;
 use baton_model::value::{Fields, Value};
 
 use crate::body::{self, Body};
+use crate::line::{NOT_UTF8, is_damaged};
 
 const STRUCTURED: &str = "application/cloudevents";
 
@@ -103,5 +104,9 @@ fn checked(fields: Fields) -> Result<Body, String> {
         return Err(format!("`specversion` is `{version}`: send 1.0"));
     }
     // A URI has no space.
-    Ok(Body { name: format!("{source} {id}"), value: Value::Map(fields) })
+    let name = format!("{source} {id}");
+    if is_damaged(&name) {
+        return Err(format!("`source` and `id` are `{name}`, {NOT_UTF8}"));
+    }
+    Ok(Body { name, value: Value::Map(fields) })
 }

@@ -172,6 +172,7 @@ impl Desk {
                 .collect(),
             name,
             id: document.id.as_ref().and_then(|id| self.formula(&at("id"), id, &[])),
+            id_is_of_item: document.id.as_deref().is_some_and(reads_item),
             timestamp: timestamp
                 .and_then(|time| self.formula(&at("timestamp"), time, &[Kind::Instant, Kind::Text, Kind::Number])),
             historical: document.historical,
@@ -255,6 +256,12 @@ impl Desk {
         }
         Some(formula)
     }
+}
+
+/// Whether a valid expression needs the variable `item`.
+fn reads_item(source: &str) -> bool {
+    let others: Vec<&str> = variables(DEPTH_MAX).iter().copied().filter(|name| *name != "item").collect();
+    Formula::compile(source, &others).is_err()
 }
 
 /// The name of a header that an expression asks for in vain.

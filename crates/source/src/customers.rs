@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::address::Address;
+use baton_model::address::{Address, AddressKind};
 use baton_model::text_id::CustomerId;
+use jiff::Timestamp;
 
 use crate::line::Draft;
 
@@ -32,11 +33,22 @@ impl Draft {
 /// Who has the addresses that some drafts ask for: as the index said, and as the drafts before have stated since. So a draft finds the
 /// same customer whether those came with it or earlier.
 #[derive(Debug, Default)]
-pub struct Customers(BTreeMap<Address, BTreeSet<CustomerId>>);
+pub struct Customers {
+    holders: BTreeMap<Address, BTreeSet<CustomerId>>,
+    /// Each customer's address of a kind, and when a draft stated it.
+    held: BTreeMap<(CustomerId, AddressKind), (Option<Address>, Timestamp)>,
+}
 
 impl FromIterator<(Address, Vec<CustomerId>)> for Customers {
     fn from_iter<I: IntoIterator<Item = (Address, Vec<CustomerId>)>>(found: I) -> Self {
-        Self(found.into_iter().map(|(address, holders)| (address, holders.into_iter().collect())).collect())
+        let mut customers = Self::default();
+        for (address, holders) in found {
+            let held =
+                |holder: &CustomerId| ((holder.clone(), address.kind()), (Some(address.clone()), Timestamp::MIN));
+            customers.held.extend(holders.iter().map(held));
+            customers.holders.insert(address, holders.into_iter().collect());
+        }
+        customers
     }
 }
 
@@ -48,7 +60,7 @@ impl Customers {
                 Way::Id(id) => return Ok(id.clone()),
                 Way::Address(address) => address,
             };
-            let holders: Vec<&CustomerId> = self.0.get(address).into_iter().flatten().take(NAMED_MAX).collect();
+            let holders: Vec<&CustomerId> = self.holders.get(address).into_iter().flatten().take(NAMED_MAX).collect();
             match holders[..] {
                 [] => {}
                 [one] => return Ok(one.clone()),
@@ -66,10 +78,19 @@ impl Customers {
         Err(format!("{}.customer: nobody has {addresses}", draft.origin))
     }
 
-    /// A draft is that customer's: from here on they have the addresses that it states.
+    /// A draft is that customer's: the addresses that it states replace theirs, unless an earlier draft has a later time.
     pub fn note(&mut self, customer: &CustomerId, draft: &Draft) {
-        for address in Address::all_in(&draft.event.traits) {
-            if let Some(holders) = self.0.get_mut(&address) {
+        let (traits, at) = (&draft.event.traits, draft.event.timestamp.unwrap_or(Timestamp::MAX));
+        for kind in AddressKind::ALL.into_iter().filter(|kind| traits.contains_key(kind.name())) {
+            let (held, since) = self.held.entry((customer.clone(), kind)).or_insert((None, Timestamp::MIN));
+            if at < *since {
+                continue;
+            }
+            if let Some(holders) = held.as_ref().and_then(|old| self.holders.get_mut(old)) {
+                holders.remove(customer);
+            }
+            (*held, *since) = (Address::in_traits(kind, traits), at);
+            if let Some(holders) = held.as_ref().and_then(|new| self.holders.get_mut(new)) {
                 holders.insert(customer.clone());
             }
         }

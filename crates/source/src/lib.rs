@@ -17,6 +17,7 @@ mod customers;
 mod document;
 mod line;
 mod mapping;
+mod opt_outs;
 mod shape;
 mod signature;
 mod source;
@@ -26,6 +27,7 @@ pub use customers::{Customers, Way};
 pub use document::{SchemeDocument, SourceDocument};
 pub use line::{Draft, Gap, instant};
 pub use mapping::{ItemPlace, Left, Mapped, Unreadable};
+pub use opt_outs::renew_opt_outs;
 pub use signature::{Ed25519Document, Scheme, SignatureError, Signed, header_name};
 pub use source::{BrokerKind, Origin, Signature, Source, Start, Topic};
 

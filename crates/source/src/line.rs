@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use baton_model::address::{Address, AddressKind};
 use baton_model::event::{Event, EventKind};
+use baton_model::format::Format;
 use baton_model::text_id::{CustomerId, EventName, MessageId};
 use baton_model::time::to_millis;
 use baton_model::value::{Fields, Value};
@@ -16,6 +17,9 @@ use crate::customers::Way;
 use crate::mapping::ItemPlace;
 use crate::shape::Shape;
 
+/// Why a text that [`is_damaged`] is no id.
+pub(crate) const NOT_UTF8: &str = "which has characters that were not UTF-8: send it in UTF-8";
+
 /// A compiled line.
 #[derive(Debug, Clone)]
 pub(crate) struct Line {
@@ -24,6 +28,8 @@ pub(crate) struct Line {
     /// Without one it is an `identify`.
     pub name: Option<Name>,
     pub id: Option<Formula>,
+    /// `id` reads `item`. Otherwise it names something around the item, and only the position tells items apart.
+    pub id_is_of_item: bool,
     pub timestamp: Option<Formula>,
     pub historical: bool,
     pub traits: Option<Shape>,
@@ -55,6 +61,8 @@ pub struct Draft {
     pub ways: Vec<Way>,
     /// The event.
     pub event: Event,
+    /// The sender gave the item an id, so its message id is more than a hash of the request.
+    pub has_id: bool,
     /// The fields that have no value.
     pub gaps: Vec<Gap>,
 }
@@ -78,8 +86,10 @@ impl Gap {
 
 /// An item that a line takes.
 pub(crate) struct Subject<'a> {
-    /// Source, line and place, with which the message id begins.
+    /// Source and line, with which the message id begins.
     pub id_prefix: String,
+    /// The format that all nodes know.
+    pub format: Format,
     /// What stands for the `id` where there is none.
     pub name: &'a str,
     /// What stands for the `timestamp`.
@@ -120,8 +130,8 @@ impl Line {
     pub(crate) fn draft(&self, subject: Subject<'_>, budget: &mut Budget) -> Result<Draft, String> {
         let mut drafting = Drafting { values: subject.values, budget, gaps: Vec::new() };
         match self.ways(&mut drafting).and_then(|ways| Ok((ways, self.event(&subject, &mut drafting)?))) {
-            Ok((ways, event)) => {
-                Ok(Draft { origin: subject.origin, place: subject.place, ways, event, gaps: drafting.gaps })
+            Ok((ways, (event, has_id))) => {
+                Ok(Draft { origin: subject.origin, place: subject.place, ways, event, has_id, gaps: drafting.gaps })
             }
             Err((field, reason)) => Err(format!("{}.{field}: {reason}", subject.origin)),
         }
@@ -131,6 +141,9 @@ impl Line {
         let mut ways = Vec::new();
         for WayFormula { address, value: formula } in &self.customer {
             let Some(value) = drafting.value("customer", formula) else { continue };
+            if let Some(damaged) = value.as_str().filter(|text| is_damaged(text)) {
+                return Err(("customer".to_owned(), format!("{} is `{damaged}`, {NOT_UTF8}", formula.source())));
+            }
             let way = match (address, text(&value)) {
                 (Some(kind), _) => Address::of_value(*kind, &value).map(Way::Address),
                 (None, Some(id)) if !id.is_empty() => {
@@ -153,10 +166,18 @@ impl Line {
         if ways.is_empty() { Err(("customer".to_owned(), reasons)) } else { Ok(ways) }
     }
 
-    fn event<'a>(&'a self, subject: &Subject<'_>, drafting: &mut Drafting<'a>) -> Result<Event, Fault> {
+    /// The event, and whether the item has an `id`.
+    fn event<'a>(&'a self, subject: &Subject<'_>, drafting: &mut Drafting<'a>) -> Result<(Event, bool), Fault> {
         let (kind, name) = self.name(drafting).map_err(|reason| ("event".to_owned(), reason))?;
         let id = self.id.as_ref().and_then(|id| drafting.value("id", id));
         let id = id.map(|id| text(&id).unwrap_or_else(|| id.to_string())).filter(|id| !id.is_empty());
+        let (message_id, former_message_id) = match id.as_deref() {
+            Some(id) if is_damaged(id) => {
+                drafting.gaps.push(Gap::of("id", &NoValue::Unfit(format!("is `{id}`, {NOT_UTF8}"))));
+                self.message_ids(subject, None)
+            }
+            id => self.message_ids(subject, id),
+        };
         let said = self.timestamp.as_ref().and_then(|timestamp| drafting.value("timestamp", timestamp));
         let said = said.and_then(|said| {
             let unfit = || {
@@ -169,8 +190,8 @@ impl Line {
             shape.as_ref().map_or_else(|| Ok(Fields::new()), |shape| shape.object(field, drafting))
         };
         let event = Event {
-            message_id: message_id(&subject.id_prefix, id.as_deref().unwrap_or(subject.name)),
-            former_message_id: None,
+            message_id,
+            former_message_id,
             kind,
             name,
             client_timestamp: timestamp.map(|timestamp| timestamp.to_string()),
@@ -186,7 +207,18 @@ impl Line {
             let reason = format!("the event takes {bytes} bytes, and may have {max}: name the fields that rules read");
             return Err(("properties".to_owned(), reason));
         }
-        Ok(event)
+        Ok((event, id.is_some_and(|id| !is_damaged(&id))))
+    }
+
+    /// The message id, and the one that the item has under the other format, so that a retry across an upgrade is a duplicate. Before
+    /// format 8 every message id has the item's position.
+    fn message_ids(&self, subject: &Subject<'_>, id: Option<&str>) -> (MessageId, Option<MessageId>) {
+        let at = |position: &str| message_id(&format!("{}{position}/", subject.id_prefix), id.unwrap_or(subject.name));
+        let positioned = at(&subject.place.path());
+        match id.filter(|_| self.id_is_of_item).map(|_| at("")).filter(|anywhere| *anywhere != positioned) {
+            Some(anywhere) if subject.format >= Format::SOURCE_IDENTITIES => (anywhere, Some(positioned)),
+            anywhere => (positioned, anywhere),
+        }
     }
 
     fn name<'a>(&'a self, drafting: &mut Drafting<'a>) -> Result<(EventKind, EventName), String> {
@@ -202,6 +234,11 @@ impl Line {
         let name = text(&name).ok_or_else(|| format!("{} is {}, and no text", formula.source(), name.kind()))?;
         Ok((EventKind::Track, EventName::new(&name).map_err(|error| error.to_string())?))
     }
+}
+
+/// Whether bytes of a form, a Kafka key or a Kafka header were replaced when it was decoded. Different ids would then be equal.
+pub(crate) fn is_damaged(text: &str) -> bool {
+    text.contains(char::REPLACEMENT_CHARACTER)
 }
 
 /// A text or a whole number as an id or a name: without the spaces around it, also those that have no width.

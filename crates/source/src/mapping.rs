@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use baton_model::format::Format;
 use baton_model::source::{LeftoverKind, Payload};
 use baton_model::value::Value;
 use baton_rules::{Budget, Formula, NoValue};
@@ -62,11 +63,11 @@ pub struct Left {
 pub struct Unreadable(pub String);
 
 impl Source {
-    /// What a payload becomes.
-    pub fn map(&self, payload: &Payload) -> Result<Mapped, Unreadable> {
+    /// What a payload becomes in a cluster of that format.
+    pub fn map(&self, payload: &Payload, format: Format) -> Result<Mapped, Unreadable> {
         let (headers, key) = headers_and_key(payload);
         let mut walk =
-            Walk { source: self, payload, budget: Budget::new(STEPS_MAX), items: 0, mapped: Mapped::default() };
+            Walk { source: self, payload, format, budget: Budget::new(STEPS_MAX), items: 0, mapped: Mapped::default() };
         for (in_batch, body) in self.bodies(payload).map_err(Unreadable)? {
             let mut place = ItemPlace { in_batch, items: Vec::new() };
             match body {
@@ -129,7 +130,7 @@ pub struct ItemPlace {
 
 impl ItemPlace {
     /// `0.2`
-    fn path(&self) -> String {
+    pub(crate) fn path(&self) -> String {
         self.items.iter().map(usize::to_string).collect::<Vec<_>>().join(".")
     }
 
@@ -145,6 +146,7 @@ impl ItemPlace {
 struct Walk<'a> {
     source: &'a Source,
     payload: &'a Payload,
+    format: Format,
     budget: Budget,
     items: usize,
     mapped: Mapped,
@@ -187,7 +189,8 @@ impl Walk<'_> {
                 }
             }
             let subject = Subject {
-                id_prefix: format!("{}/{number}/{}/", source.id, place.path()),
+                id_prefix: format!("{}/{number}/", source.id),
+                format: self.format,
                 name,
                 place: place.clone(),
                 at: payload.at,
@@ -195,7 +198,8 @@ impl Walk<'_> {
                 values,
             };
             match line.draft(subject, &mut self.budget) {
-                Ok(draft) => {
+                Ok(mut draft) => {
+                    draft.has_id |= source.format == BodyFormat::CloudEvents;
                     self.mapped.weight += draft.event.weight();
                     self.mapped.drafts.push(draft);
                 }

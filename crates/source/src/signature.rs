@@ -238,20 +238,28 @@ impl Scheme {
     /// What tells a request from every other one and stays when it is sent again: the hash of its body, and of the headers that its sender
     /// vouches for. Those are the signed ones, and `Idempotency-Key` for a sender with a key.
     pub fn name_of(scheme: Option<&Self>, request: Signed<'_>) -> String {
-        let signed = scheme.into_iter().flat_map(|scheme| &scheme.over).filter_map(|piece| match piece {
-            Piece::Header(name) => Some(name.as_str()),
-            _ => None,
-        });
         let mut hash = digest::Context::new(&digest::SHA256);
-        for text in
-            signed.chain(scheme.is_none().then_some("idempotency-key")).filter_map(|name| request.headers.get(name))
-        {
+        for text in Self::vouched_headers(scheme).filter_map(|name| request.headers.get(name)) {
             hash.update(text.as_bytes());
             hash.update(b"\n");
         }
         hash.update(request.body);
         let first = hash.finish().as_ref().iter().take(16).fold(0_u128, |number, byte| number << 8 | u128::from(*byte));
         format!("{first:032x}")
+    }
+
+    /// Whether one of those headers is an id that the sender gives each request, such as `webhook-id`.
+    pub fn has_request_id(scheme: Option<&Self>, headers: &BTreeMap<String, String>) -> bool {
+        const IDS: [&str; 3] = ["idempotency-key", "webhook-id", "svix-id"];
+        Self::vouched_headers(scheme).any(|name| IDS.contains(&name) && headers.contains_key(name))
+    }
+
+    fn vouched_headers(scheme: Option<&Self>) -> impl Iterator<Item = &str> {
+        let signed = scheme.into_iter().flat_map(|scheme| &scheme.over).filter_map(|piece| match piece {
+            Piece::Header(name) => Some(name.as_str()),
+            _ => None,
+        });
+        signed.chain(scheme.is_none().then_some("idempotency-key"))
     }
 
     /// The timestamp as it is signed, and what it says.

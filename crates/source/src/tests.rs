@@ -5,6 +5,7 @@ mod customers;
 mod faults;
 mod mapping;
 
+use baton_model::format::Format;
 use baton_model::source::Payload;
 use serde_json::{Value, json};
 
@@ -27,7 +28,7 @@ fn payload(body: impl Into<Vec<u8>>, headers: &[(&str, &str)]) -> Payload {
 
 /// What a source with that one line makes of a body.
 fn by_line(line: &Value, body: &Value) -> Mapped {
-    compile(json!({"events": [line]})).unwrap().map(&payload(body.to_string(), &[])).unwrap()
+    compile(json!({"events": [line]})).unwrap().map(&payload(body.to_string(), &[]), Format::NEWEST).unwrap()
 }
 
 fn properties(draft: &Draft) -> Value {

@@ -1,7 +1,7 @@
 //! What only NATS has.
 
 use async_nats::jetstream::stream::{self, RetentionPolicy};
-use tests::broker::PASSWORD;
+use tests::broker::{PASSWORD, Server};
 use tests::waiting::eventually;
 
 use super::{Kind, Shop, of_ada, start_broker};
@@ -38,4 +38,47 @@ pub(crate) async fn a_wrong_login_is_told() -> Result<String, Skipped> {
     let problem = shop.until("it fails", |status| !status.problems.is_empty()).await.problems.remove(0);
     assert!(problem.contains("authorization") && !problem.contains("an0ther"), "{problem}");
     Ok(problem)
+}
+
+/// A restored cluster takes the work queue over, but not from a cluster that still reads it.
+pub(crate) async fn a_work_queue_is_read_on_after_a_restore() -> Result<String, Skipped> {
+    let queue = stream::Config { retention: RetentionPolicy::WorkQueue, ..stream::Config::default() };
+    let server = start_broker(Kind::Nats, queue).await?;
+    let (shop, folder) = (Shop::start(1, &server.connection()).await, tempfile::tempdir().unwrap());
+    server.produce(of_ada(0..3)).await;
+    shop.reads(&server, "").await;
+    shop.until("all is read", |status| status.events == 3).await;
+    let backup = folder.path().join("backup");
+    shop.operator.does(&format!("backup {}", backup.display())).await;
+    let restored = Shop::start(1, &server.connection()).await;
+    restored.operator.does(&format!("restore --by tests {}", backup.display())).await;
+    restored.until("it is refused", |status| status.problems.iter().any(|problem| problem.contains("workqueue"))).await;
+    drop(shop);
+    server.produce(of_ada(3..6)).await;
+    restored.until("the rest is read", |status| status.events == 6).await;
+    assert!(restored.orders("ada").await.into_iter().eq(0..6));
+    Ok("the abandoned consumer is replaced".to_owned())
+}
+
+pub(crate) async fn a_limit_on_pending_messages_is_followed() -> Result<String, Skipped> {
+    let server = Server::start_nats("jetstream { limits { max_ack_pending: 5, max_request_batch: 20 } }")
+        .await
+        .map_err(Skipped)?;
+    let shop = Shop::start(1, &server.connection()).await;
+    server.produce(of_ada(0..100)).await;
+    shop.reads(&server, "").await;
+    shop.until("all is read", |status| status.events == 100).await;
+    Ok("100 messages, 5 at a time".to_owned())
+}
+
+pub(crate) async fn a_header_that_is_not_utf8_is_reported() -> Result<String, Skipped> {
+    let server = start_broker(Kind::Nats, stream::Config::default()).await?;
+    let shop = Shop::start(1, &server.connection()).await;
+    server.produce_with_header(b"ce-subject: Zo\xeb").await;
+    server.produce(of_ada(0..1)).await;
+    shop.reads(&server, "").await;
+    shop.until("it fails", |status| status.problems.iter().any(|problem| problem.contains("not UTF-8"))).await;
+    server.jetstream().await.get_stream("orders").await.unwrap().delete_message(1).await.unwrap();
+    shop.until("the rest is read", |status| status.events == 1).await;
+    Ok("reading continues once the message is deleted".to_owned())
 }

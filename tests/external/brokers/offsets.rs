@@ -37,6 +37,32 @@ pub(crate) async fn lost_records_are_told(kind: Kind) -> Result<String, Skipped>
     Ok(format!("{lost} records"))
 }
 
+/// The new topic has passed the stored offset before Baton sees it. It is on another server, since the Kafka broker of the tests cannot
+/// delete a topic.
+pub(crate) async fn a_recreated_topic_is_read_from_its_beginning(kind: Kind) -> Result<String, Skipped> {
+    let old = start_broker(kind, stream::Config::default()).await?;
+    let (shop, folder) = (Shop::start(1, &old.connection()).await, tempfile::tempdir().unwrap());
+    old.produce(of_ada(0..5)).await;
+    shop.reads(&old, "").await;
+    shop.until("all is read", |status| status.events == 5).await;
+    let backup = folder.path().join("backup");
+    shop.operator.does(&format!("backup {}", backup.display())).await;
+    drop(shop);
+
+    let new = start_broker(kind, stream::Config::default()).await?;
+    old.produce(of_ada(5..13)).await;
+    new.produce(of_ada(5..13)).await;
+    for (server, is_recreated) in [(old, false), (new, true)] {
+        let shop = Shop::start(1, &server.connection()).await;
+        shop.operator.does(&format!("restore --by tests {}", backup.display())).await;
+        shop.until("the rest is read", |status| status.events == 13).await;
+        assert!(shop.orders("ada").await.into_iter().eq(0..13));
+        let health = shop.operator.tries("cluster health").await.unwrap_or_else(|said| said);
+        assert_eq!(health.contains("the topic was recreated"), is_recreated, "{health}");
+    }
+    Ok("no record is skipped".to_owned())
+}
+
 pub(crate) async fn a_restore_reads_on() -> Result<String, Skipped> {
     let server = start_broker(Kind::Kafka, stream::Config::default()).await?;
     let (shop, folder) = (Shop::start(1, &server.connection()).await, tempfile::tempdir().unwrap());

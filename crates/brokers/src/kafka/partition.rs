@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use baton_model::source::Payload;
+use baton_model::source::{Payload, Stamp};
 use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, Fetched, Partition, Reading};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -16,7 +16,7 @@ use rdkafka::{ClientConfig, Message as _, Offset, TopicPartitionList};
 use tokio::sync::mpsc;
 
 use super::client::Client;
-use crate::connection::FETCH_WAIT;
+use crate::connection::{ANSWER_MAX, FETCH_WAIT};
 
 struct KafkaPartition(mpsc::Receiver<Result<Fetched, BrokerError>>);
 
@@ -47,14 +47,32 @@ impl Partition for KafkaPartition {
     }
 }
 
-fn read(client: &Client, reading: &Reading, sender: &mpsc::Sender<Result<Fetched, BrokerError>>) -> KafkaResult<()> {
+/// The first record at or after an offset. The client must report the end of the partition.
+pub(super) fn first(client: &Client, topic: &str, partition: u32, from: u64) -> KafkaResult<Option<Stamp>> {
+    assign(client, topic, partition, from)?;
+    for _ in 0..ANSWER_MAX.as_millis() / FETCH_WAIT.as_millis() {
+        match client.consumer.poll(FETCH_WAIT) {
+            Some(Ok(message)) => return Ok(Some(record(&message).stamp())),
+            Some(Err(KafkaError::PartitionEOF(_))) => return Ok(None),
+            Some(Err(error)) if !is_transient(&error) => return Err(error),
+            Some(Err(_)) | None => {}
+        }
+    }
+    Err(KafkaError::MessageConsumption(RDKafkaErrorCode::OperationTimedOut))
+}
+
+fn assign(client: &Client, topic: &str, partition: u32, from: u64) -> KafkaResult<()> {
     let mut assigned = TopicPartitionList::new();
-    let from = Offset::Offset(reading.from.cast_signed());
-    assigned.add_partition_offset(&reading.topic, reading.partition.cast_signed(), from)?;
-    client.consumer.assign(&assigned)?;
-    let mut next = reading.from;
+    assigned.add_partition_offset(topic, partition.cast_signed(), Offset::Offset(from.cast_signed()))?;
+    client.consumer.assign(&assigned)
+}
+
+fn read(client: &Client, reading: &Reading, sender: &mpsc::Sender<Result<Fetched, BrokerError>>) -> KafkaResult<()> {
+    assign(client, &reading.topic, reading.partition, reading.from)?;
+    let (mut next, mut was_interrupted) = (reading.from, false);
     loop {
-        let records = fetch(client)?;
+        let records = fetch(client, &mut was_interrupted)?;
+        let has_reconnected = !records.is_empty() && std::mem::take(&mut was_interrupted);
         // The position is also behind the markers of transactions, and behind those that were aborted.
         let position = || Some(client.consumer.position().ok()?.elements().first()?.offset());
         next = match (records.last(), records.is_empty().then(position).flatten()) {
@@ -62,14 +80,14 @@ fn read(client: &Client, reading: &Reading, sender: &mpsc::Sender<Result<Fetched
             (None, Some(Offset::Offset(position))) => next.max(position.cast_unsigned()),
             (None, _) => next,
         };
-        if sender.blocking_send(Ok(Fetched { records, next })).is_err() {
+        if sender.blocking_send(Ok(Fetched { records, next, has_reconnected })).is_err() {
             return Ok(());
         }
     }
 }
 
 /// The records that are there, or the first that comes within a moment.
-fn fetch(client: &Client) -> KafkaResult<Vec<Payload>> {
+fn fetch(client: &Client, was_interrupted: &mut bool) -> KafkaResult<Vec<Payload>> {
     let (mut records, mut bytes) = (Vec::new(), 0);
     while records.len() < FETCH_RECORDS_MAX && bytes < FETCH_BYTES_MAX {
         match client.consumer.poll(if records.is_empty() { FETCH_WAIT } else { Duration::ZERO }) {
@@ -79,16 +97,19 @@ fn fetch(client: &Client) -> KafkaResult<Vec<Payload>> {
                 bytes += record.body.len() + record.headers.values().map(String::len).sum::<usize>();
                 records.push(record);
             }
-            // librdkafka goes on by itself, with another broker if need be; and nothing is asked of the group.
-            Some(Err(KafkaError::MessageConsumption(
-                RDKafkaErrorCode::BrokerTransportFailure
-                | RDKafkaErrorCode::Resolve
-                | RDKafkaErrorCode::GroupAuthorizationFailed,
-            ))) => {}
+            Some(Err(error)) if is_transient(&error) => {
+                *was_interrupted |= error.rdkafka_error_code() != Some(RDKafkaErrorCode::GroupAuthorizationFailed);
+            }
             Some(Err(error)) => return Err(error),
         }
     }
     Ok(records)
+}
+
+/// librdkafka continues by itself, with another broker if need be; and nothing is asked of the group.
+fn is_transient(error: &KafkaError) -> bool {
+    use RDKafkaErrorCode::{BrokerTransportFailure, GroupAuthorizationFailed, Resolve};
+    matches!(error, KafkaError::MessageConsumption(BrokerTransportFailure | Resolve | GroupAuthorizationFailed))
 }
 
 fn record(message: &BorrowedMessage<'_>) -> Payload {

@@ -1,7 +1,9 @@
 //! The messages of one consumer, each acknowledged once it is not needed again.
 
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering;
 
+use async_nats::Client;
 use async_nats::jetstream::Message;
 use async_nats::jetstream::consumer::pull;
 use async_nats::jetstream::message::Acker;
@@ -25,16 +27,30 @@ pub(super) struct NatsPartition {
     /// How many were delivered. The server counts, too: where it has more, one was lost on its way.
     delivered: u64,
     unacknowledged: VecDeque<(u64, Acker)>,
+    /// The server delivers nothing while so many are unacknowledged.
+    window: usize,
+    client: Client,
+    /// How often the client had connected when the reading began.
+    connects: u64,
 }
 
 impl NatsPartition {
-    pub(super) fn new(stream: Stream, messages: pull::Stream, from: u64) -> Self {
-        Self { stream, messages, next: from, delivered: 0, unacknowledged: VecDeque::new() }
+    pub(super) fn new(client: Client, stream: Stream, messages: pull::Stream, from: u64, window: usize) -> Self {
+        let connects = client.statistics().connects.load(Ordering::Relaxed);
+        Self { stream, messages, next: from, delivered: 0, unacknowledged: VecDeque::new(), window, client, connects }
     }
 
     async fn fetch_some(&mut self) -> Result<Fetched, BrokerError> {
         let (mut records, mut bytes, expected) = (Vec::new(), 0, self.next);
-        let mut coming = timeout(FETCH_WAIT, self.messages.next()).await.ok();
+        // The client drops its connection when it cannot parse a message, and tells no reader.
+        if self.client.statistics().connects.load(Ordering::Relaxed) != self.connects {
+            return Err(BrokerError(format!(
+                "the connection was lost; if that repeats, delete the message from sequence {expected} on whose headers are not UTF-8"
+            )));
+        }
+        // An empty fetch makes the reader acknowledge what it has.
+        let is_full = self.unacknowledged.len() >= self.window;
+        let mut coming = if is_full { None } else { timeout(FETCH_WAIT, self.messages.next()).await.ok() };
         while let Some(message) = coming.take() {
             let message = message.ok_or_else(|| BrokerError("the consumer has ended".to_owned()))?;
             if let Some(record) = self.take(message.map_err(|error| failed("no message comes", error))?)? {
@@ -53,7 +69,8 @@ impl NatsPartition {
                 return Err(BrokerError("messages are gone that were not read".to_owned()));
             }
         }
-        Ok(Fetched { records, next: self.next })
+
+        Ok(Fetched { records, next: self.next, has_reconnected: false })
     }
 
     /// The record of a message; `None` for one of a work queue that was taken before and not acknowledged.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use baton_journey::definitions::Definitions;
 use baton_journey::nearest::{nearest, one_of};
+use baton_model::format::Format;
 use baton_model::source::{Found, Leftover, Payload, Progress, SourceCounts};
 use baton_model::text_id::SourceId;
 use baton_ports::gateway::{
@@ -64,7 +65,8 @@ impl Sources for Gateway {
             });
             let name = Scheme::name_of(None, Signed { url: "", headers: &payload.headers, body: &payload.body });
             let (id, mut waiting) = (source.id.clone(), VecDeque::from([Payload { name, ..payload }]));
-            let batch = spawn_blocking(move || Batch::map(&source, &mut waiting, u64::MAX)).await;
+            let format = self.source_format();
+            let batch = spawn_blocking(move || Batch::map(&source, &mut waiting, u64::MAX, format)).await;
             let mut batch = batch.map_err(|error| AskError::Internal { detail: error.to_string() })?;
             batch.address(book, &mut Found::new()).await.map_err(|reason| AskError::NotYet { reason })?;
             let event = |Addressed { gaps, event, .. }| {
@@ -81,6 +83,11 @@ impl Sources for Gateway {
 }
 
 impl Gateway {
+    /// The format that decides how events of sources are identified and offsets are stored.
+    pub(crate) fn source_format(&self) -> Format {
+        self.system.topology().format().unwrap_or(Format::OLDEST)
+    }
+
     fn source_view(&self, source: &Source, kept: Vec<Kept>, with_leftovers: bool) -> SourceView {
         let seen = self.sources_seen.with(&source.id, |seen| seen.clone());
         let here = self.source_means.lacks(source).or_else(|| seen.signature_problem(self.clock.wall_now()));

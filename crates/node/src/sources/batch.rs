@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use baton_model::address::Address;
 use baton_model::event::EventWarning;
+use baton_model::format::Format;
 use baton_model::printable::one_line;
-use baton_model::source::{Found, Leftover, LeftoverKind, Payload, SourceCounts};
+use baton_model::source::{Found, Leftover, LeftoverKind, Mark, Payload, SourceCounts};
 use baton_ports::gateway::{AddressBook, EventAnswer, IngestEvent};
-use baton_source::{Customers, Draft, Gap, ItemPlace, Left, Source, Unreadable};
+use baton_source::{Customers, Draft, Gap, ItemPlace, Left, Source, Unreadable, renew_opt_outs};
 use jiff::Timestamp;
+use ring::rand::{SystemRandom, generate};
 use tokio::time::{Instant, sleep};
 
 use super::Sources;
@@ -48,13 +50,14 @@ pub(crate) struct Addressed {
     payload: usize,
     origin: String,
     place: ItemPlace,
+    has_id: bool,
     pub(crate) gaps: Vec<Gap>,
     pub(crate) event: IngestEvent,
 }
 
 impl Batch {
     /// Maps as many of the first payloads as make a batch, and none from the offset `until` on.
-    pub(crate) fn map(source: &Arc<Source>, waiting: &mut VecDeque<Payload>, until: u64) -> Self {
+    pub(crate) fn map(source: &Arc<Source>, waiting: &mut VecDeque<Payload>, until: u64, format: Format) -> Self {
         let mut batch = Self {
             source: Arc::clone(source),
             payloads: Vec::new(),
@@ -70,7 +73,7 @@ impl Batch {
             && let Some(payload) = waiting.pop_front_if(|payload| payload.offset < until)
         {
             let place = batch.payloads.len();
-            match source.map(&payload) {
+            match source.map(&payload, format) {
                 Ok(mapped) => {
                     batch.drafts.extend((0..).zip(mapped.drafts).map(|(number, draft)| (place, number, draft)));
                     batch.left.extend(mapped.left.into_iter().map(|left| (place, left)));
@@ -89,6 +92,11 @@ impl Batch {
     /// The offset behind its last payload.
     pub(crate) fn end(&self) -> u64 {
         self.payloads.last().map_or(0, |last| last.offset + 1)
+    }
+
+    /// The mark of a partition after these records.
+    pub(super) fn mark(&self, earlier: Option<Mark>) -> Option<Mark> {
+        self.payloads.iter().fold(earlier, |mark, record| Some(Mark::after(mark, record.stamp())))
     }
 
     /// Gives each draft its customer. Whom `found` has is not looked up again, and who is looked up is added to it.
@@ -114,11 +122,12 @@ impl Batch {
             match whose {
                 Ok(customer) => {
                     customers.note(&customer, &draft);
-                    let Draft { origin, place, event, gaps, .. } = draft;
+                    let Draft { origin, place, event, has_id, gaps, .. } = draft;
                     self.events.push(Addressed {
                         payload,
                         origin,
                         place,
+                        has_id,
                         gaps,
                         event: IngestEvent { customer, event },
                     });
@@ -127,6 +136,14 @@ impl Batch {
             }
         }
         Ok(())
+    }
+
+    /// Makes sure that opt-outs without an id are applied, even if an equal request came before.
+    pub(super) fn renew_opt_outs(&mut self) {
+        let nonce = generate(&SystemRandom::new()).expect("the system has random numbers once it runs").expose();
+        let events =
+            self.events.iter_mut().map(|Addressed { event, has_id, .. }| (&event.customer, &mut event.event, *has_id));
+        renew_opt_outs(events, u64::from_be_bytes(nonce));
     }
 
     /// Sends the events for some seconds. The error says what those wait for that are left.

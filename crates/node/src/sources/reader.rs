@@ -10,8 +10,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, Epoch};
-use baton_model::source::{Found, Leftover, Loss, PartitionId, Payload, Pin, Progress, SourceCounts};
+use baton_model::source::{Found, Leftover, Loss, Mark, PartitionId, Payload, Pin, Progress, SourceCounts, Stamp};
 use baton_ports::broker::{Partition, Reading};
 use baton_ports::record_store::Records;
 use baton_source::{Origin, Source, Start};
@@ -19,6 +20,7 @@ use baton_storage::records;
 use tokio::time::{Instant, sleep};
 
 use super::batch::Batch;
+use super::recreation::is_recreated;
 use super::seen::SeenOfPartition;
 use super::topics::TopicReading;
 use crate::gateway::{Gateway, read_shard};
@@ -67,6 +69,9 @@ impl Reader {
         let (mut open, opened) = (self.open().await?, Instant::now());
         loop {
             let fetched = open.partition.fetch().await.map_err(|error| error.0)?;
+            if fetched.has_reconnected && self.is_recreated(&open.rows.progress, &self.extent().await?).await? {
+                return Err("the topic was recreated".to_owned());
+            }
             let (is_idle, mut waiting) = (fetched.records.is_empty(), VecDeque::from(fetched.records));
             while !waiting.is_empty() {
                 waiting = self.take_some(&mut open, waiting).await?;
@@ -84,21 +89,25 @@ impl Reader {
 
     async fn open(&self) -> Result<Open, String> {
         let (TopicReading { broker, topic, .. }, id) = (&self.reading, self.id.clone());
-        let read = move |rows: &dyn Records| Ok((records::progress(rows, &id)?, records::leftovers(rows, &id)?));
-        let (known, leftovers) =
+        let read = move |rows: &dyn Records| {
+            Ok((records::progress(rows, &id)?, records::leftovers(rows, &id)?, records::restored(rows)?.is_some()))
+        };
+        let (known, leftovers, is_restored) =
             read_shard(self.served.shard, &self.served, read).await.map_err(|error| error.to_string())?;
         if let Some(known) = &known {
             self.see(known);
         }
-        let extent = broker.extent(&topic.name, self.id.number).await.map_err(|error| error.0)?;
-        let rows = Rows { progress: self.within(known.clone(), &extent), leftovers };
+        let extent = self.extent().await?;
+        let rows = Rows { progress: self.within(known.clone(), &extent).await?, leftovers };
         if known.as_ref() != Some(&rows.progress) {
             self.write(&rows, false).await?;
         }
         self.seen(|seen| seen.end = Some(extent.end));
         let cluster = self.gateway().cluster.to_string();
         let reading = Reading {
-            reader: format!("baton-{}-{}", &cluster[cluster.len().saturating_sub(8)..], self.id.source),
+            cluster: cluster[cluster.len().saturating_sub(8)..].to_owned(),
+            source: self.id.source.clone(),
+            is_restored,
             epoch: self.epoch,
             topic: topic.name.clone(),
             partition: self.id.number,
@@ -109,29 +118,44 @@ impl Reader {
     }
 
     /// Where to go on in a partition that has these offsets.
-    fn within(&self, known: Option<Progress>, extent: &Range<u64>) -> Progress {
+    async fn within(&self, known: Option<Progress>, extent: &Range<u64>) -> Result<Progress, String> {
         let (source, partition) = (&self.id.source, self.id.number);
-        let Some(mut progress) = known else {
-            let next = if self.start == Start::Earliest { extent.start } else { extent.end };
-            return Progress {
-                partition: self.id.clone(),
-                next,
-                pin: None,
-                counts: SourceCounts::default(),
-                loss: None,
-            };
-        };
-        if progress.next < extent.start {
+        let mut progress = known.unwrap_or_else(|| Progress {
+            partition: self.id.clone(),
+            next: if self.start == Start::Earliest { extent.start } else { extent.end },
+            pin: None,
+            counts: SourceCounts::default(),
+            loss: None,
+            mark: None,
+        });
+        let loss = |records| Some(Loss { at: self.gateway().clock.wall_now(), records });
+        if self.is_recreated(&progress, extent).await? {
+            tracing::error!(%source, partition, "the topic was recreated: the partition is read from its beginning");
+            progress = Progress { next: extent.start, pin: None, mark: None, loss: loss(0), ..progress };
+        } else if progress.next < extent.start {
             let records = extent.start - progress.next;
             tracing::error!(%source, partition, records, "the broker has removed records before they were read");
-            (progress.next, progress.loss) =
-                (extent.start, Some(Loss { at: self.gateway().clock.wall_now(), records }));
-        } else if progress.next > extent.end {
-            let (read, end) = (progress.next, extent.end);
-            tracing::warn!(%source, partition, read, end, "a partition ends before what was read of it: it is read from its beginning");
-            (progress.next, progress.pin) = (extent.start, None);
+            (progress.next, progress.loss) = (extent.start, loss(records));
+        } else if progress.mark.is_none() && progress.next > extent.start && self.writes_marks() {
+            progress.mark = self.sample(progress.next - 1).await?.map(|record| Mark::after(None, record));
         }
-        progress
+        Ok(progress)
+    }
+
+    async fn is_recreated(&self, progress: &Progress, extent: &Range<u64>) -> Result<bool, String> {
+        is_recreated(progress, extent, |from| self.sample(from)).await
+    }
+
+    async fn extent(&self) -> Result<Range<u64>, String> {
+        self.reading.broker.extent(&self.reading.topic.name, self.id.number).await.map_err(|error| error.0)
+    }
+
+    async fn sample(&self, from: u64) -> Result<Option<Stamp>, String> {
+        self.reading.broker.sample(&self.reading.topic.name, self.id.number, from).await.map_err(|error| error.0)
+    }
+
+    fn writes_marks(&self) -> bool {
+        self.gateway().source_format() >= Format::SOURCE_IDENTITIES
     }
 
     /// Takes as many of the first records as make a batch, and gives the others back.
@@ -140,11 +164,13 @@ impl Reader {
         open.rows.move_to(waiting.front().map_or(0, |first| first.offset));
         let pin = open.rows.progress.pin.take();
         let (version, source) = self.source(pin.as_ref().map(|pin| pin.version))?;
-        let until = pin.as_ref().map_or(u64::MAX, |pin| pin.until);
-        let (mut batch, waiting) = sources.aside(move || (Batch::map(&source, &mut waiting, until), waiting)).await?;
+        let (until, format) = (pin.as_ref().map_or(u64::MAX, |pin| pin.until), self.gateway().source_format());
+        let (mut batch, waiting) =
+            sources.aside(move || (Batch::map(&source, &mut waiting, until, format), waiting)).await?;
         let mut pin = pin.unwrap_or(Pin { until: batch.end(), version, found: Found::new() });
         batch.address(&sources.calls, &mut pin.found).await?;
         open.rows.progress.pin = Some(pin);
+        open.rows.progress.mark = batch.mark(open.rows.progress.mark).filter(|_| self.writes_marks());
         self.store(open).await?;
         while let Err(problem) = batch.send(sources).await {
             self.tell(Some(problem));

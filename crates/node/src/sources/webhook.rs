@@ -24,14 +24,18 @@ impl Webhooks for Sources {
             if source.is_paused {
                 return Err(WebhookError::NotYet("the source is paused".to_owned()));
             }
+            let has_id = Scheme::has_request_id(signature(&source).map(|signed| &signed.scheme), &request.headers);
             let payload = Payload { name, headers: request.headers, body: request.body, ..Payload::default() };
-            let mapped = Arc::clone(&source);
-            let map = self.aside(move || Batch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX));
+            let (mapped, format) = (Arc::clone(&source), self.gateway.source_format());
+            let map = self.aside(move || Batch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX, format));
             let mut batch = map.await.map_err(WebhookError::NotYet)?;
             let large = u32::try_from(batch.weight.saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
             let no_room = |_| WebhookError::NotYet("this node holds as many large requests as it can".to_owned());
             let _held = self.held_bytes.try_acquire_many(large).map_err(no_room)?;
             batch.address(&self.calls, &mut Found::new()).await.map_err(WebhookError::NotYet)?;
+            if !has_id {
+                batch.renew_opt_outs();
+            }
             batch.send(self).await.map_err(WebhookError::NotYet)?;
             let receipt = self.note(&source, &batch);
             batch.unreadable.map_or(Ok(receipt), |reason| Err(WebhookError::Unreadable(reason)))

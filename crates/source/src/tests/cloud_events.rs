@@ -1,5 +1,6 @@
 //! The examples of the specification, and what its bindings say.
 
+use baton_model::format::Format;
 use baton_model::source::Payload;
 use serde_json::json;
 
@@ -23,19 +24,19 @@ fn request(text: &str) -> Payload {
 /// Most examples have no subject.
 fn map(payload: &Payload) -> Result<Mapped, Unreadable> {
     let lines = json!([{"customer": ["body.subject", "body.source"]}]);
-    compile(json!({"format": "cloudevents", "events": lines})).unwrap().map(payload)
+    compile(json!({"format": "cloudevents", "events": lines})).unwrap().map(payload, Format::NEWEST)
 }
 
 #[test]
 fn without_lines_the_subject_is_the_customer_and_source_and_id_are_the_message_id() {
     let source = compile(json!({"format": "cloudevents"})).unwrap();
-    let mapped = source.map(&example!("spec-example.json")).unwrap();
+    let mapped = source.map(&example!("spec-example.json"), Format::NEWEST).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0//https://github.com/cloudevents/spec/pull A234-1234-1234"]);
     let draft = &mapped.drafts[0];
     assert_eq!(draft.ways, [Way::Id("123".parse().unwrap())]);
     assert_eq!(draft.event.name.as_str(), "com.github.pull_request.opened");
     assert_eq!(draft.event.timestamp, "2018-04-05T17:31:00Z".parse().ok());
-    let nobody = source.map(&example!("structured-object.json")).unwrap();
+    let nobody = source.map(&example!("structured-object.json"), Format::NEWEST).unwrap();
     assert_eq!(reasons(&nobody), ["events[0].customer: body.subject is missing"]);
 }
 
@@ -93,4 +94,10 @@ fn other_versions_and_formats_say_what_to_send() {
     assert!(map(&request(&old.to_string())).unwrap_err().0.ends_with("send 1.0"));
     let avro = payload("", &[("content-type", "application/cloudevents+avro")]);
     assert!(map(&avro).unwrap_err().0.ends_with("send `application/cloudevents+json`"));
+}
+
+#[test]
+fn a_kafka_header_that_was_not_utf8_makes_no_id() {
+    let headers = [("ce_specversion", "1.0"), ("ce_type", "t"), ("ce_source", "/s"), ("ce_id", "n\u{fffd}")];
+    assert!(map(&payload("{}", &headers)).unwrap_err().0.ends_with("send it in UTF-8"));
 }

@@ -43,3 +43,21 @@ fn an_address_that_an_earlier_draft_states_is_found() {
     customers.note(&id, &draft(&json!({"user": "dee", "email": "new@example.org"})));
     assert_eq!(customers.whose(&draft(&json!({"email": "NEW@example.org"}))), Ok(id));
 }
+
+#[test]
+fn an_address_that_changes_hands_finds_its_new_holder() {
+    let line = json!({"customer": "'any'", "traits": "item.traits", "timestamp": "item.at"});
+    let (ada, early, late) = (json!("ada@example.org"), 1_700_000_000, 1_800_000_000);
+    for (stated, expected) in [
+        (vec![("ada", json!("other@example.org"), late), ("eva", ada.clone(), late)], "eva"),
+        (vec![("eva", ada.clone(), late), ("ada", Value::Null, late)], "eva"),
+        (vec![("ada", ada.clone(), late), ("ada", json!("old@example.org"), early)], "ada"),
+    ] {
+        let mut customers = index();
+        for (customer, email, at) in &stated {
+            let mapped = by_line(&line, &json!({"traits": {"email": email}, "at": at}));
+            customers.note(&customer.parse().unwrap(), &mapped.drafts[0]);
+        }
+        assert_eq!(customers.whose(&draft(&json!({"email": ada}))).unwrap().as_str(), expected, "{stated:?}");
+    }
+}

@@ -1,18 +1,23 @@
 //! How far the partitions of a shard are read, and the last of their records that are no events.
 //!
 //! Keys: kinds 0x3b and 0x3c, the source, 0x00, the topic, 0x00 and the partition (u32), big endian. Values, layout version 1.
+//! Progress that has a mark is version 2: version 1 followed by the mark.
 
-use baton_model::source::{Leftover, LeftoverKind, Loss, PartitionId, Pin, Progress, SourceCounts};
-use baton_ports::record_store::Records;
+use baton_model::source::{Leftover, LeftoverKind, Loss, Mark, PartitionId, Pin, Progress, SourceCounts, Stamp};
+use baton_ports::record_store::{KeyRange, Records};
 use baton_shard::entry::RowWrite;
 use bytes::Bytes;
 
 use super::ReadError;
-use super::cluster::{VERSION, list, write};
+use super::cluster::{VERSION, write};
 use super::key::{self, Kind};
-use super::layout::{Layout, layout_enum, layout_struct, read_row};
+use super::layout::{Input, Layout, layout_enum, layout_struct, read_row, read_row_by, row_by};
 
-layout_struct!(Progress { partition, next, pin, counts, loss });
+/// The layout of progress that has a mark.
+const MARKED: u8 = 2;
+
+layout_struct!(Mark { last, latest_millis });
+layout_struct!(Stamp { offset, millis });
 layout_struct!(PartitionId { source, topic, number });
 layout_struct!(Pin { until, version, found });
 layout_struct!(SourceCounts { payloads, events, unmatched, set_aside });
@@ -22,22 +27,37 @@ layout_enum!(LeftoverKind { 1 => Unmatched, 2 => SetAside });
 
 /// How far a partition is read; `None` before it ever was.
 pub fn progress(records: &dyn Records, partition: &PartitionId) -> Result<Option<Progress>, ReadError> {
-    get(records, Kind::Progress, partition)
+    let key = key_of(Kind::Progress, partition);
+    records.get(&key)?.map(|value| read_progress(&key, &value)).transpose()
 }
 
 /// The same of every partition of the shard.
 pub fn all_progress(records: &dyn Records) -> Result<Vec<Progress>, ReadError> {
-    list(records, Kind::Progress, "partition")
+    let rows = records.range(KeyRange::prefix(key::prefix(Kind::Progress)));
+    rows.map(|row| row.map_err(ReadError::from).and_then(|row| read_progress(&row.key, &row.value))).collect()
 }
 
 /// Notes how far a partition is read.
 pub fn progress_write(progress: &Progress) -> RowWrite {
-    write(key_of(Kind::Progress, &progress.partition), progress)
+    let Progress { partition, next, pin, counts, loss, mark } = progress;
+    let value = row_by(if mark.is_some() { MARKED } else { VERSION }, |out| {
+        partition.put(out);
+        next.put(out);
+        pin.put(out);
+        counts.put(out);
+        loss.put(out);
+        if let Some(mark) = mark {
+            mark.put(out);
+        }
+    });
+    RowWrite { key: key_of(Kind::Progress, partition), value: Some(value) }
 }
 
 /// The last records of a partition that are no events, oldest first.
 pub fn leftovers(records: &dyn Records, partition: &PartitionId) -> Result<Vec<Leftover>, ReadError> {
-    Ok(get(records, Kind::Leftovers, partition)?.unwrap_or_default())
+    let key = key_of(Kind::Leftovers, partition);
+    let read = |value: Bytes| read_row(VERSION, &value).map_err(|cause| ReadError::row("partition", &key, cause));
+    records.get(&key)?.map_or(Ok(Vec::new()), read)
 }
 
 /// Notes them.
@@ -45,10 +65,19 @@ pub fn leftovers_write(partition: &PartitionId, leftovers: &[Leftover]) -> RowWr
     write(key_of(Kind::Leftovers, partition), &leftovers.to_vec())
 }
 
-fn get<T: Layout>(records: &dyn Records, kind: Kind, partition: &PartitionId) -> Result<Option<T>, ReadError> {
-    let key = key_of(kind, partition);
-    let read = |value: Bytes| read_row(VERSION, &value).map_err(|cause| ReadError::row("partition", &key, cause));
-    records.get(&key)?.map(read).transpose()
+fn read_progress(key: &[u8], value: &[u8]) -> Result<Progress, ReadError> {
+    let version = if value.first() == Some(&VERSION) { VERSION } else { MARKED };
+    let take = |input: &mut Input<'_>| {
+        Ok(Progress {
+            partition: Layout::take(input)?,
+            next: Layout::take(input)?,
+            pin: Layout::take(input)?,
+            counts: Layout::take(input)?,
+            loss: Layout::take(input)?,
+            mark: (version == MARKED).then(|| Mark::take(input)).transpose()?,
+        })
+    };
+    read_row_by(version, value, take).map_err(|cause| ReadError::row("partition", key, cause))
 }
 
 fn key_of(kind: Kind, partition: &PartitionId) -> Bytes {

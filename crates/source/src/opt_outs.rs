@@ -1,0 +1,33 @@
+//! Opt-outs in requests that have no id.
+//!
+//! Such a request is known by its hash, so a second unsubscribe looks like a retry of the first, although the customer may have
+//! subscribed in between. Applying a retry again is harmless; dropping an opt-out is not. Opt-ins stay duplicates, so that a late retry
+//! never undoes an opt-out.
+
+use std::collections::BTreeSet;
+
+use baton_model::event::Event;
+use baton_model::text_id::{CustomerId, MessageId};
+
+/// The name of an event that can be an opt-out, the property that says from what, and the `status` that makes it one.
+const OPT_OUTS: [(&str, &str, &str); 2] =
+    [("Subscription Changed", "topic", "unsubscribed"), ("Consent Changed", "purpose", "denied")];
+
+/// Makes the opt-outs among the events of one request new events, by adding `nonce` to their message ids. Each event comes with its
+/// customer and [`Draft::has_id`](crate::Draft::has_id).
+///
+/// An opt-out that a later event of the request overrides is left alone: in a retry that later event is a duplicate.
+pub fn renew_opt_outs<'a>(events: impl DoubleEndedIterator<Item = (&'a CustomerId, &'a mut Event, bool)>, nonce: u64) {
+    let mut stated_later = BTreeSet::new();
+    for (customer, event, has_id) in events.rev() {
+        let Some((name, subject, out)) = OPT_OUTS.into_iter().find(|(name, ..)| event.name.as_str() == *name) else {
+            continue;
+        };
+        let is_last = stated_later.insert((customer, name, event.properties.get(subject).map(|id| id.to_string())));
+        let is_opt_out = event.properties.text("status").is_some_and(|status| status.trim().eq_ignore_ascii_case(out));
+        if is_opt_out && is_last && !has_id {
+            let renewed = MessageId::new(&format!("{}+{nonce:016x}", event.message_id));
+            event.message_id = renewed.expect("source, line, position and two hashes are an id");
+        }
+    }
+}

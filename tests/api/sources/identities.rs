@@ -1,0 +1,82 @@
+//! Which items of webhooks are the same event, and whose they are.
+
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::harness::{Shop, eventually};
+
+const ORDERS: &str =
+    "{kind: Source, id: orders, webhook: {}, each: body, events: [{customer: item.user, event: Ordered, id: item.id}]}";
+
+impl Shop {
+    async fn deliver_with_key(&self, source: &str, more: Option<&str>, body: &Value) {
+        let headers = [Some(format!("authorization: Bearer {}", self.key)), more.map(str::to_owned)];
+        let headers: Vec<String> = headers.into_iter().flatten().collect();
+        let receipt = self.deliver(source, &headers, body.to_string().as_bytes()).await.json();
+        assert_eq!(receipt["set_aside"], 0, "{receipt}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_id_counts_once_at_any_position_and_across_an_upgrade() {
+    let mut shop = Shop::start(1, "cluster.format_max = 7").await;
+    shop.operator.applies(ORDERS).await;
+    let orders = |ids: &[u8]| ids.iter().map(|id| json!({"user": "ada", "id": id})).collect::<Value>();
+    shop.deliver_with_key("orders", None, &orders(&[1, 2])).await;
+    let settings = shop.cluster.folder().join("node-1.toml");
+    std::fs::write(&settings, std::fs::read_to_string(&settings).unwrap().replace("format_max = 7", "")).unwrap();
+    shop.cluster.node_mut(1).restart().await.unwrap();
+    eventually("the format is 8", async || shop.operator.tries("suppression list").await.ok()).await;
+    shop.address = tests::curl::public_address(shop.cluster.node(1).log());
+    for ids in [&[1, 2][..], &[3, 4], &[4], &[5, 3, 5]] {
+        shop.deliver_with_key("orders", None, &orders(ids)).await;
+    }
+    let expected = ["orders/0/0/1", "orders/0/1/2", "orders/0//3", "orders/0//4", "orders/0//5"];
+    assert_eq!(shop.each("ada", "message_id").await, json!(expected));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_opt_out_without_an_id_is_applied_and_a_retry_undoes_nothing() {
+    let shop = Shop::start(1, "").await;
+    let line = "{customer: item.user, event: Subscription Changed, id: item.id, properties: {topic: {value: offers}, status: item.status}}";
+    shop.operator.applies(&format!("{{kind: Source, id: prefs, webhook: {{}}, each: body, events: [{line}]}}")).await;
+    // Each word is a request: `-` unsubscribes, `+` subscribes.
+    for (customer, requests, expected) in [
+        ("again", "- + -", "unsubscribed"),
+        ("late", "+ - +", "unsubscribed"),
+        ("batch", "-+ -+", "subscribed"),
+        ("with-id", "- + -", "subscribed"),
+        ("with-key", "- + -", "subscribed"),
+    ] {
+        for request in requests.split(' ') {
+            let id = (customer == "with-id").then_some(request);
+            let item = |sign| json!({"user": customer, "id": id, "status": if sign == '-' { "unsubscribed" } else { "subscribed" }});
+            let key = (customer == "with-key").then(|| format!("idempotency-key: {request}"));
+            shop.deliver_with_key("prefs", key.as_deref(), &request.chars().map(item).collect()).await;
+        }
+        let known = shop.operator.does(&format!("customer get {customer}")).await;
+        assert!(known.contains(&format!(" {expected} since")), "{customer}: {known}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_header_in_latin1_names_its_customer() {
+    let shop = Shop::start(1, "").await;
+    shop.operator.applies("{kind: Source, id: bus, webhook: {}, format: cloudevents}").await;
+    for (id, subject, customer) in [(1, &b"Zo\xeb"[..], "Zoë"), (2, "Zoé".as_bytes(), "Zoé")] {
+        let head = format!(
+            "POST /in/bus HTTP/1.1\r\nHost: shop\r\nAuthorization: Bearer {}\r\nContent-Length: 0\r\n\
+             ce-specversion: 1.0\r\nce-id: {id}\r\nce-source: /s\r\nce-type: Seen\r\nce-subject: ",
+            shop.key
+        );
+        let is_taken = async || {
+            let (mut stream, mut status) = (TcpStream::connect(shop.address).await.unwrap(), [0; 12]);
+            stream.write_all(&[head.as_bytes(), subject, b"\r\n\r\n"].concat()).await.unwrap();
+            stream.read_exact(&mut status).await.unwrap();
+            (&status == b"HTTP/1.1 200").then_some(())
+        };
+        eventually("it is taken", is_taken).await;
+        assert_eq!(shop.each(customer, "name").await, json!(["Seen"]));
+    }
+}
