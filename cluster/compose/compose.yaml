@@ -35,7 +35,7 @@ x-settings: &settings
   # From `.env`, and empty until the cluster is initialised. A file with the names BATON_CLUSTER_ID and BATON_JOIN_TOKEN works too.
   BATON__CLUSTER__ID: "${BATON__CLUSTER__ID:-${BATON_CLUSTER_ID:-}}"
   BATON__CLUSTER__JOIN_TOKEN: "${BATON__CLUSTER__JOIN_TOKEN:-${BATON_JOIN_TOKEN:-}}"
-  # Unsubscribe pages, the Segment API and webhooks. Nodes warn that the URL is not https.
+  # Unsubscribe pages, the Segment API and webhooks.
   BATON__PUBLIC__LISTEN: "0.0.0.0:7403"
   BATON__PUBLIC__URL: "http://127.0.0.1:7403"
   BATON__DELIVERY__PROVIDERS__RELAY__TYPE: "smtp"

@@ -61,13 +61,13 @@ fn certificates() -> (tempfile::TempDir, [(&'static str, std::path::PathBuf); 3]
     (folder, files)
 }
 
-/// The lines `BATON__…: "value"` of a file that starts containers, but for those that somebody fills in.
+/// The lines `BATON__…: "value"` of a file that starts containers, with those empty that Compose fills in later.
 fn settings_of(file: &str) -> Vec<(String, String)> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster").join(file);
     let text = std::fs::read_to_string(path).unwrap();
     let lines = text.lines().filter_map(|line| line.trim().split_once(": "));
-    let settings = lines.filter(|(key, value)| key.starts_with("BATON__") && !value.contains("${"));
-    settings.map(|(key, value)| (key.to_owned(), serde_json::from_str(value).unwrap())).collect()
+    let value = |value: &str| if value.contains("${") { String::new() } else { serde_json::from_str(value).unwrap() };
+    lines.filter(|(key, _)| key.starts_with("BATON__")).map(|(key, text)| (key.to_owned(), value(text))).collect()
 }
 
 #[test]

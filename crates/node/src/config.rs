@@ -75,7 +75,7 @@ pub struct ClusterConfig {
     /// 32 hexadecimal digits; drawn at birth when empty. A fixed one makes send ids repeatable, as the demo does.
     pub id: String,
     /// What lets this node join a cluster, as `baton cluster token` shows it. Needs `id` and `seeds`. Secret.
-    #[serde(serialize_with = "delivery::masked_if_there")]
+    #[serde(serialize_with = "delivery::masked_if_there", deserialize_with = "unless_empty")]
     pub join_token: Option<Secret>,
     /// Peer addresses of nodes that are asked to take this one, as `host:port`. Not used once it is a node.
     pub seeds: Vec<String>,
@@ -94,6 +94,11 @@ pub struct ClusterConfig {
     /// The newest format that this node takes part in. Below the newest one the cluster stays as it is after an upgrade, so that its nodes
     /// can go back to the release before.
     pub format_max: u32,
+}
+
+/// Compose sets a variable that has no value yet to the empty string.
+fn unless_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Secret>, D::Error> {
+    Ok(Option::<Secret>::deserialize(deserializer)?.filter(|secret| !secret.expose().is_empty()))
 }
 
 impl Default for ClusterConfig {
