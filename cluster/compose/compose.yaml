@@ -26,6 +26,8 @@ x-node: &node
 
 x-settings: &settings
   BATON__STORAGE__DIR: "/var/lib/baton"
+  # For commands in a container. Only the socket issues the first key, which the Segment API needs: `baton key create shop --role ingest`.
+  BATON_ENDPOINT: "unix:/var/lib/baton/admin.sock"
   BATON__NODE__GRPC: "0.0.0.0:7400"
   BATON__NODE__PEER: "0.0.0.0:7401"
   BATON__NODE__HTTP: "0.0.0.0:7402"
