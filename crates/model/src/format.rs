@@ -87,6 +87,14 @@ impl Format {
     pub const ISSUED_INBOX_KEYS: Self = Self(8);
     /// From here on profiles record which of their values came from unsigned events.
     pub const UNSIGNED_VALUES: Self = Self(8);
+    /// From here on a node that joins at the address of a member replaces that member.
+    pub const NODE_REPLACEMENT: Self = Self(8);
+    /// From here on a restored cluster can catch up before it acts, and keeps the send ids of its backup.
+    pub const CATCH_UP: Self = Self(8);
+    /// From here on a backup can restore keys, and can go into a different number of shards.
+    pub const PORTABLE_BACKUPS: Self = Self(8);
+    /// From here on events of sources are identified by their own id, and offsets name the topic that they belong to.
+    pub const SOURCE_IDENTITIES: Self = Self(8);
 }
 
 impl fmt::Display for Format {
