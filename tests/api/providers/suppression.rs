@@ -67,6 +67,23 @@ async fn a_complaint_holds_for_every_customer_and_channel_until_it_is_lifted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_retry_by_filter_leaves_out_what_was_written_to_a_suppressed_address() {
+    let accounts = [Account::of("resend").await];
+    let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    stage.operator.does("suppression add ada@example.org --reason asked-by-phone").await;
+    stage.meet("ada", resend, &json!({"email": "ada@example.org"})).await;
+    stage.meet("ben", resend, &json!({"email": "ben@example.org"})).await;
+    assert_eq!(fate(&stage.send("ada", "resend").await), "failed suppression_list");
+    resend.script(resend.answer("refused"));
+    assert_eq!(fate(&stage.send("ben", "resend").await), "failed provider");
+    stage.operator.does("suppression lift ada@example.org --reason asked-again").await;
+    let done: Value =
+        serde_json::from_str(&stage.operator.does("message retry --journey resend -o json").await).unwrap();
+    assert_eq!(done["retried"], 1, "{done}");
+    assert_eq!(fate(&stage.newest("ada").await), "failed suppression_list");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_unsubscribe_holds_for_its_topic_until_a_newer_subscription() {
     let accounts = [Account::of("resend").await, Account::of("twilio").await];
     let ([resend, _], stage) = (&accounts, Stage::start(1, &accounts, "").await);

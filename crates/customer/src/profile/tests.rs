@@ -153,6 +153,7 @@ fn devices_are_kept_by_token_and_bounded() {
 fn a_removed_device_stays_removed_until_it_is_registered_again() {
     const PHONE: &str = r#"{"device": {"token": "phone"}}"#;
     const BROWSER: &str = r#"{"device": {"endpoint": "https://push.example/1", "keys": {"auth": "a", "p256dh": "b"}}}"#;
+    const STRINGIFIED: &str = r#"{"device": {"token": "{\"keys\": {\"p256dh\": \"b\", \"auth\": \"a\"}, \"endpoint\": \"https://push.example/1\"}"}}"#;
     let mut profile = Profile::default();
     for (second, name, properties, context, devices) in [
         (10, "Seen", "{}", PHONE, 1),
@@ -165,6 +166,7 @@ fn a_removed_device_stays_removed_until_it_is_registered_again() {
         (29, "Seen", "{}", r#"{"device": {"token": "tablet"}}"#, 1),
         (31, "Device Deleted", r#"{"token": "phone"}"#, BROWSER, 0),
         (40, "Seen", "{}", BROWSER, 1),
+        (40, "Seen", "{}", STRINGIFIED, 1),
         (41, "Device Removed", "{}", "{}", 1),
         (42, "Device Deleted", BROWSER, "{}", 0),
     ] {
