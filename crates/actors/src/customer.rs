@@ -174,8 +174,8 @@ impl Handler<Decide> for CustomerActor {
             }
             Ok((decision, mut written)) => {
                 written.writes.extend(provider_ids::row(&self.context, &self.id, &kept));
-                let awaited = !matches!(kept, Command::Settle { send, .. } if !self.context.admissions.is_spent(send));
-                let mut decided = self.decided(number, decision, written, awaited);
+                let settles = if let Command::Settle { send, .. } = kept { Some(send) } else { None };
+                let mut decided = self.decided(number, decision, written, settles);
                 if at.is_none() {
                     self.permit_ahead(&mut decided);
                 }
@@ -262,7 +262,13 @@ impl CustomerActor {
         self.context.give_back(Undecided { number, customer: self.id.clone(), failure });
     }
 
-    fn decided(&self, command: CommandNumber, decision: Decision, written: Written, awaited: bool) -> Decided {
+    fn decided(
+        &self,
+        command: CommandNumber,
+        decision: Decision,
+        written: Written,
+        settles: Option<SendId>,
+    ) -> Decided {
         for violation in &decision.wake_violations {
             self.context.ports.observer.wake_violation();
             tracing::error!(customer = %self.id.pseudonym(), enrolment = %violation.enrolment, detail = violation.detail, "nothing wakes this enrolment");
@@ -273,7 +279,7 @@ impl CustomerActor {
         let changes = changes(&decision).collect();
         let (Decision { answer, timers, .. }, Written { writes, outbox, facts }) = (decision, written);
         let (customer, permits) = (self.id.clone(), Vec::new());
-        Decided { command, customer, writes, changes, facts, timers, outbox, answer, awaited, permits }
+        Decided { command, customer, writes, changes, facts, timers, outbox, answer, settles, permits }
     }
 }
 

@@ -148,6 +148,11 @@ impl Admission for NodeAdmission {
         };
         attempt.boxed()
     }
+
+    fn successor(&self, route: &Route) -> Option<Box<dyn Admission>> {
+        let slot = self.slot.as_ref().filter(|_| self.parts.list.allows(route.category))?.successor(route)?;
+        Some(Box::new(Self { parts: Arc::clone(&self.parts), slot: Some(slot) }))
+    }
 }
 
 impl CourierParts {

@@ -9,6 +9,7 @@ mod events;
 mod freshness;
 mod group;
 mod holders;
+mod lookups;
 mod migration;
 mod screening;
 mod writing;
@@ -36,12 +37,13 @@ use self::freshness::Freshness;
 pub(crate) use self::group::LIST_GROUP;
 use self::holders::Notice;
 pub(crate) use self::holders::holders;
+use self::lookups::Lookup;
 pub(crate) use self::migration::statement_of_opt_out;
 pub(crate) use self::screening::Refusal;
 use self::writing::Write;
 use crate::system::SystemGroup;
 
-/// Writes that wait for the leader's next batch, and notices that wait for their customers. Further ones wait with their callers.
+/// Writes that wait for the leader's next batch, lookups that wait for a storage thread, and notices that wait for their customers. Further ones wait with their callers.
 const QUEUED_MAX: usize = 1_024;
 
 /// This node's part in the suppression list.
@@ -57,6 +59,7 @@ pub(crate) struct SuppressionList {
     leader_lacks_quorum: [AtomicBool; 2],
     writes: Queue<Write>,
     notices: Queue<Notice>,
+    lookups: Queue<Lookup>,
 }
 
 /// Work for a background task.
@@ -145,8 +148,19 @@ impl SuppressionList {
         clock: Arc<dyn Clock>,
         default_country: Option<String>,
     ) -> Arc<Self> {
-        let (group, freshness, leader_lacks_quorum, writes, notices) = Default::default();
-        Arc::new(Self { system, peers, clock, default_country, group, freshness, leader_lacks_quorum, writes, notices })
+        let (group, freshness, leader_lacks_quorum, writes, notices, lookups) = Default::default();
+        Arc::new(Self {
+            system,
+            peers,
+            clock,
+            default_country,
+            group,
+            freshness,
+            leader_lacks_quorum,
+            writes,
+            notices,
+            lookups,
+        })
     }
 
     /// Whether the cluster has the list, or is about to found it.

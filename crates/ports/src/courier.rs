@@ -44,6 +44,10 @@ pub trait Admission: Send {
 
     /// Makes the one attempt, within the provider's time limit. The error is why the message must not go to its address at all.
     fn attempt(&mut self, delivery: Delivery, screening: Screening) -> BoxFuture<'_, Result<Attempted, Reason>>;
+
+    /// Admits the next send of the same route in place of this one, whose request has ended, without waiting for a free slot. Call it once
+    /// at most. `None` if the provider's rate or circuit breaker does not allow it, or if it is the turn of other sends.
+    fn successor(&self, route: &Route) -> Option<Box<dyn Admission>>;
 }
 
 /// What is checked right before a request, against kill switches and the suppression list.

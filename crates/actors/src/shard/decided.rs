@@ -43,8 +43,8 @@ pub(crate) struct Decided {
     pub(crate) outbox: Vec<QueueChange>,
     /// What to say.
     pub(crate) answer: Answer,
-    /// Somebody waits for that.
-    pub(crate) awaited: bool,
+    /// The send whose outcome it records, if that was the command.
+    pub(crate) settles: Option<SendId>,
     /// Answers to whoever will attempt the sends that it released, as far as they were asked for ahead.
     pub(crate) permits: Vec<(SendId, Answer)>,
 }
@@ -53,7 +53,7 @@ impl Decided {
     /// An answer for which nothing is written. It still waits for what was decided before.
     pub(crate) fn unwritten(command: CommandNumber, customer: CustomerId, answer: Answer) -> Self {
         let (writes, changes, facts, timers, outbox, permits) = Default::default();
-        Self { command, customer, writes, changes, facts, timers, outbox, answer, awaited: true, permits }
+        Self { command, customer, writes, changes, facts, timers, outbox, answer, settles: None, permits }
     }
 
     /// Takes the permit of a send that this released into the same write. A row that both write is written once.

@@ -13,6 +13,7 @@
 mod admissions;
 mod attempt;
 mod backoff;
+mod cohort;
 mod inheritance;
 mod lanes;
 mod outbox;
@@ -43,6 +44,7 @@ use crate::shard::ShardActor;
 use crate::shard::context::{Ahead, ShardContext};
 use crate::shard::housekeeping::HOUSEKEEPING_EVERY;
 use backoff::backoff;
+use cohort::Cohort;
 use inheritance::Inheritance;
 use outbox::Outbox;
 
@@ -57,6 +59,7 @@ pub(super) struct Deliveries {
     rests: usize,
     /// The lanes that wait in the line of a provider.
     in_line: BTreeSet<(QueueId, Route)>,
+    cohort: Cohort,
 }
 
 impl Deliveries {
@@ -69,6 +72,7 @@ impl Deliveries {
             inheritance: Inheritance::default(),
             rests: 0,
             in_line: BTreeSet::new(),
+            cohort: Cohort::default(),
         }
     }
 }
@@ -125,6 +129,7 @@ impl ShardActor {
                 }
             }
         }
+        self.deliveries.cohort.close();
         if asked {
             self.customers.start_loads(context);
         }

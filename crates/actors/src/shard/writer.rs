@@ -137,7 +137,7 @@ impl ShardActor {
     /// Takes what was decided, and proposes what waits, as far as the bounds allow.
     pub(super) fn propose_batches(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         while self.leads_with(context) {
-            self.take_decided(context);
+            self.take_decided(context, ctx);
             match self.writer.next(context, self.arrivals()) {
                 Next::Nothing => return,
                 Next::Linger(time) => return self.propose_later(context, time, ctx),
@@ -147,14 +147,26 @@ impl ShardActor {
         }
     }
 
-    fn take_decided(&mut self, context: &ShardContext) {
+    fn take_decided(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let Some(chain) = &mut self.writer.chain else { return };
+        let mut spent = Vec::new();
         for mut decided in context.take_queue() {
             self.in_flight.decided(decided.command);
             self.writer.counts.take(&mut decided, &context.library.borrow());
-            let (writes, awaited) = (std::mem::take(&mut decided.writes), decided.awaited);
+            // Nobody waits for an outcome, unless it holds a provider's slot.
+            let holds_slot = decided.settles.filter(|send| context.admissions.is_spent(*send));
+            let (writes, awaited) =
+                (std::mem::take(&mut decided.writes), decided.settles.is_none() || holds_slot.is_some());
             let item = Item::Decision(decided);
-            if awaited { chain.push(writes, item) } else { chain.push_unawaited(writes, item) }
+            if awaited {
+                chain.push(writes, item)
+            } else {
+                chain.push_unawaited(writes, item)
+            }
+            spent.extend(holds_slot);
+        }
+        for send in spent {
+            self.pass_on_spent(context, send, ctx);
         }
     }
 

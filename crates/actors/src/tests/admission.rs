@@ -49,6 +49,25 @@ fn no_more_sends_have_a_permit_than_the_provider_has_slots() {
 }
 
 #[test]
+fn an_outcome_and_the_next_permit_share_a_commit() {
+    let (world, customers) = (with_slots(1, DOCUMENTS), ["a", "b", "c"]);
+    world.courier.open(false);
+    world.ingest(&customers.map(|customer| (customer, "m1")));
+    world.until_attempts(1);
+    a_while();
+    world.replica.hold();
+    world.courier.open(true);
+    a_while();
+    assert_eq!(world.courier.log().len(), 1, "no request before its permit is committed");
+    world.replica.apply_held();
+    world.until_attempts(2);
+    let mut states = customers.map(|customer| state(&world, customer));
+    states.sort_unstable();
+    assert_eq!(states, ["accepted", "attempting", "released"]);
+    world.replica.release();
+}
+
+#[test]
 fn a_send_that_is_cancelled_while_it_waits_is_not_attempted_and_frees_its_slot() {
     let world = with_slots(0, &DOCUMENTS.replace("steps:", "exit: [{event: Left, reason: left}]\nsteps:"));
     world.ingest(&[("ana", "m1"), ("bob", "m1")]);

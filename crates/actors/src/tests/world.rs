@@ -340,17 +340,20 @@ impl TestCourier {
 
 struct Post(Arc<TestCourier>);
 
-struct Slot(Arc<TestCourier>, #[expect(dead_code, reason = "dropping it frees the slot")] OwnedSemaphorePermit);
+/// It shares its place with its successors.
+struct Slot(Arc<TestCourier>, Arc<OwnedSemaphorePermit>);
 
 impl Courier for Post {
     fn try_admit(&self, _: &Route) -> Option<Box<dyn Admission>> {
-        Some(Box::new(Slot(self.0.clone(), self.0.slots.clone().try_acquire_owned().ok()?)))
+        Some(Box::new(Slot(self.0.clone(), self.0.slots.clone().try_acquire_owned().ok()?.into())))
     }
 
     fn admit(&self, _: Route, _: usize, _: Duration) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
         let courier = self.0.clone();
-        async move { vec![Box::new(Slot(courier.clone(), courier.slots.clone().acquire_owned().await.unwrap())) as _] }
-            .boxed()
+        async move {
+            vec![Box::new(Slot(courier.clone(), courier.slots.clone().acquire_owned().await.unwrap().into())) as _]
+        }
+        .boxed()
     }
 
     fn obstacle(&self, _: &Route) -> Obstacle {
@@ -374,6 +377,10 @@ impl Admission for Slot {
             Ok(Attempted { provider, outcome })
         };
         attempt.boxed()
+    }
+
+    fn successor(&self, _: &Route) -> Option<Box<dyn Admission>> {
+        Some(Box::new(Self(self.0.clone(), self.1.clone())))
     }
 }
 

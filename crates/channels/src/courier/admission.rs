@@ -8,6 +8,7 @@ use baton_model::printable::one_line;
 use baton_model::queue::Route;
 use baton_model::send::Category;
 use baton_ports::channel::{Delivery, Outcome};
+use baton_ports::clock::MachineTime;
 use baton_ports::courier::Attempted;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -18,11 +19,16 @@ use crate::delivery::{Permit, Wait};
 /// How long a slot that has become free waits for others.
 const GATHER_MAX: Duration = Duration::from_millis(5);
 
+/// How long a slot passes from one send of a lane to the next before it returns to the provider's line.
+const TURN_MAX: Duration = Duration::from_millis(50);
+
 /// The right to make one request. Dropping it frees the provider's slot.
 pub struct Slot {
     courier: Arc<ProviderCourier>,
     /// `None` if no provider serves the device, so that the message fails without waiting.
     permit: Option<Permit>,
+    /// Until when it may have a successor.
+    turn_ends: MachineTime,
     is_paced: bool,
     made_request: bool,
 }
@@ -65,17 +71,17 @@ impl ProviderCourier {
         }
     }
 
-    /// Adds more slots to the first, up to `wanted`. If the provider is busy, waits briefly until half of its slots are together: their
-    /// permits then share one commit, where single slots would cost a commit each.
+    /// Adds more slots to the first, up to `wanted` and half of the provider's, and waits briefly for them if the provider is busy. Their
+    /// permits then share one commit, during which the other half makes its requests.
     async fn gather(self: &Arc<Self>, first: Slot, order: &[usize], route: &Route, wanted: usize) -> Vec<Slot> {
-        let enough = first.permit.map_or(0, |permit| self.gates().of(permit.provider).in_flight_max() as usize / 2);
+        let half = first.permit.map_or(0, |permit| self.gates().of(permit.provider).in_flight_max() as usize / 2);
         let (mut slots, deadline) = (vec![first], Instant::now() + GATHER_MAX);
-        while slots.len() < wanted {
+        while slots.len() < wanted.min(half) {
             let mut ended = pin!(self.ended.notified());
             ended.as_mut().enable();
             match self.enter(order, route) {
                 Ok(slot) => slots.push(slot),
-                Err(Wait::Busy) if slots.len() < enough && timeout_at(deadline, ended).await.is_ok() => {}
+                Err(Wait::Busy) if timeout_at(deadline, ended).await.is_ok() => {}
                 Err(_) => break,
             }
         }
@@ -88,20 +94,39 @@ impl ProviderCourier {
     }
 
     fn enter(self: &Arc<Self>, order: &[usize], route: &Route) -> Result<Slot, Wait> {
-        let is_awaited = |place: &usize| self.providers[*place].urgent.available_permits() == 0;
-        if route.category != Category::Transactional && order.iter().any(is_awaited) {
+        if self.yields(order, route) {
             return Err(Wait::Busy);
         }
         let permit = self.gates().enter(order, self.clock.machine_now(), route.was_turned_away)?;
         Ok(self.slot(Some(permit)))
     }
 
+    /// Whether a transactional send waits for one of these providers, and this one is not transactional.
+    fn yields(&self, order: &[usize], route: &Route) -> bool {
+        let is_awaited = |place: &usize| self.providers[*place].urgent.available_permits() == 0;
+        route.category != Category::Transactional && order.iter().any(is_awaited)
+    }
+
     fn slot(self: &Arc<Self>, permit: Option<Permit>) -> Slot {
-        Slot { courier: Arc::clone(self), permit, is_paced: false, made_request: false }
+        let turn_ends = MachineTime(self.clock.machine_now().0 + TURN_MAX);
+        Slot { courier: Arc::clone(self), permit, turn_ends, is_paced: false, made_request: false }
     }
 }
 
 impl Slot {
+    /// Admits the next send of the route in place of this one, whose request has ended.
+    pub fn successor(&self, route: &Route) -> Option<Self> {
+        let (Self { courier, turn_ends, .. }, provider) = (self, self.permit?.provider);
+        let (order, now) = (courier.serving(route).ok()?, courier.clock.machine_now());
+        if now >= *turn_ends || order.first() != Some(&provider) || courier.yields(&order, route) {
+            return None;
+        }
+        let pass = courier.gates().of(provider).enter_in_place(now)?;
+        let mut next = courier.slot(Some(Permit { provider, pass }));
+        next.turn_ends = *turn_ends;
+        Some(next)
+    }
+
     /// Waits until a request now keeps to the provider's rate.
     pub async fn pace(&mut self) {
         let Some(permit) = self.permit else { return };
@@ -144,11 +169,17 @@ impl Slot {
 impl Drop for Slot {
     fn drop(&mut self) {
         if let Some(Permit { provider, pass }) = self.permit {
+            let mut gates = self.courier.gates();
+            let gate = gates.of(provider);
             if self.is_paced && !self.made_request {
-                self.courier.gates().of(provider).skip_request();
+                gate.skip_request();
             }
-            self.courier.gates().of(provider).leave(pass, self.made_request);
-            self.courier.ended.notify_waiters();
+            gate.leave(pass, self.made_request);
+            let concerns_line = !gate.is_busy() || gate.is_broken();
+            drop(gates);
+            if concerns_line {
+                self.courier.ended.notify_waiters();
+            }
         }
     }
 }

@@ -19,13 +19,18 @@ use crate::testing::relay::{LOOPBACK, config as smtp, relay};
 
 /// Machine time since the test began, and what the test skipped; nothing here asks for customer time.
 struct Skipping {
-    began: Instant,
+    began: Option<Instant>,
     skipped: Mutex<Duration>,
 }
 
 impl Skipping {
     fn start() -> Arc<Self> {
-        Arc::new(Self { began: Instant::now(), skipped: Mutex::default() })
+        Arc::new(Self { began: Some(Instant::now()), skipped: Mutex::default() })
+    }
+
+    /// Only skipping moves it.
+    fn stopped() -> Arc<Self> {
+        Arc::new(Self { began: None, skipped: Mutex::default() })
     }
 }
 
@@ -39,7 +44,7 @@ impl Clock for Skipping {
     }
 
     fn machine_now(&self) -> MachineTime {
-        MachineTime(self.began.elapsed() + *self.skipped.lock().unwrap())
+        MachineTime(self.began.map(|began| began.elapsed()).unwrap_or_default() + *self.skipped.lock().unwrap())
     }
 
     fn until(&self, _instant: Timestamp) -> Option<Duration> {
@@ -240,5 +245,61 @@ async fn a_node_has_its_share_of_a_rate_that_holds_for_the_cluster() {
         let courier = courier(&Skipping::start(), [provider], &["a"]).unwrap();
         courier.share(1, 100);
         assert_eq!([attempt(&courier, &[]).await, attempt(&courier, &[]).await], ["a", second]);
+    }
+}
+
+fn marketing() -> Route {
+    Route { category: Category::Marketing, was_turned_away: false, ..Route::urgent(email(), Vec::new()) }
+}
+
+#[tokio::test]
+async fn a_slot_has_successors_until_its_turn_ends() {
+    let clock = Skipping::stopped();
+    let (courier, route) = (courier(&clock, [config("a", 0, 0, 1, 1e6)], &["a"]).unwrap(), marketing());
+    let (mut slot, mut requests) = (courier.try_admit(&route), 0);
+    while let Some(mut held) = slot {
+        held.deliver(testing::email(1, 1)).await;
+        *clock.skipped.lock().unwrap() += Duration::from_millis(20);
+        assert!(courier.try_admit(&route).is_none());
+        requests += 1;
+        slot = held.successor(&route);
+    }
+    assert_eq!(requests, 3);
+    assert!(courier.try_admit(&route).is_some());
+}
+
+#[tokio::test]
+async fn a_successor_respects_the_rate_the_breaker_and_transactional_sends() {
+    for (failures, per_second, is_awaited, successors) in
+        [(0, 1e6, false, 2), (0, 1.0, false, 0), (2, 1e6, false, 1), (0, 1e6, true, 0)]
+    {
+        let clock = Skipping::stopped();
+        let courier = courier(&clock, [config("a", 0, failures, 1, per_second)], &["a"]).unwrap();
+        let (route, urgent) = (marketing(), Route::urgent(email(), Vec::new()));
+        let (mut slot, mut count) = (courier.try_admit(&route).unwrap(), 0);
+        let mut receipt = std::pin::pin!(courier.admit(&urgent, 1, OPEN_FOR));
+        assert!(!is_awaited || futures::poll!(&mut receipt).is_pending());
+        while count < 2 {
+            slot.deliver(testing::email(1, 1)).await;
+            *clock.skipped.lock().unwrap() += Duration::from_millis(1);
+            let Some(next) = slot.successor(&route) else { break };
+            (slot, count) = (next, count + 1);
+        }
+        assert_eq!(count, successors, "{failures} failures, {per_second} per second, awaited: {is_awaited}");
+    }
+}
+
+#[tokio::test]
+async fn a_relay_that_postpones_every_new_mail_counts_as_refusing() {
+    for (attempt, is_refusing) in [(1, true), (2, false)] {
+        let postponed = Outcome::Postponed { reason: "451 try later".to_owned() };
+        let provider =
+            Arc::new(Told { name: "a", takes: Duration::ZERO, answers: Mutex::new(vec![postponed; 10].into()) });
+        let courier =
+            courier(&Skipping::start(), [ProviderConfig { provider, ..config("a", 0, 0, 8, 1e6) }], &["a"]).unwrap();
+        for _ in 0..10 {
+            courier.attempt(&email(), &[], Delivery { attempt, ..testing::email(1, 1) }).await;
+        }
+        assert_eq!(!courier.refusing().is_empty(), is_refusing, "attempt {attempt}");
     }
 }

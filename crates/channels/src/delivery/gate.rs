@@ -79,6 +79,15 @@ impl Gate {
         if self.is_busy() {
             return Err(Hold::Busy);
         }
+        self.let_through(now)
+    }
+
+    /// Lets one attempt through in place of one whose request has ended, although that one has not left yet.
+    pub fn enter_in_place(&mut self, now: MachineTime) -> Option<Pass> {
+        if self.is_broken() { None } else { self.let_through(now).ok() }
+    }
+
+    fn let_through(&mut self, now: MachineTime) -> Result<Pass, Hold> {
         let soon = MachineTime(now.0.saturating_add(PACING_MAX));
         self.requests.clone().take(soon).map_err(|at| Hold::Throttled(MachineTime(at.0.saturating_sub(PACING_MAX))))?;
         self.admissions.take(now).map_err(Hold::Throttled)?;

@@ -84,7 +84,7 @@ impl SuppressionList {
         if !freshness.reads_list {
             return Ok(vec![of_system]);
         }
-        let mut records = self.read(move |records, hasher| hasher.records(records, &destination)).await?;
+        let mut records = self.look_up(move |records, hasher| hasher.records(records, &destination)).await?;
         // A START in the list may be newer.
         match records.first_mut() {
             Some(first) => first.merge(of_system),
@@ -96,7 +96,7 @@ impl SuppressionList {
     async fn is_another_customers(&self, delivery: &Delivery) -> Result<bool, ListError> {
         let Some(device) = &delivery.device else { return Ok(false) };
         let token = delivery.message.to().to_owned();
-        let owner = self.read(move |records, hasher| rows::token_owner(records, hasher.token(&token))).await?;
+        let owner = self.look_up(move |records, hasher| rows::token_owner(records, hasher.token(&token))).await?;
         Ok(owner.is_some_and(|owner| owner.customer != delivery.customer_id && owner.at >= device.seen_at))
     }
 }

@@ -20,7 +20,7 @@ enum Stage {
     Waiting(Plan),
     Admitted(Admitted),
     /// Its request has ended. The slot stays taken until that is applied, so that no more sends are in doubt than there are slots.
-    Spent(#[expect(dead_code, reason = "dropping it frees the slot")] Box<dyn Admission>),
+    Spent(Admitted),
 }
 
 /// A send that may have a permit.
@@ -67,15 +67,20 @@ impl Admissions {
     }
 
     /// Keeps a slot taken until the send is [forgotten](Self::forget).
-    pub(crate) fn spend(&self, send: SendId, admission: Box<dyn Admission>) {
+    pub(crate) fn spend(&self, send: SendId, admitted: Admitted) {
         if let Some(all) = self.0.borrow_mut().as_mut() {
-            all.insert(send, Stage::Spent(admission));
+            all.insert(send, Stage::Spent(admitted));
         }
     }
 
     /// Whether a slot stays taken until the end of this send's attempt is applied.
     pub(crate) fn is_spent(&self, send: SendId) -> bool {
         self.0.borrow().as_ref().is_some_and(|all| matches!(all.get(&send), Some(Stage::Spent(_))))
+    }
+
+    /// Looks at the admission of a send whose request has ended.
+    pub(crate) fn with_spent<T>(&self, send: SendId, look: impl FnOnce(&Admitted) -> Option<T>) -> Option<T> {
+        if let Stage::Spent(admitted) = self.0.borrow().as_ref()?.get(&send)? { look(admitted) } else { None }
     }
 
     /// The plan of a send that is to wait.

@@ -52,18 +52,19 @@ impl ShardActor {
             permit_times: admitted.as_ref().map(|admitted| (admitted.decided_at, context.machine_now())),
         };
         waiting.permit = self.walk.is_some().then(|| permitted.clone());
-        let made = async move {
-            let mut admission = admitted.map(|admitted| admitted.admission);
-            let attempted = job.run(*permitted, &mut admission).await;
-            // After a crash any other send is attempted again, so it need not keep its slot.
-            (attempted, admission.filter(|_| is_unrepeatable))
-        };
-        let (task, context) = (self.ports.runtime.spawn(made).into_actor(self), Rc::clone(context));
+        let made = self.ports.runtime.spawn(async move {
+            let mut admitted = admitted;
+            (job.run(*permitted, admitted.as_mut().map(|admitted| &mut admitted.admission)).await, admitted)
+        });
+        let (task, context) = (self.deliveries.cohort.join(made).into_actor(self), Rc::clone(context));
         ctx.spawn(task.map(move |result, actor, ctx| {
-            let (attempted, admission) =
+            let (attempted, admitted) =
                 result.unwrap_or_else(|error| (AttemptOutcome::InDoubt(lost(&error)).into(), None));
-            if let Some(admission) = admission.filter(|_| actor.walk.is_none()) {
-                context.admissions.spend(waiting.send, admission);
+            match admitted.filter(|_| actor.walk.is_none()) {
+                Some(admitted) if is_unrepeatable => context.admissions.spend(waiting.send, admitted),
+                // After a crash this send is attempted again, so it need not keep its slot.
+                Some(admitted) => actor.pass_on(&context, &admitted, ctx),
+                None => {}
             }
             actor.attempted(attempt, waiting, attempted, ctx);
         }));
@@ -139,7 +140,7 @@ struct Job {
 }
 
 impl Job {
-    async fn run(self, permitted: Permitted, admission: &mut Option<Box<dyn Admission>>) -> Attempted {
+    async fn run(self, permitted: Permitted, admission: Option<&mut Box<dyn Admission>>) -> Attempted {
         let Self { ports, .. } = &self;
         if permitted.lacks_items {
             return prepare(ports, &permitted).await.into();
@@ -150,10 +151,9 @@ impl Job {
             Err(ended) => return ended.into(),
         };
         let began = ports.clock.machine_now();
-        if admission.is_none() {
-            *admission = ports.courier.admit(route.clone(), 1, BRIEFLY).await.pop();
-        }
-        let attempted = match admission {
+        let mut late =
+            if admission.is_none() { ports.courier.admit(route.clone(), 1, BRIEFLY).await } else { Vec::new() };
+        let attempted = match admission.or(late.first_mut()) {
             Some(admission) => self.request(admission.as_mut(), delivery, screening).await,
             None => Ok(ports.courier.obstacle(&route).into()),
         };

@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
+use baton_model::ids::SendId;
 use baton_model::queue::{QueueId, Route};
 use baton_ports::courier::Admission;
 
@@ -17,6 +18,9 @@ const PATIENCE: Duration = Duration::from_hours(2);
 
 /// How often a lane asks while its providers are paused or not configured.
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+
+/// An admission for the first send of a lane.
+type Successor = (QueueId, Route, Box<dyn Admission>);
 
 impl ShardActor {
     /// Asks for permits for the sends that a provider has room for, and has the other lanes wait for room. Returns whether any was asked for.
@@ -32,6 +36,36 @@ impl ShardActor {
             }
         }
         asked
+    }
+
+    /// Passes the slot of an at-most-once send on, now that its outcome is in the chain. No log then has the next permit without that
+    /// outcome, so one commit serves both, and no more sends are in doubt than there are slots.
+    pub(in crate::shard) fn pass_on_spent(
+        &mut self,
+        context: &Rc<ShardContext>,
+        send: SendId,
+        ctx: &mut Context<Self>,
+    ) {
+        let next = context.admissions.with_spent(send, |spent| self.successor(spent));
+        self.use_successor(context, next, ctx);
+    }
+
+    /// Passes the slot of a send whose request has ended to the next in its lane.
+    pub(super) fn pass_on(&mut self, context: &Rc<ShardContext>, admitted: &Admitted, ctx: &mut Context<Self>) {
+        self.use_successor(context, self.successor(admitted), ctx);
+    }
+
+    fn successor(&self, Admitted { route, admission, .. }: &Admitted) -> Option<Successor> {
+        let queue = QueueId::Named(route.category, route.channel.clone());
+        let is_wanted = self.walk.is_none() && self.deciding().is_some() && self.wanted(&queue, route) > 0;
+        Some((queue, route.clone(), is_wanted.then(|| admission.successor(route))??))
+    }
+
+    fn use_successor(&mut self, context: &Rc<ShardContext>, next: Option<Successor>, ctx: &mut Context<Self>) {
+        if let Some((queue, route, admission)) = next.filter(|_| self.leads_with(context)) {
+            self.use_admission(context, (&queue, &route), admission, ctx);
+            self.customers.start_loads(context);
+        }
     }
 
     /// What waits for providers, for health and metrics.

@@ -23,6 +23,7 @@ pub(super) async fn open(
     background.spawn(Arc::clone(&list).keep_group(raft.groups.clone(), Arc::clone(&disk.customers)));
     background.spawn(Arc::clone(&list).keep_writing());
     background.spawn(Arc::clone(&list).keep_current());
+    background.spawn(Arc::clone(&list).keep_looking_up());
     background.spawn(Arc::clone(&list).migrate_opt_outs());
     Ok(list)
 }
