@@ -53,3 +53,11 @@ async fn a_predecessor_without_customers_is_not_mistaken_for_the_target() {
     assert!(refusal(&old, &["restore", all]).await.contains("is a backup of this cluster"));
     assert_eq!(run(&Node::start().await, &["restore", all]).await.0, 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_backup_is_the_newest_even_if_a_clock_was_ahead() {
+    let (node, backups) = node().await;
+    std::fs::rename(place(&back_up(&node, &backups, &[]).await), backups.join("2999-01-01T00-00-00Z")).unwrap();
+    let new = back_up(&node, &backups, &["--keep", "1"]).await;
+    assert!(place(&new).exists() && new["deleted"][0] == "2999-01-01T00-00-00Z", "{new}");
+}

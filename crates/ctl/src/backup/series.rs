@@ -3,6 +3,7 @@
 use futures::future::ready;
 use futures::{StreamExt, stream};
 use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
 use super::{Manifest, Place};
@@ -30,16 +31,17 @@ pub(crate) struct Whole {
     pub(crate) manifest: Manifest,
 }
 
-/// The folder for a backup that begins now. Of two in the same second the next one gets the next second.
+/// The folder for a backup that begins now. Its name sorts after all others, even within one second or if a clock was
+/// ahead, because `--keep` would otherwise delete the backup that was just taken.
 pub(crate) async fn next(place: &Place, now: Timestamp) -> Result<Place, Failure> {
     if place.manifest().await?.is_some() {
         let message = format!("{} is a backup itself", place.address());
         return Err(Failure::usage(message, "name the folder around it, or another one"));
     }
-    let taken = place.folders().await?;
-    let mut names = (0..).map(|seconds| (now + SignedDuration::from_secs(seconds)).strftime(NAME).to_string());
-    let free = names.find(|name| !taken.contains(name)).expect("there are more seconds than folders");
-    Ok(place.within(&free))
+    let newest = names(place).await?.first().and_then(|name| DateTime::strptime(NAME, name).ok());
+    let after = newest.and_then(|newest| newest.checked_add(SignedDuration::from_secs(1)).ok());
+    let time = TimeZone::UTC.to_datetime(now).max(after.unwrap_or(DateTime::MIN));
+    Ok(place.within(&time.strftime(NAME).to_string()))
 }
 
 /// All members, newest first.
