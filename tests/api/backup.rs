@@ -1,8 +1,10 @@
 //! Backups of a node in one folder: each is whole by itself, the next one reads only what has changed, and damage has a name.
 
+mod catch_up;
 mod choice;
 mod encryption;
 mod keys;
+mod send_ids;
 mod shard_count;
 
 use std::fs;

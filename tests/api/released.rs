@@ -41,10 +41,11 @@ fn numbers(value: Value) -> Value {
     }
 }
 
-/// Messages in the order of their ids and without the attempts, which are counted: the release listed them so.
+/// Messages in the order of their ids and without their shards and the attempts, which are counted: the release listed them so.
 fn by_id(list: &Value, attempts: &mut usize) -> Value {
     let mut messages = list["messages"].as_array().unwrap().clone();
     for message in &mut messages {
+        message.as_object_mut().unwrap().remove("shard");
         let known = message.as_object_mut().unwrap().remove("attempts");
         *attempts += known.map_or(0, |known| known.as_array().unwrap().len());
     }
@@ -155,6 +156,27 @@ async fn the_data_of_a_release_opens_whole() {
         node.stop().await;
         node.start_again().await;
         check_answers(&node, &answers).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn messages_in_a_backup_of_a_release_say_what_they_said() {
+    let (released, folder) = (unpacked(7), Node::folder());
+    std::fs::copy(released.path().join("node.toml"), folder.path().join("node.toml")).unwrap();
+    let (answers, backup) = (answers(released.path()), released.path().join("backup"));
+    let (old, new) = (Node::open(released).await, Node::open(folder).await);
+    assert!(new.command(&["restore", "--by", "tests", backup.to_str().unwrap()]).await.status.success());
+    let messages = answers["customers"]
+        .as_object()
+        .unwrap()
+        .values()
+        .flat_map(|known| known["messages"]["messages"].as_array().unwrap());
+    let accepted: Vec<&Value> = messages.filter(|message| message["state"] == "accepted").step_by(3).collect();
+    assert!(accepted.len() >= 10, "{accepted:?}");
+    for message in accepted {
+        let show = ["message", "show", message["customer_id"].as_str().unwrap(), message["id"].as_str().unwrap()];
+        let (said, says) = (old.command(&show).await, new.command(&show).await);
+        assert!(said.status.success() && said == says, "{said:?}\n{says:?}");
     }
 }
 

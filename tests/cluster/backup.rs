@@ -1,5 +1,7 @@
 //! A backup is taken under load and restored into another cluster: every row comes back as it was, and what waited continues.
 
+mod disaster;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;

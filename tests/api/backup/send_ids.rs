@@ -1,0 +1,80 @@
+//! Send ids survive restores, and so does what each message said.
+
+use serde_json::{Value, json};
+
+use super::catch_up::{advance, backups, deliveries, node, node_with, texts};
+use super::{back_up, run};
+use crate::harness::{Node, accepted, apply, eventually, track};
+
+const DOCUMENTS: &str = r#"
+{kind: Channel, id: app, type: webhook}
+---
+{kind: Template, id: due, subject: Due, text: "Due: {{ context.total }}"}
+---
+kind: Journey
+id: order
+category: transactional
+entry: {event: Ordered}
+steps:
+  - {id: confirm, message: {channel: app, template: due}}
+  - {id: wait, wait_for: {branches: [{event: Shipped, capture: {total: event.properties.total}, then: bill}], timeout: 5d}}
+  - {id: bill, message: {channel: app, template: due}}
+"#;
+
+const START: &str = "2026-01-01T09:00:00Z";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_message_has_the_same_id_after_each_restore() {
+    let mut old = node(1, START).await;
+    order(&old).await;
+    for customer in ["ben", "cleo"] {
+        back_up(&old, &backups(&old), &[]).await;
+        let new = restore(&old, node(1, START).await).await;
+        let mut ids = Vec::new();
+        for node in [&old, &new] {
+            accepted(node.connection(), vec![track(customer, "o", "Ordered", &json!({"total": 1}))]).await;
+            let last = async || deliveries(node).pop().filter(|sent| sent["customer_id"] == customer);
+            ids.push(eventually("it is sent", last).await["send_id"].clone());
+        }
+        assert_eq!(ids[0], ids[1], "{customer}");
+        shows_and_resends(&new).await;
+        old = new;
+    }
+}
+
+/// A restore below format 8 gives later messages ids of another lineage.
+#[tokio::test(flavor = "multi_thread")]
+async fn messages_of_an_earlier_lineage_keep_their_values() {
+    let first = node_with(1, START, "cluster.format_max = 7").await;
+    order(&first).await;
+    back_up(&first, &backups(&first), &[]).await;
+    let second = restore(&first, node_with(1, START, "cluster.format_max = 7").await).await;
+    back_up(&second, &backups(&second), &[]).await;
+    shows_and_resends(&restore(&second, node(1, START).await).await).await;
+}
+
+async fn order(node: &Node) {
+    apply(node, DOCUMENTS).await;
+    for (name, total, then) in [("Ordered", 100, "2026-01-01T10:00:00Z"), ("Shipped", 60, "2026-01-01T11:00:00Z")] {
+        accepted(node.connection(), vec![track("ada", name, name, &json!({"total": total}))]).await;
+        advance(node, then).await;
+    }
+}
+
+async fn restore(old: &Node, new: Node) -> Node {
+    advance(&new, "2026-01-01T12:00:00Z").await;
+    assert_eq!(run(&new, &["restore", backups(old).to_str().unwrap()]).await.0, 0);
+    new
+}
+
+/// The bill has the total that the wait captured, not that of the entry.
+async fn shows_and_resends(node: &Node) {
+    assert!(texts(node, "ada").await.ends_with(&["Due: 60".to_owned(), "Due: 100".to_owned()]));
+    let listed = run(node, &["message", "list", "--customer", "ada"]).await.1;
+    let bill = listed["messages"].as_array().unwrap().iter().rev().nth(1).unwrap()["id"].as_str().unwrap();
+    assert_eq!(run(node, &["message", "resend", "ada", bill, "--reason", "lost"]).await.0, 0);
+    let is_hers = |sent: &Value| sent["customer_id"] == "ada";
+    let again = eventually("it is sent again", async || deliveries(node).into_iter().find(is_hers)).await;
+    assert_eq!(again["message"]["body"], "Due: 60");
+    advance(node, "2026-01-01T12:00:00Z").await;
+}
