@@ -50,7 +50,7 @@ impl Restore {
     pub(super) async fn run(self, connection: &Connection, surroundings: &Surroundings) -> Result<Answer, Failure> {
         let place = Place::open(&self.place, &self.server, surroundings).await?;
         let (target, settings) = (cluster(connection).await?, settings(connection).await?);
-        let whole = choice::choose(place, connection, &target.id).await?;
+        let whole = choice::choose(place, &target.id).await?;
         let Whole { place, manifest } = &whole;
         let keys = self.keys.wanted(manifest, &target)?;
         let identities = self.identity.open(&whole).await?;
@@ -59,6 +59,7 @@ impl Restore {
             return Ok(keys::answer(&whole, &self.keys.restore(&sender, keys).await?));
         }
         fits(manifest, &target, &settings)?;
+        choice::refuse_own(&whole, connection, &target.id).await?;
         look(place, manifest).await?;
         let bar = bar(manifest.bytes(), "restoring {bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}");
         let (shards, documents): (Vec<&Part>, Vec<&Part>) =

@@ -9,9 +9,7 @@ use crate::backup::{Manifest, Place, Whole};
 use crate::{Connection, Exit, Failure};
 
 /// The backup that a place is, or the newest one in it. `target` is the id of the cluster to restore into.
-pub(super) async fn choose(place: Place, connection: &Connection, target: &str) -> Result<Whole, Failure> {
-    // The id alone proves nothing, because `cluster.id` may be configured.
-    let may_be_target = |manifest: &Manifest| manifest.cluster == target && manifest.is_blank();
+pub(super) async fn choose(place: Place, target: &str) -> Result<Whole, Failure> {
     let members = if place.manifest().await?.is_some() { Vec::new() } else { series::members(&place).await? };
     let mut newest: Vec<Whole> = Vec::new();
     for Member { name, manifest } in members {
@@ -19,7 +17,7 @@ pub(super) async fn choose(place: Place, connection: &Connection, target: &str) 
             // An older backup is no substitute for a damaged one unless the operator names it.
             Err(failure) if newest.is_empty() || failure.exit != Exit::Refused => return Err(failure),
             Ok(Some(manifest))
-                if !may_be_target(&manifest)
+                if !may_be_of(&manifest, target)
                     && newest.iter().all(|known| known.manifest.cluster != manifest.cluster) =>
             {
                 newest.push(Whole { place: place.within(&name), manifest });
@@ -30,16 +28,25 @@ pub(super) async fn choose(place: Place, connection: &Connection, target: &str) 
     if newest.len() > 1 {
         return Err(ambiguous(&place, &newest));
     }
-    if let Some(whole) = newest.pop() {
-        return Ok(whole);
+    match newest.pop() {
+        Some(whole) => Ok(whole),
+        None => series::newest(place).await,
     }
-    let whole = series::newest(place).await?;
+}
+
+/// Fails if the backup was taken of the target while it waited for its restore.
+pub(super) async fn refuse_own(whole: &Whole, connection: &Connection, target: &str) -> Result<(), Failure> {
     let taken_at = whole.manifest.parts.iter().map(|part| part.at).max();
-    if may_be_target(&whole.manifest) && taken_at >= initialised_at(connection).await? {
+    if may_be_of(&whole.manifest, target) && taken_at >= initialised_at(connection).await? {
         let message = format!("{} is a backup of this cluster before its restore", whole.place.address());
         return Err(Failure::new(Exit::Refused, message, "name a backup of the old cluster: see `baton backup list`"));
     }
-    Ok(whole)
+    Ok(())
+}
+
+/// The id alone proves nothing, because a new cluster may be configured with the `cluster.id` of the lost one.
+fn may_be_of(manifest: &Manifest, target: &str) -> bool {
+    manifest.cluster == target && manifest.is_blank()
 }
 
 fn ambiguous(place: &Place, newest: &[Whole]) -> Failure {

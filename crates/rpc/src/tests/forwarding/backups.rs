@@ -56,7 +56,10 @@ async fn a_piece_is_restored_where_its_shard_is_led() {
         pb::RestorePieceRequest { backup, shard: Some(1), as_of, rows: "rows".into(), by, ..Default::default() };
     client.restore_piece(piece.clone()).await.unwrap();
     let written = two.second.gateway.placed.lock().unwrap().join("\n");
-    assert!(written.contains(r#"backup: "b1", part: Shard(ShardId(1))"#) && written.contains("Epoch(7)"), "{written}");
+    assert!(
+        [r#"backup: "b1""#, "part: Shard(ShardId(1))", "Epoch(7)"].iter().all(|part| written.contains(part)),
+        "{written}"
+    );
     assert!(two.first.gateway.placed.lock().unwrap().is_empty());
     let origin = Some(pb::PieceOrigin { shard: 0, shard_count: 0 });
     let error = client.restore_piece(pb::RestorePieceRequest { origin, ..piece.clone() }).await.unwrap_err();
