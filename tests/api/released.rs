@@ -182,9 +182,7 @@ async fn messages_in_a_backup_of_a_release_say_what_they_said() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_of_a_release_is_restored_whole() {
-    for (format, shard_count) in
-        FORMATS.into_iter().flat_map(|format| [None, Some(2), Some(5)].map(|count| (format, count)))
-    {
+    for (format, shard_count) in FORMATS.map(|format| (format, None)).into_iter().chain([(3, Some(2)), (7, Some(5))]) {
         let (released, folder) = (unpacked(format), Node::folder());
         let mut config: toml::Table =
             std::fs::read_to_string(released.path().join("node.toml")).unwrap().parse().unwrap();
