@@ -40,7 +40,12 @@ impl Membership for Gateway {
     }
 
     fn cannot_reach(&self, node: NodeId) -> bool {
-        self.leadership.peers.cannot_reach(node)
+        let (topology, peers) = (self.system.topology(), &self.leadership.peers);
+        match topology.nodes.get(&node).and_then(|old| topology.replacement_of(old)) {
+            // It still runs somewhere, and its address leads to the new node.
+            Some(new) => peers.of(new.node).is_some_and(|peer| peer.away.is_none()),
+            None => peers.cannot_reach(node),
+        }
     }
 
     fn led_shards(&self) -> Vec<(ShardId, Epoch)> {

@@ -37,6 +37,9 @@ const STEP_MAX: Duration = Duration::from_millis(500);
 /// A group counts as having no quorum once no node within reach has heard a leader for so long: several elections.
 const NO_QUORUM_AFTER: Duration = Duration::from_secs(5);
 
+/// A node that has not confirmed its copies for so long keeps another from being removed. A busy one misses a confirmation or two.
+const BEHIND_AFTER: Duration = Duration::from_secs(5);
+
 /// How long an operator's read waits for this node to catch up.
 const CATCH_UP_MAX: Duration = Duration::from_secs(4);
 
@@ -154,7 +157,7 @@ impl SuppressionList {
         let Some(group) = (if of_list { self.group() } else { Some(self.system.group().clone()) }) else {
             return Confirmation::default();
         };
-        let is_current = self.allows(Category::Marketing);
+        let is_current = self.freshness.borrow().as_of.is_some_and(|as_of| as_of.elapsed() < BEHIND_AFTER);
         let unconfirmed =
             Confirmation { has_quorum: self.has_quorum(&group, of_list), is_current, ..Confirmation::default() };
         if !leads(&group)
