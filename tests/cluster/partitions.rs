@@ -3,13 +3,17 @@
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{LocalCluster, Mode};
+use baton_local_cluster::{LocalCluster, Mode, get};
 use baton_wire::pb::google::Kind;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::events::identify;
+use tests::waiting::eventually;
+use tokio::time::Instant;
 
-use crate::arena::{Arena, SERVING_MAX};
+use crate::arena::{Arena, SERVING_MAX, SHARDS};
+use crate::control_plane;
+use crate::replacement::{number_of, view};
 
 /// Longer than the election timeout.
 const FAULT: Duration = Duration::from_secs(3);
@@ -31,6 +35,42 @@ async fn a_broken_network_loses_nothing_and_repeats_nothing() {
     arena.phase("one-way cut", a_leader_is_not_heard).await;
     arena.phase("slow link", a_link_is_slow).await;
     arena.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_others_cannot_connect_to_gives_up_its_shards() {
+    let mut arena = Arena::start().await;
+    arena.phase("all packets dropped", async |arena| the_controller_is_unreachable(arena, 2).await).await;
+    arena.leadership_is_even().await;
+    arena.phase("those of one node", async |arena| the_controller_is_unreachable(arena, 1).await).await;
+    arena.finish().await;
+}
+
+/// So many nodes cannot open connections to the leader of the system group, while its own connections work.
+async fn the_controller_is_unreachable(arena: &mut Arena, callers: usize) {
+    let leaders = arena.everybody_agrees().await;
+    let cluster = &arena.cluster;
+    let seen = view(cluster, 1).await;
+    let node = number_of(cluster, &seen, seen.controller);
+    assert!(leaders.of(node) > 0, "node {node} leads no shard");
+    cluster.links().towards(node).take(callers).for_each(|relay| relay.set_both(Mode::Drop));
+    let began = Instant::now();
+    eventually("the others lead all shards", async || {
+        let mut led = 0;
+        for other in others(node) {
+            let metrics = get(cluster.node(other).http(), "/metrics").await.ok()?.body;
+            led +=
+                metrics.lines().filter(|line| line.starts_with("baton_shard_leader{") && line.ends_with(" 1")).count();
+        }
+        (led == SHARDS as usize).then_some(())
+    })
+    .await;
+    println!("node {node} gave up its shards after {:?}", began.elapsed());
+    assert!(began.elapsed() < SERVING_MAX);
+    let said = get(cluster.node(node).http(), "/readyz").await.unwrap().body;
+    assert!(said.contains(&format!("cannot connect to this node at {}", cluster.node(node).peer())), "{said}");
+    control_plane::works_at(cluster.node(others(node)[0])).await;
+    cluster.links().heal().unwrap();
 }
 
 /// The leader and another node no longer reach each other; the third reaches both.

@@ -132,6 +132,22 @@ impl LocalCluster {
         })
     }
 
+    /// Kills a node and starts it with an empty disk, at its addresses and with the join token. Does not wait until it is ready.
+    pub fn replace_disk(&mut self, number: usize) -> BoxFuture<'_, Result<(), StartError>> {
+        Box::pin(async move {
+            let node = self.node_mut(number);
+            if node.is_running() {
+                node.kill().await?;
+            }
+            let path = node.home().join("data");
+            if path.exists() {
+                fs::remove_dir_all(&path).map_err(|source| StartError::File { path, source })?;
+            }
+            self.write_settings(number)?;
+            Ok(self.node_mut(number).start()?)
+        })
+    }
+
     /// Ends all nodes in order, at the same time. The first error is returned after all were tried; what does not end is
     /// killed when the cluster is dropped.
     pub fn stop(&mut self) -> BoxFuture<'_, Result<(), NodeError>> {
@@ -217,7 +233,7 @@ impl LocalCluster {
     fn peers(&self, number: usize) -> Peers {
         let all: Vec<SocketAddr> = self.nodes.iter().map(Node::peer).collect();
         let others = all.iter().copied().filter(|peer| *peer != all[number - 1]);
-        let seeds = if number == 1 { Vec::new() } else { others.collect() };
+        let seeds = if self.birth.is_none() { Vec::new() } else { others.collect() };
         Peers { listen: all[number - 1], seeds, dial: self.links.dial(number, &all) }
     }
 

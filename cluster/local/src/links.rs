@@ -64,6 +64,11 @@ impl Links {
         }
     }
 
+    /// The relays through which the others open connections to a node. Cutting them is a firewall in front of its peer port.
+    pub fn towards(&self, node: usize) -> impl Iterator<Item = &Relay> {
+        self.relays().filter(move |(_, to, _)| *to == node).map(|(_, _, relay)| relay)
+    }
+
     /// Whatever `from` says to `to` is treated like this, on the connections of either; what `to` says is not touched.
     pub fn one_way(&self, from: usize, to: usize, mode: Mode) {
         self.relay(from, to).set(Direction::Forth, mode);

@@ -1,0 +1,32 @@
+//! What an operator must be able to do whenever a majority of the nodes is healthy.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use baton_local_cluster::Node;
+use tests::caller::Caller;
+use tests::waiting::eventually;
+
+/// Makes each publish a change.
+static VERSION: AtomicUsize = AtomicUsize::new(0);
+
+/// Publishes, turns a kill switch on and off, suppresses an address and takes a backup, through one healthy node. The load is not affected.
+pub(crate) async fn works_at(node: &Node) {
+    let directory = tempfile::tempdir().unwrap();
+    let (journey, backup) = (directory.path().join("canary.yaml"), directory.path().join("backup"));
+    let event = format!("Canary {}", VERSION.fetch_add(1, Ordering::Relaxed));
+    let text = format!(
+        "kind: Journey\nid: canary\ncategory: transactional\nentry: {{event: {event}}}\nsteps:\n  - {{id: done, exit: done}}\n"
+    );
+    std::fs::write(&journey, text).unwrap();
+    let operator = Caller::to(node.endpoint());
+    for command in [
+        &format!("apply -f {}", journey.display()),
+        "cluster kill-switch --journey canary --reason check --for 1m",
+        "cluster kill-switch --journey canary --off",
+        "suppression add canary@example.org --reason check",
+        &format!("backup {}", backup.display()),
+    ] {
+        let tried = async || operator.tries(command).await.inspect_err(|said| println!("  {command}: {said}")).ok();
+        eventually(&format!("`{command}` at node {}", node.number()), tried).await;
+    }
+}

@@ -1,0 +1,134 @@
+//! Nodes that come in the place of others: with an empty disk at the old address, or beside a dead one.
+
+use std::time::Duration;
+
+use baton_client::{Answer, Client, ClientConfig};
+use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_wire::pb::admin::v1 as admin;
+use serde_json::json;
+use tests::binary::baton;
+use tests::caller::Caller;
+use tests::events::identify;
+use tests::waiting::eventually;
+
+use crate::arena::{Arena, READY_MAX, SERVING_MAX, turn};
+use crate::control_plane;
+
+/// How long the replicas of all shards may take to reach a new disk, under load on a busy machine.
+const REPLACED_MAX: Duration = Duration::from_mins(3);
+
+/// Longer than a move tries to transfer leadership before it changes the voters anyway.
+const TRANSFER_GIVEN_UP: Duration = Duration::from_secs(13);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_with_an_empty_disk_replaces_its_predecessor() {
+    let mut arena = Arena::start().await;
+    arena.phase("disk replaced twice", the_controller_loses_its_disk_twice).await;
+    let audit = Caller::to(arena.cluster.node(1).endpoint()).does("cluster audit").await;
+    assert!(audit.contains("replace node 4 with node 5") && !audit.contains("refused"), "{audit}");
+    arena.finish().await;
+}
+
+/// The second time while replicas are on their way. Afterwards the cluster survives the loss of another node.
+async fn the_controller_loses_its_disk_twice(arena: &mut Arena) {
+    let before = view(&arena.cluster, 1).await;
+    let number = number_of(&arena.cluster, &before, before.controller);
+    let (other, third) = (number % 3 + 1, (number + 1) % 3 + 1);
+    let operator = Caller::to(arena.cluster.node(other).endpoint());
+    arena.cluster.replace_disk(number).await.unwrap();
+    let is_moving =
+        async || operator.tries("cluster operations").await.ok().filter(|said| said.contains("replacement"));
+    eventually("replicas move", is_moving).await;
+    arena.cluster.replace_disk(number).await.unwrap();
+    arena.cluster.node_mut(number).wait_until_ready(REPLACED_MAX).await.unwrap();
+
+    let after = view(&arena.cluster, number).await;
+    assert!(after.shards.iter().all(|shard| shard.replicas.contains(&5)), "it is ready without replicas: {after:?}");
+    is_replaced(&mut arena.cluster, number).await;
+    arena.cluster.node_mut(third).kill().await.unwrap();
+    arena.every_shard_takes_writes(SERVING_MAX).await;
+    control_plane::works_at(arena.cluster.node(other)).await;
+    arena.cluster.node_mut(third).start().unwrap();
+}
+
+/// Waits until a node with a new disk is ready, and its predecessors are removed.
+pub(crate) async fn is_replaced(cluster: &mut LocalCluster, number: usize) {
+    cluster.node_mut(number).wait_until_ready(REPLACED_MAX).await.unwrap();
+    let is_alone = async || (view(cluster, number).await.nodes.len() == cluster.nodes().len()).then_some(());
+    eventually("the old node is removed", is_alone).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_claims_the_address_of_a_running_one_does_not_join() {
+    let _turn = turn().await;
+    let mut cluster = start(3, 1).await;
+    let file = cluster.folder().join("node-3.toml");
+    let [taken, own] = [2, 3].map(|number| format!("advertise_peer = \"{}\"", cluster.node(number).peer()));
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(&own, &taken)).unwrap();
+    cluster.node_mut(3).start().unwrap();
+    let is_told = async || cluster.node(3).log_tail().contains("node 2 still answers at").then_some(());
+    eventually("it is told who has the address", is_told).await;
+    assert_eq!(view(&cluster, 1).await.nodes.len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_node_that_dies_beside_a_dead_one_costs_no_quorum() {
+    let _turn = turn().await;
+    let mut cluster = start(4, 1).await;
+    let dead = view(&cluster, 1).await.nodes.iter().find(|node| node.zone == "zone-3").unwrap().id;
+    cluster.node_mut(3).kill().await.unwrap();
+    cluster.node_mut(4).start().unwrap();
+    cluster.node_mut(4).wait_until_ready(READY_MAX).await.unwrap();
+    let operator = Caller::to(cluster.node(1).endpoint());
+    // The dead node's data is not waited for.
+    operator.does(&format!("cluster decommission {dead} --wait=30s")).await;
+    cluster.node_mut(4).kill().await.unwrap();
+    control_plane::works_at(cluster.node(1)).await;
+}
+
+/// The replica that leads is moved while neither follower can take over, so the move waits with a target that has caught up.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_died_after_catching_up_gets_no_vote() {
+    let _turn = turn().await;
+    let mut cluster = start(5, 0).await;
+    let seen = view(&cluster, 1).await;
+    let [leader, resting, dead] = seen.shards[0].replicas[..] else { panic!("{seen:?}") };
+    let target = seen.nodes.iter().map(|node| node.id).find(|id| !seen.shards[0].replicas.contains(id)).unwrap();
+    let [at_leader, at_dead, at_target] = [leader, dead, target].map(|id| number_of(&cluster, &seen, id));
+    let operator = Caller::to(cluster.node(at_leader).endpoint());
+    operator.does(&format!("cluster transfer 0 --to {leader} --wait=60s")).await;
+    operator.does(&format!("cluster maintenance {resting}")).await;
+    cluster.node_mut(at_dead).kill().await.unwrap();
+    let is_silent = async || view(&cluster, at_leader).await.nodes.iter().find_map(|node| node.away_since_time);
+    eventually("the leader misses the dead node", is_silent).await;
+    let begin = format!("cluster move 0 --from {leader} --to {target}");
+    eventually("the move begins", async || operator.tries(&begin).await.ok()).await;
+    let waits = async || operator.tries("cluster operations").await.ok().filter(|said| said.contains("transferring"));
+    eventually("the target has caught up", waits).await;
+
+    cluster.node_mut(at_target).kill().await.unwrap();
+    tokio::time::sleep(TRANSFER_GIVEN_UP).await;
+    let config = ClientConfig { give_up_after: SERVING_MAX, ..ClientConfig::to([operator.endpoint.clone()]) };
+    let answers = Client::connect(config).unwrap().ingest(vec![identify("ada", "1", &json!({}))]).await;
+    assert!(matches!(answers[..], [Answer::Accepted(_)]), "{answers:?}");
+}
+
+/// A cluster with one shard and no load, of which the last nodes are not started yet.
+async fn start(nodes: usize, later: usize) -> LocalCluster {
+    let mut config = Config::new(baton(), nodes);
+    (config.shard_count, config.later, config.elections) = (1, later, Some(Elections::CALM));
+    LocalCluster::start(config).await.unwrap()
+}
+
+/// The cluster as a node sees it.
+pub(crate) async fn view(cluster: &LocalCluster, number: usize) -> admin::Cluster {
+    let client = Caller::to(cluster.node(number).endpoint()).client();
+    let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
+    client.ask(admin::GetClusterRequest {}, call).await.unwrap()
+}
+
+/// The launcher's number of the node with this id.
+pub(crate) fn number_of(cluster: &LocalCluster, view: &admin::Cluster, id: u64) -> usize {
+    let address = &view.nodes.iter().find(|node| node.id == id).unwrap().address;
+    cluster.nodes().iter().find(|node| node.grpc().to_string() == *address).unwrap().number()
+}

@@ -1,0 +1,40 @@
+# Hosts on this machine: host N has the address $NETWORK.N, and its files below hosts/.
+
+# Rewrites the paths and addresses of a command or a file for $host.
+localise() {
+    sed "s,/etc/,$HOME/hosts/$host/etc/,g; s,/var/lib/,$HOME/hosts/$host/,g; s,/usr/local/bin/,,g
+         s,0\.0\.0\.0,$host,g; s,node-\(.\)\.example\.internal,$NETWORK.\1,g"
+}
+
+ssh() (
+    host=${1#root@}
+    shift
+    mkdir -p "$HOME/hosts/$host/etc/systemd/system"
+    cd "$HOME/hosts/$host"
+    eval "$(echo "$*" | localise)"
+)
+
+scp() (
+    target=${2#root@}
+    host=${target%%:*}
+    localise < "$1" > "$(echo "${target#*:}" | localise)"
+)
+
+# Starts or stops what the unit says. The time limit ends the nodes of a test that was killed.
+systemctl() {
+    if [ "$1" = stop ]; then
+        [ -f pid ] || return 0
+        kill "$(cat pid)" || true
+        while grep -qs '^State:.[^Z]' "/proc/$(cat pid)/status"; do sleep 0.1; done
+        rm pid
+    elif [ ! -f pid ]; then
+        unit=etc/systemd/system/baton.service
+        variables=$(sed -n 's/^EnvironmentFile=-//p' $unit | xargs cat 2> /dev/null || true)
+        env $variables timeout 300 $(sed -n 's/^ExecStart=//p' $unit) >> log 2>&1 < /dev/null &
+        echo $! > pid
+    fi
+}
+
+# The nodes run as the user of the test.
+groupadd() { :; }
+chgrp() { :; }
