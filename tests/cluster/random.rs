@@ -1,6 +1,6 @@
-//! Kills, pauses, cuts, full disks, nodes without files and heals in random order, several at a time, also so many that nobody can serve.
-//! Two nodes that are whole again take writes within seconds, whatever the third is. Between the minutes of a long run a disk is put back
-//! or cloned, or all disks are full at once.
+//! Kills, pauses, cuts, full and replaced disks, unreachable nodes, nodes without files and heals in random order, several at a time, also
+//! so many that nobody can serve. Two nodes that are whole again take writes within seconds and let an operator act, whatever the third is.
+//! Between the minutes of a long run a disk is put back or cloned, or all disks are full at once.
 //!
 //! The order follows from a seed that is told. `BATON_CLUSTER_SEED` repeats a run, `BATON_CLUSTER_SECONDS` makes it longer.
 
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::arena::{Arena, SERVING_MAX};
 use crate::stalls::pause;
-use crate::{full_disk, old_disks, sickness};
+use crate::{control_plane, full_disk, old_disks, replacement, sickness};
 
 /// The seed of a run that names none.
 const SEED: u64 = 20_240_229;
@@ -30,6 +30,9 @@ const ENDS_WITHIN: Duration = Duration::from_secs(4);
 /// The fewest faults of a run; one with fewer shows nothing.
 const FAULTS_MIN: usize = 6;
 
+/// The kinds of steps. Each comes once before any comes again.
+const KINDS: usize = 13;
+
 #[tokio::test(flavor = "multi_thread")]
 async fn faults_in_any_order_lose_nothing_and_repeat_nothing() {
     let (seed, seconds) = (setting("BATON_CLUSTER_SEED", SEED), setting("BATON_CLUSTER_SECONDS", SECONDS));
@@ -40,7 +43,9 @@ async fn faults_in_any_order_lose_nothing_and_repeat_nothing() {
     let mut left = Duration::from_secs(seconds);
     let mut faults = Faults {
         choices: Seeded::new(seed),
+        kinds: Vec::new(),
         ailing: BTreeMap::new(),
+        replaced: None,
         were_starved: BTreeSet::new(),
         links: Vec::new(),
         done: 0,
@@ -68,7 +73,11 @@ async fn faults_in_any_order_lose_nothing_and_repeat_nothing() {
 /// What is broken.
 struct Faults {
     choices: Seeded,
+    /// The kinds of steps that are left of this round.
+    kinds: Vec<usize>,
     ailing: BTreeMap<usize, NodeFault>,
+    /// The node with a new disk, until it is known to have its replicas. It does not count for a quorum before.
+    replaced: Option<usize>,
     /// Those whose process was without files. Each further time it would stay out for twice as long, beyond the end of a phase.
     were_starved: BTreeSet<usize>,
     /// Broken links, and what their relays had counted before.
@@ -85,6 +94,8 @@ enum NodeFault {
     DiskFull,
     /// It can open no more files. So many were allowed before.
     Starved(usize),
+    /// The others cannot connect to it, while it connects to them.
+    Unreachable,
 }
 
 /// What is wrong between two nodes.
@@ -115,10 +126,10 @@ impl LinkFault {
 }
 
 impl Faults {
-    /// Breaks and mends for a while, then mends everything.
+    /// Breaks and mends for a while and to the end of a round, then mends everything.
     async fn run(&mut self, arena: &mut Arena, length: Duration) {
         let end = Instant::now() + length;
-        while Instant::now() < end {
+        while Instant::now() < end || !self.kinds.is_empty() {
             self.step(arena).await;
             let pause = u64::try_from(self.choices.below(STEP_MS_MAX)).unwrap();
             tokio::time::sleep(Duration::from_millis(pause)).await;
@@ -131,7 +142,10 @@ impl Faults {
         let node = 1 + self.choices.below(3);
         let other = 1 + (node + self.choices.below(2)) % 3;
         let links = arena.cluster.links();
-        let what = match self.choices.below(11) {
+        if self.kinds.is_empty() {
+            self.kinds.extend(0..KINDS);
+        }
+        let what = match self.kinds.swap_remove(self.choices.below(self.kinds.len())) {
             0..=3 | 7 | 8 if self.ailing.contains_key(&node) => {
                 self.mend(node, arena).await;
                 format!("{node} is mended")
@@ -164,18 +178,49 @@ impl Faults {
                 let allowed = sickness::starve(arena.cluster.node_mut(node).process_id().unwrap());
                 self.ails(node, NodeFault::Starved(allowed))
             }
-            9 => {
-                self.mend_all_but(Some(node), arena).await;
-                let mended = Instant::now();
-                arena.every_shard_takes_writes(SERVING_MAX).await;
-                format!("all but {node} are mended, and serve after {} ms", mended.elapsed().as_millis())
-            }
+            9 => self.a_majority_is_enough(node, arena).await,
+            10 => self.make_unreachable(node, arena).await,
+            11 => self.replace_disk(node, arena).await,
             _ => {
                 self.heal(links);
                 "the network heals".to_owned()
             }
         };
         println!("  {what}");
+    }
+
+    /// Mends all nodes but one. Those two take writes, and an operator can use them.
+    async fn a_majority_is_enough(&mut self, left: usize, arena: &mut Arena) -> String {
+        let left = self.replaced.unwrap_or(left);
+        self.mend_all_but(Some(left), arena).await;
+        let mended = Instant::now();
+        arena.every_shard_takes_writes(SERVING_MAX).await;
+        let serving = mended.elapsed().as_millis();
+        control_plane::works_at(arena.cluster.node(left % 3 + 1)).await;
+        format!("all but {left} are mended, and serve after {serving} ms")
+    }
+
+    /// It stays so when the network heals.
+    async fn make_unreachable(&mut self, node: usize, arena: &mut Arena) -> String {
+        let node = self.replaced.unwrap_or(node);
+        self.mend(node, arena).await;
+        for relay in arena.cluster.links().towards(node) {
+            relay.cut().await;
+        }
+        let fault = self.ails(node, NodeFault::Unreachable);
+        format!("{fault}; {}", self.a_majority_is_enough(node, arena).await)
+    }
+
+    /// A second node does not lose its disk before the first has its replicas: no cluster survives that.
+    async fn replace_disk(&mut self, node: usize, arena: &mut Arena) -> String {
+        if self.replaced.is_some_and(|other| other != node) {
+            self.mend_all_but(None, arena).await;
+        }
+        self.mend(node, arena).await;
+        arena.cluster.replace_disk(node).await.unwrap();
+        self.were_starved.remove(&node);
+        (self.replaced, self.done) = (Some(node), self.done + 1);
+        format!("{node} has a new disk")
     }
 
     async fn break_link(&mut self, fault: LinkFault, links: &Links) {
@@ -186,7 +231,11 @@ impl Faults {
     /// Mends all links, and counts the faults that the relays have seen.
     fn heal(&mut self, links: &Links) {
         self.done += self.links.drain(..).filter(|(fault, before)| fault.count(links) > *before).count();
-        links.heal().unwrap();
+        for (_, to, relay) in links.relays() {
+            if self.ailing.get(&to) != Some(&NodeFault::Unreachable) {
+                relay.heal().unwrap();
+            }
+        }
     }
 
     fn ails(&mut self, node: usize, fault: NodeFault) -> String {
@@ -204,11 +253,17 @@ impl Faults {
         for number in mended {
             arena.is_back(number).await;
         }
+        if let Some(number) = self.replaced.take_if(|_| left.is_none()) {
+            replacement::is_replaced(&mut arena.cluster, number).await;
+        }
     }
 
     /// Takes the fault of a node away, and starts it again if it has ended, as systemd would.
     async fn mend(&mut self, number: usize, arena: &mut Arena) {
         let Some(fault) = self.ailing.remove(&number) else { return };
+        if fault == NodeFault::Unreachable {
+            return arena.cluster.links().towards(number).for_each(|relay| relay.heal().unwrap());
+        }
         let node = arena.cluster.node_mut(number);
         match (fault, node.process_id()) {
             (NodeFault::Paused, _) => return node.resume().unwrap(),
