@@ -47,6 +47,16 @@ async fn a_crash_leaves_only_the_request_in_flight_unknown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_request_that_a_crash_interrupted_is_unknown_although_no_provider_admits_it() {
+    let accounts = [Account::of("twilio").await];
+    let ([twilio], mut stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    occupy(&stage, twilio, Duration::from_mins(5)).await;
+    stage.operator.applies("{kind: Channel, id: twilio, type: sms, providers: [absent], at_most_once: true}").await;
+    stage.crash().await;
+    assert_eq!(stage.ended("first").await.state, "unknown");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_is_cancelled_while_it_waits_uses_up_no_cap() {
     let accounts = [Account::of("twilio").await];
     let ([twilio], stage) = (&accounts, Stage::start(1, &accounts, "in_flight_max = 1").await);

@@ -159,9 +159,9 @@ impl ShardActor {
                 (std::mem::take(&mut decided.writes), decided.settles.is_none() || holds_slot.is_some());
             let item = Item::Decision(decided);
             if awaited {
-                chain.push(writes, item)
+                chain.push(writes, item);
             } else {
-                chain.push_unawaited(writes, item)
+                chain.push_unawaited(writes, item);
             }
             spent.extend(holds_slot);
         }

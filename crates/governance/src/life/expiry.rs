@@ -4,6 +4,7 @@ use baton_model::reason::ReasonCode;
 use baton_model::send::{Send, SendState};
 use jiff::Timestamp;
 
+use super::attempts::{self, Repeats};
 use crate::message::Message;
 use crate::world::World;
 
@@ -19,10 +20,11 @@ pub fn expires_at(send: &Send, world: &World<'_>) -> Option<Timestamp> {
     Some(deadline(send, &message, world))
 }
 
-/// The last instant at which a send that is in the outbox gets a permit; `None` for any other.
+/// The last instant at which a send that is in the outbox gets a permit; `None` for any other, and for one whose attempt is never repeated.
 pub fn permit_deadline(send: &Send, world: &World<'_>) -> Option<Timestamp> {
     let in_outbox = matches!(send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. });
-    Some(deadline(send, &world.message(send).filter(|_| in_outbox)?, world))
+    let may_attempt = attempts::made(send).is_none_or(|attempts| Repeats::of(send, world).allows(&attempts));
+    Some(deadline(send, &world.message(send).filter(|_| in_outbox && may_attempt)?, world))
 }
 
 /// Whether a person's pause holds the send. Its time to wait stands still; at resume it starts anew.
