@@ -182,7 +182,7 @@ impl ProviderCourier {
                 let is_paused =
                     |place: &usize| gates.all()[*place].failing().is_some_and(|failing| failing.is_our_fault);
                 let why = if order.iter().any(is_paused) {
-                    "paused until its account is mended"
+                    "paused until its account is fixed"
                 } else {
                     "rests after failures in a row"
                 };

@@ -28,7 +28,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const TELL_EVERY: Duration = Duration::from_mins(1);
 
 /// What follows the answer of a provider that refuses the account.
-const PAUSED: &str = " (paused until the account is mended)";
+const PAUSED: &str = " (paused until the account is fixed)";
 
 /// The messages of each shard that wait for providers.
 #[derive(Debug, Default)]
