@@ -84,6 +84,20 @@ async fn a_retry_by_filter_leaves_out_what_was_written_to_a_suppressed_address()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_unsubscribe_yields_neither_to_a_narrower_lift_nor_to_a_subscription_under_another_address() {
+    let accounts = [Account::of("resend").await];
+    let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    stage.operator.does("suppression add left@example.org --cause unsubscribe").await;
+    let refused = stage.operator.tries("suppression lift left@example.org --scope topic:offers --reason asked").await;
+    assert!(refused.as_ref().unwrap_err().contains("has also unsubscribed from"), "{refused:?}");
+    stage.meet("ada", resend, &json!({})).await;
+    stage.ingest(vec![subscription("ada", "offers", "subscribed")]).await;
+    assert_eq!(fate(&stage.send("ada", "resend").await), "accepted");
+    stage.ingest(vec![identify("ada", "moved", &json!({"email": "left@example.org"}))]).await;
+    assert_eq!(fate(&stage.send("ada", "resend").await), "failed unsubscribed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_unsubscribe_holds_for_its_topic_until_a_newer_subscription() {
     let accounts = [Account::of("resend").await, Account::of("twilio").await];
     let ([resend, _], stage) = (&accounts, Stage::start(1, &accounts, "").await);

@@ -91,3 +91,15 @@ async fn an_import_guesses_no_time_and_leaves_out_no_column() {
     let listed = stage.operator.does("suppression list -o json").await;
     assert!(listed.contains("2024-01-02T10:00:00Z"), "the id of a contact is not that of a statement: {listed}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_same_contents_make_an_import_a_repeat() {
+    let (accounts, folder) = ([Account::of("resend").await], tempfile::tempdir().unwrap());
+    let (stage, file) = (Stage::start(1, &accounts, "").await, folder.path().join("daily.csv"));
+    for (other, is_listed) in [("ben", true), ("ben", false), ("cat", true)] {
+        std::fs::write(&file, format!("email\nada@example.org\n{other}@example.org\n")).unwrap();
+        stage.operator.does(&format!("suppression import {}", file.display())).await;
+        assert_eq!(stage.operator.does("suppression list").await.contains("ada@example.org"), is_listed, "{other}");
+        stage.operator.tries("suppression lift ada@example.org --reason asked").await.ok();
+    }
+}

@@ -15,6 +15,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Send;
 use baton_model::tracking::Tracking;
 use baton_model::value::{Fields, Value};
+use jiff::Timestamp;
 
 use crate::phases::{fire, pass};
 use crate::steps::call;
@@ -168,7 +169,7 @@ struct Contents {
 
 fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents) -> Permitted {
     let kind = &*send.kind;
-    let subscription = turn.state.profile.subscription(kind.topic.as_ref());
+
     Permitted {
         send: send.id,
         attempt: contents.attempt,
@@ -185,7 +186,7 @@ fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents) -> Permitted {
         role: kind.role.clone(),
         topic: kind.topic.clone(),
         country_traits: turn.state.profile.country_traits(),
-        subscribed_at: subscription.filter(|stated| stated.value == Subscription::Subscribed).map(|stated| stated.at),
+        subscribed_at: subscribed_at(turn, send),
         providers: contents.providers,
         customer: turn.state.profile.traits.clone(),
         language: Language::of(&turn.state.profile),
@@ -197,6 +198,20 @@ fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents) -> Permitted {
         call: contents.call,
         at: turn.at,
     }
+}
+
+/// When the customer subscribed to the topic of a send, if they had its address then. A subscription under another address does not
+/// supersede an unsubscribe of this one.
+fn subscribed_at(turn: &Turn<'_>, send: &Send) -> Option<Timestamp> {
+    let (profile, channel) = (&turn.state.profile, turn.current.catalogue.channels.get(&send.kind.channel)?);
+    let stated = profile.subscription(send.kind.topic.as_ref()).filter(|it| it.value == Subscription::Subscribed)?;
+    let address_trait = match channel.kind {
+        ChannelKind::Email => "email",
+        ChannelKind::Sms | ChannelKind::Whatsapp => "phone",
+        _ => channel.chat_trait.as_deref()?,
+    };
+    let address_since = profile.trait_times.others.get(address_trait).or(profile.trait_times.most);
+    (address_since <= Some(stated.at)).then_some(stated.at)
 }
 
 /// What the template itself says of variables that the message gives no value.

@@ -3,7 +3,7 @@
 use baton_model::audit::Change;
 use baton_model::catalogue::ChannelKind;
 use baton_model::format::Format;
-use baton_model::suppression::{Action, Cause, Destination, Record, Statement};
+use baton_model::suppression::{Action, Cause, Destination, Record, Scope, Statement};
 use baton_model::text_id::Owner;
 use baton_model::value::Fields;
 use baton_ports::gateway::{
@@ -94,7 +94,9 @@ impl Suppressions for Gateway {
             let found = self.list.read(move |records, hasher| {
                 own.map(|one| hasher.records(records, &one)).collect::<Result<Vec<_>, _>>()
             });
-            addresses.extend(found.await?.into_iter().flatten().filter_map(|record| record.address));
+            let found: Vec<Record> = found.await?.into_iter().flatten().collect();
+            check_narrow_lift(&found, cause, scope.as_ref())?;
+            addresses.extend(found.into_iter().filter_map(|record| record.address));
             addresses.sort();
             addresses.dedup();
             let action = Action::Lift(cause.map_or_else(|| Cause::ALL.to_vec(), |cause| vec![cause]), scope);
@@ -189,6 +191,23 @@ impl Gateway {
         let noted = self.system.note(Call::new(format!("suppression {verb}"), by.as_str()), changes).await;
         noted.map_err(|error| ClusterError::Unavailable { reason: error.to_string() })
     }
+}
+
+/// A lifted unsubscribe from one topic counts as a subscription to it, which would override an unsubscribe from all topics that stays listed.
+fn check_narrow_lift(records: &[Record], cause: Option<Cause>, scope: Option<&Scope>) -> Result<(), ClusterError> {
+    let Some(Scope::Topic(topic)) = scope.filter(|_| cause.is_none_or(|cause| cause == Cause::Unsubscribe)) else {
+        return Ok(());
+    };
+    let mut active = records.iter().flat_map(|record| &record.entries).filter(|entry| entry.is_active);
+    let wider = active.find(|entry| entry.cause == Cause::Unsubscribe && !matches!(entry.scope, Scope::Topic(_)));
+    wider.map_or(Ok(()), |entry| {
+        let reason = format!(
+            "the address has also unsubscribed from {scope}, which includes `{topic}`: lift the scope `{scope}` first, or send \
+             `Subscription Changed` if the recipient wants only this topic",
+            scope = entry.scope
+        );
+        Err(ClusterError::Refused { reason })
+    })
 }
 
 /// The id of a statement that cannot be delivered again.

@@ -1,5 +1,6 @@
 //! `baton suppression import`
 
+use std::io::Read;
 use std::path::PathBuf;
 
 use baton_wire::instant;
@@ -9,6 +10,7 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
 use serde_json::{Value, json};
+use xxhash_rust::xxh3::Xxh3;
 
 use super::export::FORMULA_STARTS;
 use super::{By, CAUSES, TYPES, new_id};
@@ -112,10 +114,16 @@ impl ImportEntries {
     /// Importing the same file again does not bring back what was lifted since.
     fn name(&self) -> String {
         let name: String = self.file.file_name().unwrap_or_default().to_string_lossy().chars().take(48).collect();
-        match std::fs::metadata(&self.file).ok().filter(std::fs::Metadata::is_file) {
-            Some(file) => format!("{name} ({} bytes)", file.len()),
-            None => format!("{name} {}", new_id()),
-        }
+        let checksum = || {
+            let (mut file, mut hasher) = (std::fs::File::open(&self.file).ok()?, Xxh3::new());
+            let mut buffer = vec![0; 1 << 16];
+            while let length @ 1.. = file.read(&mut buffer).ok()? {
+                hasher.update(&buffer[..length]);
+            }
+            Some(format!("{:016x}", hasher.digest()))
+        };
+        // A pipe can be read only once.
+        format!("{name} ({})", self.file.is_file().then(checksum).flatten().unwrap_or_else(new_id))
     }
 
     fn entry(&self, item: &ImportedItem) -> pb::Suppression {
