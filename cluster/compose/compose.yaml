@@ -7,7 +7,8 @@
 #     docker compose exec node-1 baton cluster status
 #
 # On 127.0.0.1, port 7400 is the API, 7402 the console and metrics, 7403 the public listener, and 8025 shows the emails that were sent.
-# Keep `.env`: a node whose volume is lost needs the token in it to replace its predecessor.
+# Keep `.env`: a node whose volume is lost needs the token in it to replace its predecessor. If all volumes are lost, as after
+# `docker compose down --volumes`, delete `.env` before you repeat these steps, or node-1 keeps trying to join the old cluster.
 
 x-node: &node
   image: baton

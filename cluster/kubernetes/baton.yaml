@@ -12,7 +12,8 @@
 #     kubectl delete pod baton-1 baton-2        # they read the new secret when they start again
 #     (umask 077; kubectl exec baton-0 -- baton key create ada --role admin > ada.key)
 #
-# Keep the secret baton-join: with it, a pod that gets an empty volume replaces its predecessor by itself.
+# Keep the secret baton-join: with it, a pod that gets an empty volume replaces its predecessor by itself. If all volumes are lost, delete
+# the secret and the pods before you repeat these steps, or baton-0 keeps trying to join the old cluster.
 #
 # The pods share one certificate, which cert-manager can issue as well. Further pods join once it names them, and get replicas after five
 # minutes. Before scaling down, run `baton cluster decommission` and `remove` for the last ones.
@@ -139,6 +140,11 @@ spec:
               value: "$(POD_NAME).baton-nodes:7401"
             - name: BATON__NODE__ADVERTISE_GRPC
               value: "$(POD_NAME).baton-nodes:7400"
+            # A secret baton-join with the keys `id` and `token` works too.
+            - name: BATON__CLUSTER__ID
+              valueFrom: { secretKeyRef: { name: baton-join, key: id, optional: true } }
+            - name: BATON__CLUSTER__JOIN_TOKEN
+              valueFrom: { secretKeyRef: { name: baton-join, key: token, optional: true } }
           ports:
             - { name: grpc, containerPort: 7400 }
             - { name: peer, containerPort: 7401 }
