@@ -7,6 +7,7 @@ use std::process::Output;
 
 use baton_wire::json::from_pb;
 use serde_json::Value;
+use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 
 use crate::harness::{Node, Shop, eventually, life};
@@ -187,4 +188,64 @@ async fn ids_that_look_like_mistakes_get_a_warning() {
         let said = shop.operator.does(&format!("{verb} -f {}", topic.display())).await;
         assert!(said.contains("topic.yaml: the id of this Topic is `“offers”`"), "{said}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_that_is_repeated_with_integer_ids_doubles_and_skips_nothing() {
+    let (shop, folder) = (Shop::start(1, "").await, tempfile::tempdir().unwrap());
+    let (rows, note) = (folder.path().join("rows.csv"), folder.path().join("note"));
+    std::fs::write(&rows, "user,order,paid\nada,5001.0,12.00\nada,,12.00\n7004.000000,5002.0,1.00\n").unwrap();
+    let import = |field: &str| {
+        let columns = format!("--map customer_id=user --map {field}=order --map properties.PAID=paid");
+        format!("event import {} {columns} --set name={field} --resume {}-{field}", rows.display(), note.display())
+    };
+    for field in ["message_id", "properties.order_id"] {
+        let said = shop.operator.does(&import(field)).await;
+        assert!(said.contains("`5001.0`") && said.contains("`7004.000000`") && !said.contains("`paid`"), "{said}");
+        let said = shop.operator.does(&format!("{} --integer-ids", import(field))).await;
+        assert!(said.ends_with("1 accepted, 2 duplicates, 0 rejected, 0 unreadable, 0 unanswered"), "{said}");
+    }
+    assert_eq!((shop.events("ada").await.len(), shop.events("7004").await.len()), (4, 2));
+    let said = shop.operator.does(&format!("{} --integer-ids --preview", import("properties.order_id"))).await;
+    assert!(said.contains("5001 · 5002") && said.contains("12.00 · 12.00"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn float_ids_get_a_warning_before_anything_is_sent() {
+    let (silent, folder) = (tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(), tempfile::tempdir().unwrap());
+    let rows = folder.path().join("rows.jsonl");
+    std::fs::write(&rows, r#"{"userId": "7002.0", "event": "Seen"}"#).unwrap();
+    let mut command = Command::new(tests::binary::baton());
+    command
+        .args(["event", "import"])
+        .arg(&rows)
+        .env("BATON_ENDPOINT", format!("http://{}", silent.local_addr().unwrap()));
+    let mut import = command.stderr(std::process::Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    let first = BufReader::new(import.stderr.take().unwrap()).lines().next_line().await.unwrap().unwrap();
+    assert!(first.starts_with("warning: column `userId` has ids that are written as floats"), "{first}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn float_ids_are_found_in_nested_json_catalogs_and_suppressions() {
+    let (shop, folder) = (Shop::start(1, "").await, tempfile::tempdir().unwrap());
+    let file = |name: &str, content: &str| {
+        let path = folder.path().join(name);
+        std::fs::write(&path, content).unwrap();
+        path.display().to_string()
+    };
+    let rows =
+        file("a.jsonl", r#"{"userId": "7.0", "event": "Seen", "properties": {"ticket_id": "55.0", "v": "1.0"}}"#);
+    shop.operator.does(&format!("event import {rows} --integer-ids")).await;
+    assert_eq!(shop.events("7").await[0]["properties"], serde_json::json!({"ticket_id": "55", "v": "1.0"}));
+
+    shop.operator.applies("{kind: Catalog, id: products}").await;
+    let upload = format!("catalog upload products {}", file("items.csv", "id,name\n7001.0,Hat\n"));
+    assert!(shop.operator.does(&upload).await.contains("line 2: warning: `7001.0` is written as a float"));
+    assert!(!shop.operator.does(&format!("{upload} --integer-ids")).await.contains("warning"));
+
+    let import = format!("suppression import {}", file("stops.csv", "phone,cause\n+4915112345670.0,stop\n"));
+    assert!(shop.operator.tries(&import).await.unwrap_err().contains("add --integer-ids"));
+    shop.operator.does(&format!("{import} --integer-ids")).await;
+    let listed = shop.operator.does("suppression list").await;
+    assert!(listed.contains("+4915112345670 ") && !listed.contains("+49151123456700"), "{listed}");
 }

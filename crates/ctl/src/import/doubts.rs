@@ -12,9 +12,14 @@ const LONG_IDS_MIN: u64 = 3;
 /// The digits that spreadsheets keep.
 const DIGITS_KEPT: usize = 15;
 
+/// So many columns or paths with float ids are named: JSON may have any number of paths.
+const FLOATS_MAX: usize = 20;
+
 /// What is doubtful about each mapped column.
 pub(super) struct Doubts {
     columns: Vec<Column>,
+    /// The columns and paths that have ids such as `7001.0`, each with its warning.
+    floats: Vec<(String, String)>,
 }
 
 #[derive(Default)]
@@ -22,10 +27,6 @@ struct Column {
     name: String,
     /// The first text with letters that belong to another encoding.
     garbled: Option<String>,
-    /// It holds ids that are taken as they are written.
-    is_of_ids: bool,
-    /// The first id such as `7001.0`.
-    float: Option<String>,
     long_ids: u64,
     /// Long ids without a digit that would be lost.
     rounded_ids: u64,
@@ -34,12 +35,26 @@ struct Column {
 impl Doubts {
     /// Before the first row.
     pub(super) fn new(options: &Options) -> Self {
-        let column = |mapping: &Mapping| Column {
-            name: mapping.source.clone(),
-            is_of_ids: mapping.holds_ids() && !options.file.integer_ids,
-            ..Column::default()
-        };
-        Self { columns: options.columns.iter().map(column).collect() }
+        let column = |mapping: &Mapping| Column { name: mapping.source.clone(), ..Column::default() };
+        Self { columns: options.columns.iter().map(column).collect(), floats: Vec::new() }
+    }
+
+    /// Looks for ids that are written as floats, and changes nothing. Only text counts: a number does not become another id.
+    pub(super) fn add_floats(&mut self, Row { line, said, .. }: &mut Row, columns: &[Mapping]) {
+        ids::each_float(said, columns, &mut |name, cell, _| {
+            let is_new = self.floats.len() < FLOATS_MAX && self.floats.iter().all(|(known, _)| known != name);
+            if let Some(id) = cell.as_str().map(trimmed).filter(|_| is_new) {
+                let warning = format!(
+                    "column `{name}` has ids that are written as floats, line {line}: `{id}`: add --integer-ids to read them without the fraction"
+                );
+                self.floats.push((name.to_owned(), warning));
+            }
+        });
+    }
+
+    /// The warnings about floats, in the order in which they were found.
+    pub(super) fn floats(&self) -> impl Iterator<Item = &str> {
+        self.floats.iter().map(|(_, warning)| warning.as_str())
     }
 
     /// Looks at a row of a table.
@@ -49,9 +64,6 @@ impl Doubts {
             let Value::String(text) = cell else { continue };
             if column.garbled.is_none() && is_garbled(text) {
                 column.garbled = Some(format!("line {}: `{}`", row.line, trimmed(text)));
-            }
-            if column.is_of_ids && column.float.is_none() && ids::integer(cell).is_some() {
-                column.float = Some(format!("line {}: `{}`", row.line, trimmed(text)));
             }
             let text = trimmed(text);
             if text.len() > DIGITS_KEPT && text.bytes().all(|one| one.is_ascii_digit()) {
@@ -63,18 +75,15 @@ impl Doubts {
 
     /// One sentence for each doubt.
     pub(super) fn told(self) -> impl Iterator<Item = String> {
-        self.columns.into_iter().flat_map(|column| {
-            let Column { name, garbled, float, long_ids, rounded_ids, .. } = column;
-            let float = float.map(|id| {
-                format!("column `{name}` has ids that are written as floats, {id}: add --integer-ids to read them without the fraction")
-            });
+        let of_columns = self.columns.into_iter().flat_map(|Column { name, garbled, long_ids, rounded_ids }| {
             let garbled = garbled.map(|text| format!("column `{name}` has letters of another encoding, {text}: export it as UTF-8"));
             let is_rounded = long_ids >= LONG_IDS_MIN && long_ids == rounded_ids;
             let rounded = is_rounded.then(|| {
                 format!("all long numbers in column `{name}` end in zeros: a spreadsheet has rounded them; format it as text and export again")
             });
-            garbled.into_iter().chain(rounded).chain(float)
-        })
+            garbled.into_iter().chain(rounded)
+        });
+        of_columns.chain(self.floats.into_iter().map(|(_, warning)| warning))
     }
 }
 

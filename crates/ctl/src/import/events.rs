@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::doubts::Doubts;
 use super::names::Names;
 use super::progress::Place;
-use super::{Import, Row, RowError, Rows};
+use super::{Import, Row, RowError, Rows, ids};
 
 /// An event and where it stands.
 #[derive(Debug, Clone, PartialEq)]
@@ -24,13 +24,18 @@ pub struct Events<'a> {
     import: &'a Import,
     rows: Rows,
     names: Names,
+    /// Names the rows that `--integer-ids` changes as an import without it does.
+    names_as_written: Names,
     doubts: Doubts,
     place: Place,
 }
 
 impl<'a> Events<'a> {
     pub(super) fn new(import: &'a Import, rows: Rows) -> Self {
-        Self { import, rows, names: Names::new(), doubts: Doubts::new(&import.options), place: Place::default() }
+        // With `--integer-ids` the same rows are other events, so an import without it is not resumed.
+        let place = Place { content: import.options.file.integer_ids.into(), ..Place::default() };
+        let doubts = Doubts::new(&import.options);
+        Self { import, rows, names: Names::new(), names_as_written: Names::new(), doubts, place }
     }
 
     /// How far the file is read.
@@ -43,10 +48,29 @@ impl<'a> Events<'a> {
         self.doubts.told()
     }
 
-    fn event(&mut self, row: Row) -> Result<Imported, RowError> {
-        let (line, bytes, earlier) = (row.line, row.bytes, row.earlier);
+    /// Those of the doubts that are about ids such as `7001.0`, oldest first.
+    pub fn float_ids(&self) -> impl Iterator<Item = &str> {
+        self.doubts.floats()
+    }
+
+    fn event(&mut self, mut row: Row) -> Result<Imported, RowError> {
+        let (line, bytes, earlier, options) = (row.line, row.bytes, row.earlier, &self.import.options);
+        let as_written = if options.file.integer_ids {
+            let as_written = row.clone();
+            ids::make_integers(&mut row.said, &options.columns).then_some(as_written)
+        } else {
+            self.doubts.add_floats(&mut row, &options.columns);
+            None
+        };
         let mut event = self.import.event(row)?;
         self.names.name(&mut event, earlier);
+        // What an import without `--integer-ids` has sent stays a duplicate.
+        if let Some(mut former) = as_written.and_then(|row| self.import.event(row).ok()) {
+            self.names_as_written.name(&mut former, None);
+            if former.message_id != event.message_id {
+                event.former_message_id = former.message_id;
+            }
+        }
         Ok(Imported { line, bytes, event })
     }
 }

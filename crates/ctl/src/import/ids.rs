@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::reading::trimmed;
+use super::{Mapping, Said};
 
 /// From here on a float does not have every integer.
 const EXACT_END: u64 = 1 << 53;
@@ -10,16 +11,69 @@ const EXACT_END: u64 = 1 << 53;
 /// Whether a field of that name holds ids or phone numbers: `id`, `order_id`, `userId`, `phone`.
 pub(super) fn is_name_of_id(name: &str) -> bool {
     let lower = name.to_ascii_lowercase();
-    ["id", "phone"].contains(&lower.as_str()) || lower.ends_with("_id") || name.ends_with("Id") || name.ends_with("ID")
+    // Not `PAID`.
+    let has_suffix = name.strip_suffix("ID").is_some_and(|stem| !stem.ends_with(char::is_uppercase));
+    ["id", "userid", "phone"].contains(&lower.as_str()) || lower.ends_with("_id") || name.ends_with("Id") || has_suffix
 }
 
-/// `7001` for the text or the number `7001.0`.
-pub(super) fn integer(cell: &Value) -> Option<String> {
+/// `"7001"` for the text `"7001.0"`, and `7001` for the number `7001.0`.
+pub(super) fn integer(cell: &Value) -> Option<Value> {
     let number = cell.is_f64().then(|| cell.to_string());
     let (whole, fraction) = trimmed(number.as_deref().or(cell.as_str())?).split_once(['.', ','])?;
+    let value = whole.parse::<i64>().ok().filter(|value| value.unsigned_abs() < EXACT_END)?;
     // `7.000` may be seven thousand.
-    let is_exact = ["0", "00"].contains(&fraction) && whole.parse::<i64>().ok()?.unsigned_abs() < EXACT_END;
-    is_exact.then(|| whole.to_owned())
+    let is_grouped = fraction.len() == 3 && value.unsigned_abs() < 1_000;
+    let is_zero = !fraction.is_empty() && fraction.bytes().all(|digit| digit == b'0');
+    (is_zero && !is_grouped).then(|| if cell.is_f64() { value.into() } else { whole.into() })
+}
+
+/// Drops the fraction of each id of a row that is written as a float. `false` if there is none.
+pub(super) fn make_integers(said: &mut Said, columns: &[Mapping]) -> bool {
+    let mut is_changed = false;
+    each_float(said, columns, &mut |_, cell, integer| (*cell, is_changed) = (integer, true));
+    is_changed
+}
+
+/// Is given the column or path of an id, its cell, and its [`integer`].
+type Visit<'a> = dyn FnMut(&str, &mut Value, Value) + 'a;
+
+/// Visits each id of a row that is written as a float, in JSON at any depth.
+pub(super) fn each_float(said: &mut Said, columns: &[Mapping], visit: &mut Visit<'_>) {
+    match said {
+        Said::Cells(cells) => {
+            for (mapping, cell) in columns.iter().zip(cells) {
+                if let Some(integer) = integer(cell).filter(|_| mapping.holds_ids()) {
+                    visit(&mapping.source, cell, integer);
+                }
+            }
+        }
+        Said::Object(object) => {
+            for (name, value) in object {
+                each_float_in("", name, value, columns, visit);
+            }
+        }
+    }
+}
+
+/// The same for the field `name`, whose path begins with `prefix`. Where it is mapped, the mapping says whether it is an id.
+fn each_float_in(prefix: &str, name: &str, value: &mut Value, columns: &[Mapping], visit: &mut Visit<'_>) {
+    match value {
+        Value::Object(object) => {
+            let prefix = format!("{prefix}{name}.");
+            for (name, value) in object {
+                each_float_in(&prefix, name, value, columns, visit);
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(|item| each_float_in(prefix, name, item, columns, visit)),
+        _ => {
+            let Some(integer) = integer(value) else { return };
+            let path = format!("{prefix}{name}");
+            let mapped = columns.iter().filter(|mapping| mapping.source == path).map(Mapping::holds_ids).max();
+            if mapped.unwrap_or_else(|| is_name_of_id(name)) {
+                visit(&path, value, integer);
+            }
+        }
+    }
 }
 
 /// Refuses an id of which decoding has lost characters, since different ids would become one.

@@ -22,6 +22,14 @@ pub struct ImportedItem {
     pub fields: Map<String, Value>,
 }
 
+impl ImportedItem {
+    /// What to tell the user if its id is written as a float.
+    pub fn float_id(&self) -> Option<String> {
+        let advice = "add --integer-ids to read it without the fraction";
+        ids::integer(&self.id.as_str().into()).map(|_| format!("`{}` is written as a float: {advice}", self.id))
+    }
+}
+
 impl Import {
     /// Opens a file of items. Columns that `options` do not name become texts, each named as its heading: `Unit Price` is `unit_price`.
     pub fn of_items(path: &Path, id: &str, mut options: Options) -> Result<Self, OpenError> {
@@ -54,8 +62,11 @@ impl Import {
         Ok(self.rows(self.source.bytes()?).map(|row| self.item(row?)))
     }
 
-    fn item(&self, Row { line, bytes, said, .. }: Row) -> Result<ImportedItem, RowError> {
+    fn item(&self, Row { line, bytes, mut said, .. }: Row) -> Result<ImportedItem, RowError> {
         let columns = &self.options.columns;
+        if self.options.file.integer_ids {
+            ids::make_integers(&mut said, columns);
+        }
         let (cells, mut fields) = match said {
             Said::Cells(cells) => (cells, Map::new()),
             Said::Object(mut object) => {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::heading::Heading;
 use super::reading::trimmed;
-use super::{CsvTable, Import, Imported, Mapping, OpenError, Options, Row, RowError, Rows, Said, Table};
+use super::{CsvTable, Import, Imported, Mapping, OpenError, Options, Row, RowError, Rows, Said, Table, ids};
 
 /// So many events are shown, and so many values of each column.
 const SHOWN_MAX: usize = 3;
@@ -128,23 +128,27 @@ impl Import {
             Some(heading) => heading.names.clone(),
             None => mappings.iter().map(|mapping| mapping.source.clone()).collect(),
         };
-        let mut examples = vec![Vec::<String>::new(); names.len()];
+        let mut examples = vec![Vec::<Value>::new(); names.len()];
         for row in self.first_rows()? {
             let cells = match row.said {
                 Said::Cells(cells) => cells,
                 Said::Object(object) => self.cells(&object),
             };
-            for (examples, cell) in examples.iter_mut().zip(&cells) {
-                examples.extend(shown(cell));
+            for (examples, cell) in examples.iter_mut().zip(cells) {
+                examples.push(cell);
             }
         }
-        let column = |(place, (name, examples)): (usize, (String, Vec<String>))| {
+        let column = |(place, (name, examples)): (usize, (String, Vec<Value>))| {
             // In a table a column may become several fields.
             let is_it =
                 |mapping: usize| self.heading().map_or(mapping == place, |heading| heading.places[mapping] == place);
             let mapped: Vec<usize> = (0..mappings.len()).filter(|mapping| is_it(*mapping)).collect();
             let fields: Vec<String> = mapped.iter().map(|mapping| mappings[*mapping].field()).collect();
             let readings: Vec<String> = mapped.iter().map(|mapping| self.reading_of(*mapping)).collect();
+            let is_converted =
+                self.options.file.integer_ids && mapped.iter().any(|mapping| mappings[*mapping].holds_ids());
+            let example = |cell: &Value| shown(ids::integer(cell).filter(|_| is_converted).as_ref().unwrap_or(cell));
+            let examples = examples.iter().filter_map(example).collect();
             PreviewColumn { name, field: fields.join(", "), reading: readings.join(", "), examples }
         };
         Ok(names.into_iter().zip(examples).enumerate().map(column).collect())

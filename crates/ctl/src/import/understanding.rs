@@ -113,8 +113,7 @@ impl Import {
             has_plain_points: self.has_plain_points(),
             proofs,
         };
-        let integer = (self.options.file.integer_ids && mapping.holds_ids()).then(|| ids::integer(cell)).flatten();
-        mapping.reading(is_typed).read(integer.map(Value::from).as_ref().unwrap_or(cell), &column)
+        mapping.reading(is_typed).read(cell, &column)
     }
 
     /// The object without what the mappings take from it, and with its times as exports write them.
@@ -122,13 +121,6 @@ impl Import {
         for mapping in &self.options.columns {
             if !segment::is_field(&mapping.source) {
                 object.remove(&mapping.source);
-            }
-        }
-        for (_, value) in
-            object.iter_mut().filter(|(name, _)| self.options.file.integer_ids && ids::is_name_of_id(name))
-        {
-            if let Some(integer) = ids::integer(value) {
-                *value = integer.into();
             }
         }
         let is_mapped = self.options.columns.iter().chain(&self.options.constants).any(Mapping::is_of_time);

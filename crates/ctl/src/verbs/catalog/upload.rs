@@ -46,6 +46,8 @@ struct Tally {
     taken: BTreeSet<String>,
     /// By line.
     problems: Vec<(u64, String)>,
+    /// About the first id that is written as a float.
+    warning: Option<String>,
     removed: usize,
     /// The items of the catalog.
     count: u32,
@@ -64,6 +66,8 @@ impl Upload {
         for item in import.items().map_err(|error| Failure::file(&self.file, &error))? {
             match item {
                 Ok(item) => {
+                    let warning = || item.float_id().map(|warning| format!("line {}: warning: {warning}", item.line));
+                    tally.warning = tally.warning.or_else(warning);
                     bytes += item.bytes + item.fields.keys().map(String::len).sum::<usize>();
                     batch.push(item);
                 }
@@ -126,12 +130,16 @@ impl Tally {
             // Writing to a text cannot fail.
             let _ = write!(text, "\nline {line}: {message}");
         }
+        text.extend(self.warning.iter().map(|warning| format!("\n{warning}")));
         if keeps_others {
             text.push_str("\nno item is removed unless the file has items and all are taken");
         }
         let problems: Vec<_> =
             self.problems.iter().map(|(line, message)| json!({"line": line, "message": message})).collect();
-        let value = json!({"taken": taken, "rejected": rejected, "removed": removed, "item_count": count, "problems": problems});
+        let value = json!({
+            "taken": taken, "rejected": rejected, "removed": removed, "item_count": count, "problems": problems,
+            "warnings": self.warning.as_slice(),
+        });
         Answer { value, text, exit: if rejected > 0 || keeps_others { Exit::Refused } else { Exit::Done } }
     }
 }

@@ -66,7 +66,7 @@ impl ImportEvents {
         let mut tally = Tally::new(counts, done.line, is_other);
         // A note without rows knows only the line.
         let done = if done.rows == 0 { done.line } else { 0 };
-        let mut batch = Batch::default();
+        let (mut batch, mut warned) = (Batch::default(), 0);
         loop {
             let event = events.next();
             let is_end = event.is_none();
@@ -82,6 +82,10 @@ impl ImportEvents {
             watch.tell(events.place().rows);
             if !is_end && batch.len() < self.batch.into() && batch.bytes < BATCH_BYTES_MAX {
                 continue;
+            }
+            for warning in events.float_ids().skip(warned) {
+                watch.warn(warning);
+                warned += 1;
             }
             if !tally.send(connection, std::mem::take(&mut batch), note.as_mut()).await? || is_end {
                 break;

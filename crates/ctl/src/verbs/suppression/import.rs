@@ -67,7 +67,11 @@ impl ImportEntries {
         let (mut tally, mut batch) = (Tally::default(), Vec::new());
         for item in file.items().map_err(|error| Failure::file(&self.file, &error))? {
             match item {
-                Ok(item) => batch.push((item.line, self.entry(&item))),
+                // The zero after the point would become a digit of somebody else's number.
+                Ok(item) => match item.float_id() {
+                    Some(message) => tally.reject(item.line, message),
+                    None => batch.push((item.line, self.entry(&item))),
+                },
                 Err(error) => tally.reject(error.line, error.message),
             }
             if batch.len() == PAGE_SIZE_MAX {

@@ -45,6 +45,11 @@ impl Watch {
         let _ = writeln!(std::io::stderr(), "{rows} rows{part}");
     }
 
+    /// Warns at once, while the import can still be interrupted. The answer repeats it.
+    pub(super) fn warn(&self, warning: &str) {
+        let _ = self.bar.suspend(|| writeln!(std::io::stderr(), "warning: {warning}"));
+    }
+
     pub(super) fn end(&self) {
         self.bar.finish_and_clear();
     }
