@@ -54,7 +54,7 @@ type Running = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 type Case = (&'static str, fn() -> Running);
 
 /// All there is. A case that fails panics.
-const CASES: [Case; 25] = [
+const CASES: [Case; 26] = [
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("a_leader_without_room_gives_its_leads_away", || {
         Box::pin(low_disk_of_a_leader::a_leader_without_room_gives_its_leads_away())
@@ -84,6 +84,7 @@ const CASES: [Case; 25] = [
         "a_nats_work_queue_is_read_after_a_restore",
         || Box::pin(brokers::nats::a_work_queue_is_read_on_after_a_restore()),
     ),
+    ("an_old_nats_consumer_is_deleted_later", || Box::pin(brokers::nats::an_old_consumer_is_deleted_later())),
     ("nats_limits_are_followed", || Box::pin(brokers::nats::a_limit_on_pending_messages_is_followed())),
     ("a_recreated_kafka_topic_is_noticed", || {
         Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(Kind::Kafka))

@@ -1,13 +1,17 @@
 //! NATS `JetStream`. A stream is one partition, and its sequence numbers are the offsets.
 //!
 //! Each reading has a durable consumer of its own, which replaces those before it: one that was taken over would deliver what was not
-//! acknowledged late, and out of order.
+//! acknowledged late, and out of order. It also has a client of its own, because a message that the client cannot parse ends the
+//! connection.
 
 mod consumers;
 mod partition;
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, pull};
@@ -16,12 +20,14 @@ use async_nats::jetstream::stream::{ConsumerError, ConsumerErrorKind, RetentionP
 use async_nats::jetstream::{self, ErrorCode};
 use async_nats::{Client, ConnectOptions};
 use baton_model::source::Stamp;
+use baton_model::text_id::SourceId;
 use baton_ports::broker::{Broker, BrokerError, FETCH_RECORDS_MAX, Partition, Reading};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tokio::sync::OnceCell;
+use tokio::sync::{Mutex, OnceCell};
 
 use crate::connection::{ANSWER_MAX, Connection, Login};
+use consumers::Consumers;
 use partition::NatsPartition;
 
 /// Messages that are delivered and not acknowledged: those that are being taken, the fetch before them, and some ahead. The
@@ -40,13 +46,15 @@ const HEARTBEAT: Duration = Duration::from_secs(5);
 /// One cluster.
 pub(crate) struct Nats {
     connection: Connection,
-    /// Once it was connected it connects again by itself.
+    /// For questions about streams. Once it was connected it connects again by itself.
     client: OnceCell<Client>,
+    /// For each source, the sequence number at which it last lost its connection.
+    lost_at: Mutex<BTreeMap<SourceId, Arc<AtomicU64>>>,
 }
 
 impl Nats {
     pub(crate) fn new(connection: Connection) -> Self {
-        Self { connection, client: OnceCell::new() }
+        Self { connection, client: OnceCell::new(), lost_at: Mutex::default() }
     }
 
     async fn connect(&self) -> Result<Client, BrokerError> {
@@ -70,34 +78,27 @@ impl Nats {
         options.connect(servers.clone()).await.map_err(|error| failed(servers.join(", "), error))
     }
 
-    async fn client(&self) -> Result<&Client, BrokerError> {
-        self.client.get_or_try_init(|| self.connect()).await
-    }
-
     /// The stream as it is now.
     async fn stream(&self, name: &str) -> Result<Stream, BrokerError> {
-        let mut context = jetstream::new(self.client().await?.clone());
-        context.set_timeout(ANSWER_MAX);
-        context.get_stream(name).await.map_err(|error| match error.kind() {
-            GetStreamErrorKind::JetStream(said) if said.error_code() == ErrorCode::STREAM_NOT_FOUND => {
-                BrokerError(format!("there is no stream `{name}`"))
-            }
-            _ => failed(format_args!("stream `{name}`"), error),
-        })
+        get_stream(self.client.get_or_try_init(|| self.connect()).await?, name).await
     }
 
     async fn begin(&self, reading: Reading) -> Result<Box<dyn Partition>, BrokerError> {
-        let (client, stream) = (self.client().await?, self.stream(&reading.topic).await?);
+        let client = self.connect().await?;
+        let stream = get_stream(&client, &reading.topic).await?;
         // A work queue has one consumer, which begins at its oldest message. Other streams may forget what no consumer waits for.
         let is_queue = stream.cached_info().config.retention == RetentionPolicy::WorkQueue;
-        let earlier = consumers::replaced_by(&stream, &reading).await?;
+        let known = Consumers::of(&stream, &reading).await?;
+        let predecessors = known.predecessors(&stream, &reading).await?;
         if is_queue {
-            consumers::delete(&stream, &earlier).await?;
+            predecessors.delete_abandoned(&stream, &reading).await?;
+            consumers::delete(&stream, &known.earlier).await?;
         }
         let unique: String = client.new_inbox().chars().rev().take_while(char::is_ascii_alphanumeric).take(8).collect();
         let from = DeliverPolicy::ByStartSequence { start_sequence: reading.from };
         let config = pull::Config {
             durable_name: Some(format!("{}-{}-{unique}", reading.reader(), reading.epoch)),
+            description: predecessors.description(),
             deliver_policy: if is_queue { DeliverPolicy::All } else { from },
             ack_policy: AckPolicy::Explicit,
             ack_wait: ACKNOWLEDGE_WITHIN,
@@ -113,7 +114,7 @@ impl Nats {
         };
         let consumer = consumer.map_err(|error| failed("no consumer is made", error))?;
         if !is_queue {
-            consumers::delete(&stream, &earlier).await?;
+            consumers::delete(&stream, &known.earlier).await?;
         }
         let bytes = AHEAD_BYTES.max(2 * client.server_info().max_payload);
         let limit = |count: i64| usize::try_from(count).ok().filter(|count| *count > 0).unwrap_or(usize::MAX);
@@ -122,7 +123,10 @@ impl Nats {
         let asked = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(batch);
         let messages =
             asked.heartbeat(HEARTBEAT).messages().await.map_err(|error| failed("no message is asked for", error))?;
-        Ok(Box::new(NatsPartition::new(client.clone(), stream, messages, reading.from, window)))
+        let lost_at = Arc::clone(self.lost_at.lock().await.entry(reading.source.clone()).or_default());
+        let mut partition = NatsPartition::new(client, stream.clone(), messages, reading.from, window, lost_at);
+        partition.background.spawn(predecessors.delete_when_abandoned(stream, reading));
+        Ok(Box::new(partition))
     }
 }
 
@@ -145,6 +149,17 @@ impl Broker for Nats {
     fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>> {
         self.begin(reading).boxed()
     }
+}
+
+async fn get_stream(client: &Client, name: &str) -> Result<Stream, BrokerError> {
+    let mut context = jetstream::new(client.clone());
+    context.set_timeout(ANSWER_MAX);
+    context.get_stream(name).await.map_err(|error| match error.kind() {
+        GetStreamErrorKind::JetStream(said) if said.error_code() == ErrorCode::STREAM_NOT_FOUND => {
+            BrokerError(format!("there is no stream `{name}`"))
+        }
+        _ => failed(format_args!("stream `{name}`"), error),
+    })
 }
 
 /// A stream that never had a message begins at 0, and its first one is 1.

@@ -60,6 +60,29 @@ pub(crate) async fn a_work_queue_is_read_on_after_a_restore() -> Result<String, 
     Ok("the abandoned consumer is replaced".to_owned())
 }
 
+/// The old cluster is still connected when the restored one begins to read, and when it restarts.
+pub(crate) async fn an_old_consumer_is_deleted_later() -> Result<String, Skipped> {
+    let interest = stream::Config { retention: RetentionPolicy::Interest, ..stream::Config::default() };
+    let server = start_broker(Kind::Nats, interest).await?;
+    let (shop, folder) = (Shop::start(1, &server.connection()).await, tempfile::tempdir().unwrap());
+    let context = server.jetstream().await;
+    let consumers = async || context.get_stream("orders").await.unwrap().cached_info().state.consumer_count;
+    shop.reads(&server, "").await;
+    eventually("it reads", async || (consumers().await == 1).then_some(())).await;
+    let backup = folder.path().join("backup");
+    shop.operator.does(&format!("backup {}", backup.display())).await;
+    let mut restored = Shop::start(1, &server.connection()).await;
+    restored.operator.does(&format!("restore --by tests {}", backup.display())).await;
+    eventually("both read", async || (consumers().await == 2).then_some(())).await;
+    restored.cluster.node_mut(1).restart().await.unwrap();
+    server.produce(of_ada(0..1)).await;
+    restored.until("it reads again", |status| status.events == 1).await;
+    assert_eq!(consumers().await, 2);
+    drop(shop);
+    eventually("the old consumer is gone", async || (consumers().await == 1).then_some(())).await;
+    Ok("once the old cluster has stopped".to_owned())
+}
+
 pub(crate) async fn a_limit_on_pending_messages_is_followed() -> Result<String, Skipped> {
     let server = Server::start_nats("jetstream { limits { max_ack_pending: 5, max_request_batch: 20 } }")
         .await
@@ -74,10 +97,22 @@ pub(crate) async fn a_limit_on_pending_messages_is_followed() -> Result<String, 
 pub(crate) async fn a_header_that_is_not_utf8_is_reported() -> Result<String, Skipped> {
     let server = start_broker(Kind::Nats, stream::Config::default()).await?;
     let shop = Shop::start(1, &server.connection()).await;
+    let other = stream::Config { name: "other".to_owned(), ..stream::Config::default() };
+    server.jetstream().await.create_stream(other).await.unwrap();
+    let source =
+        "{kind: Source, id: other, nats: {connection: shop, stream: other}, events: [{customer: key, event: Seen}]}";
+    shop.operator.applies(source).await;
     server.produce_with_header(b"ce-subject: Zo\xeb").await;
     server.produce(of_ada(0..1)).await;
     shop.reads(&server, "").await;
-    shop.until("it fails", |status| status.problems.iter().any(|problem| problem.contains("not UTF-8"))).await;
+    let is_advice =
+        |problem: &String| problem.contains("sequence 1 of stream `orders`") && problem.contains("not UTF-8");
+    shop.until("it fails", |status| status.problems.iter().any(is_advice)).await;
+    let log = std::fs::read_to_string(shop.cluster.node(1).log()).unwrap();
+    let first = log.lines().find(|line| line.contains("the connection")).unwrap();
+    assert!(!first.contains("UTF-8"), "one loss blames no message: {first}");
+    let other = shop.operator.does("source show other").await;
+    assert!(other.contains("working"), "{other}");
     server.jetstream().await.get_stream("orders").await.unwrap().delete_message(1).await.unwrap();
     shop.until("the rest is read", |status| status.events == 1).await;
     Ok("reading continues once the message is deleted".to_owned())

@@ -59,6 +59,9 @@ pub(crate) async fn a_recreated_topic_is_read_from_its_beginning(kind: Kind) -> 
         assert!(shop.orders("ada").await.into_iter().eq(0..13));
         let health = shop.operator.tries("cluster health").await.unwrap_or_else(|said| said);
         assert_eq!(health.contains("the topic was recreated"), is_recreated, "{health}");
+        let metric = format!("baton_source_lost_records{{source=\"orders\"}} {}", u8::from(is_recreated));
+        let metrics = async || get(shop.cluster.node(1).http(), "/metrics").await.unwrap().body;
+        eventually("it is measured", async || metrics().await.contains(&metric).then_some(())).await;
     }
     Ok("no record is skipped".to_owned())
 }

@@ -1,10 +1,14 @@
 //! The consumers that a new reading replaces. Their names are `baton-CLUSTER-SOURCE-EPOCH-UNIQUE`.
 //!
 //! A restored cluster also replaces the consumer of the cluster that made the backup, which would block a work queue, and keep every
-//! message of a stream with interest retention. It does so only before its first own consumer, and never while the other is in use.
+//! message of a stream with interest retention. Its predecessors are the clusters that had a consumer before its own first one. The
+//! description of its consumer lists them until they are gone, so that a cluster that comes later is left alone. A consumer that is in
+//! use is never deleted.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use async_nats::jetstream::consumer::Info;
 use async_nats::jetstream::stream::Stream;
 use baton_ports::broker::{BrokerError, Reading};
 use futures::TryStreamExt;
@@ -16,25 +20,86 @@ use super::failed;
 const IDLE_CHECKS: usize = 6;
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-pub(super) async fn replaced_by(stream: &Stream, reading: &Reading) -> Result<Vec<String>, BrokerError> {
-    let names: Vec<String> = stream.consumer_names().try_collect().await.map_err(|error| failed("consumers", error))?;
-    let (mut earlier, mut others) = (Vec::new(), Vec::new());
-    for name in names {
-        match cluster_and_epoch(&name, reading.source.as_str()) {
-            Some((cluster, epoch)) if cluster == reading.cluster && epoch <= reading.epoch.0 => earlier.push(name),
-            Some(_) => others.push(name),
-            None => {}
-        }
-    }
-    if reading.is_restored && earlier.is_empty() {
-        for name in others {
-            if is_abandoned(stream, &name).await? {
-                tracing::info!(consumer = name, "replacing a NATS consumer from before the restore");
-                earlier.push(name);
+/// The wait before consumers of predecessors that were in use are checked again.
+const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(10);
+
+/// What the description of a consumer begins with, before the predecessors.
+const REPLACES: &str = "replaces clusters:";
+
+/// The consumers that a stream has for one source.
+pub(super) struct Consumers {
+    /// Those of earlier readings of this cluster.
+    pub(super) earlier: Vec<String>,
+    /// The others, each after its cluster.
+    others: Vec<(String, String)>,
+}
+
+/// The clusters that this one replaces, and that still have a consumer.
+#[derive(Default)]
+pub(super) struct Predecessors(BTreeSet<String>);
+
+impl Consumers {
+    pub(super) async fn of(stream: &Stream, reading: &Reading) -> Result<Self, BrokerError> {
+        let names: Vec<String> =
+            stream.consumer_names().try_collect().await.map_err(|error| failed("consumers", error))?;
+        let (mut earlier, mut others) = (Vec::new(), Vec::new());
+        for name in names {
+            match cluster_and_epoch(&name, reading.source.as_str()) {
+                Some((cluster, epoch)) if cluster == reading.cluster && epoch <= reading.epoch.0 => earlier.push(name),
+                Some((cluster, _)) => others.push((cluster.to_owned(), name)),
+                None => {}
             }
         }
+        Ok(Self { earlier, others })
     }
-    Ok(earlier)
+
+    pub(super) async fn predecessors(&self, stream: &Stream, reading: &Reading) -> Result<Predecessors, BrokerError> {
+        if !reading.is_restored || self.others.is_empty() {
+            return Ok(Predecessors::default());
+        }
+        let mut clusters: BTreeSet<String> = self.others.iter().map(|(cluster, _)| cluster.clone()).collect();
+        if let Some(own) = self.earlier.first() {
+            let described = info(stream, own).await?.config.description.unwrap_or_default();
+            clusters.retain(|cluster| described.split(' ').any(|word| word == cluster));
+        }
+        Ok(Predecessors(clusters))
+    }
+}
+
+impl Predecessors {
+    /// The description of a new consumer.
+    pub(super) fn description(&self) -> Option<String> {
+        (!self.0.is_empty()).then(|| self.0.iter().fold(REPLACES.to_owned(), |text, cluster| text + " " + cluster))
+    }
+
+    /// Deletes their consumers that are not in use. `true` if they have none left.
+    pub(super) async fn delete_abandoned(&self, stream: &Stream, reading: &Reading) -> Result<bool, BrokerError> {
+        if self.0.is_empty() {
+            return Ok(true);
+        }
+        let (others, mut are_gone) = (Consumers::of(stream, reading).await?.others, true);
+        for (_, name) in others.into_iter().filter(|(cluster, _)| self.0.contains(cluster)) {
+            if is_abandoned(stream, &name).await? {
+                tracing::info!(consumer = name, "deleting a NATS consumer from before the restore");
+                delete(stream, &[name]).await?;
+            } else {
+                are_gone = false;
+            }
+        }
+        Ok(are_gone)
+    }
+
+    /// Returns once they have no consumer left.
+    pub(super) async fn delete_when_abandoned(self, stream: Stream, reading: Reading) {
+        loop {
+            match self.delete_abandoned(&stream, &reading).await {
+                Ok(true) => return,
+                Ok(false) => {}
+                Err(error) => tracing::warn!(%error, "cannot delete a NATS consumer from before the restore"),
+            }
+            sleep(CHECK_AGAIN_AFTER).await;
+        }
+    }
 }
 
 pub(super) async fn delete(stream: &Stream, consumers: &[String]) -> Result<(), BrokerError> {
@@ -57,12 +122,15 @@ async fn is_abandoned(stream: &Stream, name: &str) -> Result<bool, BrokerError> 
         if before.is_some() {
             sleep(CHECK_EVERY).await;
         }
-        let info =
-            stream.consumer_info(name).await.map_err(|error| failed(format_args!("consumer `{name}`"), error))?;
+        let info = info(stream, name).await?;
         let position = (info.delivered.consumer_sequence, info.ack_floor.consumer_sequence);
         if info.num_waiting > 0 || *before.get_or_insert(position) != position {
             return Ok(false);
         }
     }
     Ok(true)
+}
+
+async fn info(stream: &Stream, name: &str) -> Result<Info, BrokerError> {
+    stream.consumer_info(name).await.map_err(|error| failed(format_args!("consumer `{name}`"), error))
 }

@@ -1,7 +1,8 @@
 //! The messages of one consumer, each acknowledged once it is not needed again.
 
 use std::collections::VecDeque;
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_nats::Client;
 use async_nats::jetstream::Message;
@@ -13,6 +14,7 @@ use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, Fetch
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
+use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 use tokio::time::timeout;
 
@@ -32,21 +34,42 @@ pub(super) struct NatsPartition {
     client: Client,
     /// How often the client had connected when the reading began.
     connects: u64,
+    /// The sequence number that this source expected when it last lost its connection.
+    lost_at: Arc<AtomicU64>,
+    /// Tasks that end with the reading.
+    pub(super) background: JoinSet<()>,
 }
 
 impl NatsPartition {
-    pub(super) fn new(client: Client, stream: Stream, messages: pull::Stream, from: u64, window: usize) -> Self {
+    pub(super) fn new(
+        client: Client,
+        stream: Stream,
+        messages: pull::Stream,
+        from: u64,
+        window: usize,
+        lost_at: Arc<AtomicU64>,
+    ) -> Self {
         let connects = client.statistics().connects.load(Ordering::Relaxed);
-        Self { stream, messages, next: from, delivered: 0, unacknowledged: VecDeque::new(), window, client, connects }
+        let (unacknowledged, background) = (VecDeque::new(), JoinSet::new());
+        Self {
+            stream,
+            messages,
+            next: from,
+            delivered: 0,
+            unacknowledged,
+            window,
+            client,
+            connects,
+            lost_at,
+            background,
+        }
     }
 
     async fn fetch_some(&mut self) -> Result<Fetched, BrokerError> {
         let (mut records, mut bytes, expected) = (Vec::new(), 0, self.next);
         // The client drops its connection when it cannot parse a message, and tells no reader.
         if self.client.statistics().connects.load(Ordering::Relaxed) != self.connects {
-            return Err(BrokerError(format!(
-                "the connection was lost; if that repeats, delete the message from sequence {expected} on whose headers are not UTF-8"
-            )));
+            return Err(self.connection_lost().await);
         }
         // An empty fetch makes the reader acknowledge what it has.
         let is_full = self.unacknowledged.len() >= self.window;
@@ -71,6 +94,22 @@ impl NatsPartition {
         }
 
         Ok(Fetched { records, next: self.next, has_reconnected: false })
+    }
+
+    /// Blames a message only if there is one, and the connection was lost before it twice in a row.
+    async fn connection_lost(&mut self) -> BrokerError {
+        let next = self.next;
+        let is_repeat = self.lost_at.swap(next, Ordering::Relaxed) == next;
+        if is_repeat
+            && let Ok(info) = self.stream.info().await
+            && info.state.last_sequence >= next
+        {
+            return BrokerError(format!(
+                "the connection is lost repeatedly at sequence {next} of stream `{}`: if a message from there on has headers that are not UTF-8, delete it",
+                info.config.name
+            ));
+        }
+        BrokerError("the connection was lost".to_owned())
     }
 
     /// The record of a message; `None` for one of a work queue that was taken before and not acknowledged.

@@ -75,7 +75,8 @@ impl Sources {
             SourceState {
                 is_failing: lacks.is_some() || seen.signature_problem(now).is_some() || !seen.problems().is_empty(),
                 lag: partitions().filter_map(|seen| Some(seen.end?.saturating_sub(seen.next?))).sum(),
-                lost: partitions().filter_map(|seen| seen.loss.filter(is_recent)).map(|loss| loss.records).sum(),
+                // What a recreated topic has lost is unknown. It counts as one record, so that the alert fires.
+                lost: partitions().filter_map(|seen| seen.loss.filter(is_recent)).map(|loss| loss.records.max(1)).sum(),
             }
         });
         self.gateway.metrics.sources.set(&source.id, state);
