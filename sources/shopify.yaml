@@ -2,6 +2,13 @@
 # `orders/fulfilled`, `customers_email_marketing_consent/update` and, for SMS, `customers_marketing_consent/update`.
 # The secret is the app's client secret, or the one below the shop's webhooks. Shopify signs the body and not its topic.
 # Consent is recorded for the purposes `personalised_marketing` (email) and `sms_marketing`: write the ids of yours.
+# It comes from Shopify's record of the customer alone. The checkbox of a checkout grants nothing: it can still be unticked.
+#
+# Limits: Baton does not merge customers, and it finds a former guest by email address only.
+# * If Shopify names the buyer at the same moment as a guest checkout, or first with another address, the guest remains as a
+#   second customer, whose checkout stays open. Orders and opt-ins go to `shopify-ID`, and opt-outs to all who have the address.
+# * A former guest who changes the address at Shopify becomes a new customer. The old one keeps the old address and its consent,
+#   which later opt-outs do not reach: suppress that address.
 kind: Source
 id: shopify
 webhook: {verify: shopify, secret: shopify}
@@ -54,21 +61,12 @@ events:
     timestamp: item.updated_at
     traits: *address
 
-  # The marketing checkbox. It counts from the start of the checkout, so that a later unsubscribe or pending confirmation wins.
-  # An empty box withdraws nothing.
-  - when: >-
-      headers['x-shopify-topic'] in ['checkouts/create', 'checkouts/update'] &&
-      item.buyer_accepts_marketing && (size(item.email) > 0 || size(item.customer.email) > 0)
-    customer: *shopper
-    event: Consent Changed
-    id: item.token
-    timestamp: item.created_at
-    traits: *address
-    properties: {purpose: {value: personalised_marketing}, status: {value: granted}, source: {value: shopify checkout}}
-
   # Older API versions also have the consent in `customers/create` and `customers/update`.
   # `not_subscribed` means that the customer never subscribed at Shopify, so it does not withdraw a consent from elsewhere.
-  - when: item.email_marketing_consent.state in ['subscribed', 'unsubscribed', 'pending', 'redacted']
+  # A subscription without a time is ignored, because it would override any later opt-out.
+  - when: >-
+      item.email_marketing_consent.state in ['unsubscribed', 'pending', 'redacted'] ||
+      item.email_marketing_consent.state == 'subscribed' && size(item.email_marketing_consent.consent_updated_at) > 0
     customer:
       - {trait: email, is: item.email_address}
       - {trait: email, is: item.email}
@@ -81,8 +79,10 @@ events:
       status: "item.email_marketing_consent.state == 'subscribed' ? 'granted' : 'denied'"
       source: {value: shopify}
 
-  - when: item.sms_marketing_consent.state in ['subscribed', 'unsubscribed', 'pending', 'redacted']
-    customer: [{trait: email, is: item.email}, {trait: phone, is: item.phone}, "'shopify-' + string(item.id)"]
+  - when: >-
+      item.sms_marketing_consent.state in ['unsubscribed', 'pending', 'redacted'] ||
+      item.sms_marketing_consent.state == 'subscribed' && size(item.sms_marketing_consent.consent_updated_at) > 0
+    customer: [{trait: phone, is: item.phone}, {trait: email, is: item.email}, "'shopify-' + string(item.id)"]
     event: Consent Changed
     timestamp: item.sms_marketing_consent.consent_updated_at
     traits: {phone: item.phone}

@@ -7,6 +7,7 @@ use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
 
 use crate::line::Draft;
+use crate::opt_outs::is_opt_out;
 
 /// So many of the customers who share an address are named.
 const NAMED_MAX: usize = 3;
@@ -53,29 +54,32 @@ impl FromIterator<(Address, Vec<CustomerId>)> for Customers {
 }
 
 impl Customers {
-    /// The customer of a draft, or why it is set aside.
+    /// The customer of a draft, or why it is set aside. Among several holders of an address, the later ways choose.
     pub fn whose(&self, draft: &Draft) -> Result<CustomerId, String> {
+        let Some((address, holders)) = self.first_held(draft) else {
+            if let Some(Way::Id(id)) = draft.ways.last() {
+                return Ok(id.clone());
+            }
+            let addresses = draft.addresses().map(named).collect::<Vec<_>>().join(" or ");
+            return Err(format!("{}.customer: nobody has {addresses}", draft.origin));
+        };
+        let mut holders: Vec<&CustomerId> = holders.iter().collect();
         for way in &draft.ways {
-            let address = match way {
-                Way::Id(id) => return Ok(id.clone()),
-                Way::Address(address) => address,
-            };
-            let holders: Vec<&CustomerId> = self.holders.get(address).into_iter().flatten().take(NAMED_MAX).collect();
-            match holders[..] {
-                [] => {}
-                [one] => return Ok(one.clone()),
-                _ => {
-                    let names = holders.iter().map(|id| id.as_str()).collect::<Vec<_>>().join("`, `");
-                    let address = named(address);
-                    return Err(format!(
-                        "{}.customer: several customers have {address}, among them `{names}`",
-                        draft.origin
-                    ));
-                }
+            if holders.iter().any(|holder| self.leads_to(way, holder)) {
+                holders.retain(|holder| self.leads_to(way, holder));
             }
         }
-        let addresses = draft.addresses().map(named).collect::<Vec<_>>().join(" or ");
-        Err(format!("{}.customer: nobody has {addresses}", draft.origin))
+        if let [one] = holders[..] {
+            return Ok(one.clone());
+        }
+        let names = holders.iter().take(NAMED_MAX).map(|id| id.as_str()).collect::<Vec<_>>().join("`, `");
+        Err(format!("{}.customer: several customers have {}, among them `{names}`", draft.origin, named(address)))
+    }
+
+    /// The customers of an opt-out whose address several have. It applies to all of them, since any of them could be sent messages there.
+    pub fn sharing_opt_out(&self, draft: &Draft) -> Option<&BTreeSet<CustomerId>> {
+        let (_, holders) = self.first_held(draft)?;
+        (holders.len() > 1 && is_opt_out(&draft.event)).then_some(holders)
     }
 
     /// A draft is that customer's: the addresses that it states replace theirs, unless an earlier draft has a later time.
@@ -93,6 +97,19 @@ impl Customers {
             if let Some(holders) = held.as_ref().and_then(|new| self.holders.get_mut(new)) {
                 holders.insert(customer.clone());
             }
+        }
+    }
+
+    /// The first address of a draft that somebody has, with its holders.
+    fn first_held<'a>(&self, draft: &'a Draft) -> Option<(&'a Address, &BTreeSet<CustomerId>)> {
+        let mut known = draft.addresses().filter_map(|address| Some((address, self.holders.get(address)?)));
+        known.find(|(_, holders)| !holders.is_empty())
+    }
+
+    fn leads_to(&self, way: &Way, customer: &CustomerId) -> bool {
+        match way {
+            Way::Id(id) => id == customer,
+            Way::Address(address) => self.holders.get(address).is_some_and(|holders| holders.contains(customer)),
         }
     }
 }

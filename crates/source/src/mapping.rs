@@ -1,9 +1,11 @@
 //! From a payload to drafts of events: each line is asked about each item.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use baton_model::format::Format;
 use baton_model::source::{LeftoverKind, Payload};
+use baton_model::text_id::MessageId;
 use baton_model::value::Value;
 use baton_rules::{Budget, Formula, NoValue};
 
@@ -66,8 +68,8 @@ impl Source {
     /// What a payload becomes in a cluster of that format.
     pub fn map(&self, payload: &Payload, format: Format) -> Result<Mapped, Unreadable> {
         let (headers, key) = headers_and_key(payload);
-        let mut walk =
-            Walk { source: self, payload, format, budget: Budget::new(STEPS_MAX), items: 0, mapped: Mapped::default() };
+        let (budget, lists) = (Budget::new(STEPS_MAX), BTreeMap::new());
+        let mut walk = Walk { source: self, payload, format, budget, items: 0, lists, mapped: Mapped::default() };
         for (in_batch, body) in self.bodies(payload).map_err(Unreadable)? {
             let mut place = ItemPlace { in_batch, items: Vec::new() };
             match body {
@@ -149,6 +151,8 @@ struct Walk<'a> {
     format: Format,
     budget: Budget,
     items: usize,
+    /// For each message id without a position, the inner list in which it first appeared.
+    lists: BTreeMap<MessageId, Vec<usize>>,
     mapped: Mapped,
 }
 
@@ -200,6 +204,7 @@ impl Walk<'_> {
             match line.draft(subject, &mut self.budget) {
                 Ok(mut draft) => {
                     draft.has_id |= source.format == BodyFormat::CloudEvents;
+                    self.keep_lists_apart(&mut draft);
                     self.mapped.weight += draft.event.weight();
                     self.mapped.drafts.push(draft);
                 }
@@ -215,6 +220,18 @@ impl Walk<'_> {
         }
         let doubt = doubt.map(|(number, fault)| format!(" (events[{number}].when: {fault})")).unwrap_or_default();
         self.leave(LeftoverKind::Unmatched, place, &format!("no line takes it{doubt}"))
+    }
+
+    /// An `id` that another list of the payload has too, such as a line number in two orders, is unique only within its list. That item
+    /// keeps its position in its message id.
+    fn keep_lists_apart(&mut self, Draft { place, event, .. }: &mut Draft) {
+        let ([list @ .., _], Some(former)) = (&place.items[..], &event.former_message_id) else { return };
+        let is_positioned = self.format < Format::SOURCE_IDENTITIES;
+        let (anywhere, positioned) =
+            if is_positioned { (former, &event.message_id) } else { (&event.message_id, former) };
+        if !list.is_empty() && self.lists.entry(anywhere.clone()).or_insert_with(|| list.to_vec()).as_slice() != list {
+            (event.message_id, event.former_message_id) = (positioned.clone(), None);
+        }
     }
 
     fn leave(&mut self, kind: LeftoverKind, place: &ItemPlace, reason: &str) -> Result<(), Unreadable> {

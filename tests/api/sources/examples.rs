@@ -121,15 +121,19 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
     hook("checkouts/update", 1, checkout("gus@exampel.org".into())).await;
     let mut ticked = checkout(email.into());
     ticked["buyer_accepts_marketing"] = true.into();
-    hook("checkouts/update", 2, ticked.clone()).await;
-    has(guest, &[email, "granted"]).await;
+    hook("checkouts/update", 2, ticked).await;
+    has(guest, &[email]).await;
+    assert!(!shop.each(guest, "name").await.to_string().contains("Consent Changed"), "the box can still be unticked");
     let consent = |state: &str, minute| json!({"state": state, "consent_updated_at": at(minute)});
     let changed = |state, minute| json!({"customer_id": 9, "email_address": email, "email_marketing_consent": consent(state, minute)});
+    hook("customers_email_marketing_consent/update", 2, changed("subscribed", 2)).await;
     hook("customers_email_marketing_consent/update", 3, changed("not_subscribed", 3)).await;
     has(guest, &["granted"]).await;
     hook("customers_email_marketing_consent/update", 4, changed("unsubscribed", 4)).await;
     hook("orders/create", 5, json!({"id": 1, "email": email, "customer": {"id": 9}, "buyer_accepts_marketing": true}))
         .await;
+    let timeless = json!({"state": "subscribed", "consent_updated_at": null});
+    hook("customers/update", 5, json!({"id": 9, "email": email, "email_marketing_consent": timeless})).await;
     has(guest, &[email, "denied"]).await;
     let names = shop.each(guest, "name").await.to_string();
     assert_eq!((names.matches("Checkout Started").count(), names.matches("Order Completed").count()), (1, 1));
@@ -140,4 +144,21 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
         .await;
     has("shopify-72", &["new@example.org", "sms_marketing", "granted"]).await;
     assert!(!shop.each("shopify-72", "name").await.to_string().contains("Checkout Started"));
+
+    // One buyer becomes two customers with the same phone number.
+    let (twin, email, phone) = ("shopify-guest-t3", "cy@example.org", "+4915112345678");
+    let sms = |state, minute| json!({"id": 3, "phone": phone, "sms_marketing_consent": consent(state, minute)});
+    hook("checkouts/create", 8, json!({"token": "t3", "email": email})).await;
+    hook("customers_marketing_consent/update", 9, sms("subscribed", 9)).await;
+    hook("customers/update", 10, json!({"id": 3, "email": email, "phone": phone})).await;
+    hook("customers_marketing_consent/update", 11, sms("unsubscribed", 11)).await;
+    has("shopify-3", &["denied"]).await;
+    hook("customers_marketing_consent/update", 12, sms("subscribed", 12)).await;
+    has("shopify-3", &["granted"]).await;
+    has(twin, &["denied"]).await;
+
+    // And with the same email address.
+    shop.operator.does(&format!("event send shopify-3 --trait email={email}")).await;
+    hook("orders/create", 13, json!({"id": 2, "email": email, "customer": {"id": 3, "email": email}})).await;
+    assert!(shop.each("shopify-3", "name").await.to_string().contains("Order Completed"));
 }

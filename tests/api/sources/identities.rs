@@ -61,6 +61,34 @@ async fn a_repeated_opt_out_without_an_id_is_applied_and_a_retry_undoes_nothing(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_retry_does_not_renew_an_unsubscribe_from_all_that_has_an_exception() {
+    let shop = Shop::start(1, "").await;
+    let line = "{customer: item.user, event: Subscription Changed, properties: item}";
+    shop.operator.applies(&format!("{{kind: Source, id: prefs, webhook: {{}}, each: body, events: [{line}]}}")).await;
+    for (customer, status, events) in [("ada", "subscribed", 2), ("bo", "unsubscribed", 4)] {
+        let item = |topic, status| json!({"user": customer, "topic": topic, "status": status});
+        for _ in 0..2 {
+            shop.deliver_with_key("prefs", None, &json!([item("*", "unsubscribed"), item("offers", status)])).await;
+        }
+        assert_eq!(shop.events(customer).await.len(), events, "{customer}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_same_id_in_two_inner_lists_is_two_events() {
+    let shop = Shop::start(1, "").await;
+    let fields = "each: [body, item.lines], events: [{customer: parent.user, event: Line, id: item.n}]";
+    shop.operator.applies(&format!("{{kind: Source, id: lines, webhook: {{}}, {fields}}}")).await;
+    let order =
+        |lines: &[u8]| json!({"user": "ada", "lines": lines.iter().map(|n| json!({"n": n})).collect::<Value>()});
+    let both = json!([order(&[1]), order(&[1, 2])]);
+    for body in [&both, &both, &json!([order(&[2])])] {
+        shop.deliver_with_key("lines", None, body).await;
+    }
+    assert_eq!(shop.each("ada", "message_id").await, json!(["lines/0//1", "lines/0/1.0/1", "lines/0//2"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_header_in_latin1_names_its_customer() {
     let shop = Shop::start(1, "").await;
     shop.operator.applies("{kind: Source, id: bus, webhook: {}, format: cloudevents}").await;

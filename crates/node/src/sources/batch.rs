@@ -9,6 +9,8 @@ use baton_model::event::EventWarning;
 use baton_model::format::Format;
 use baton_model::printable::one_line;
 use baton_model::source::{Found, Leftover, LeftoverKind, Mark, Payload, SourceCounts};
+use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
 use baton_ports::gateway::{AddressBook, EventAnswer, IngestEvent};
 use baton_source::{Customers, Draft, Gap, ItemPlace, Left, Source, Unreadable, renew_opt_outs};
 use jiff::Timestamp;
@@ -109,6 +111,16 @@ impl Batch {
         let mut customers = look_up(book, asked.into_iter().cloned().collect()).await?;
         for (payload, number, draft) in std::mem::take(&mut self.drafts) {
             let key = (self.payloads[payload].offset, number);
+            // `found` holds one customer, so these are looked up again after a crash. Those who have the event find it a duplicate.
+            if let Some(holders) = customers.sharing_opt_out(&draft).filter(|_| !found.contains_key(&key)) {
+                for holder in holders {
+                    let mut copy = draft.clone();
+                    // They may describe only one of the holders.
+                    copy.event.traits = Fields::new();
+                    self.add(payload, holder.clone(), copy);
+                }
+                continue;
+            }
             let whose = match found.get(&key) {
                 Some(Some(customer)) => Ok(customer.clone()),
                 Some(None) => {
@@ -122,15 +134,7 @@ impl Batch {
             match whose {
                 Ok(customer) => {
                     customers.note(&customer, &draft);
-                    let Draft { origin, place, event, has_id, gaps, .. } = draft;
-                    self.events.push(Addressed {
-                        payload,
-                        origin,
-                        place,
-                        has_id,
-                        gaps,
-                        event: IngestEvent { customer, event },
-                    });
+                    self.add(payload, customer, draft);
                 }
                 Err(reason) => self.set_aside(payload, draft.place, reason),
             }
@@ -200,6 +204,10 @@ impl Batch {
             Leftover { kind: *kind, at, offset, reason, excerpt }
         };
         last.into_iter().map(leftover).collect()
+    }
+
+    fn add(&mut self, payload: usize, customer: CustomerId, Draft { origin, place, event, has_id, gaps, .. }: Draft) {
+        self.events.push(Addressed { payload, origin, place, has_id, gaps, event: IngestEvent { customer, event } });
     }
 
     fn set_aside(&mut self, payload: usize, place: ItemPlace, reason: String) {
