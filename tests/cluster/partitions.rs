@@ -68,7 +68,8 @@ async fn the_controller_is_unreachable(arena: &mut Arena, callers: usize) {
     println!("node {node} gave up its shards after {:?}", began.elapsed());
     assert!(began.elapsed() < SERVING_MAX);
     let said = get(cluster.node(node).http(), "/readyz").await.unwrap().body;
-    assert!(said.contains(&format!("cannot connect to this node at {}", cluster.node(node).peer())), "{said}");
+    let is_blamed = said.contains(&format!("cannot connect to this node at {}", cluster.node(node).peer()));
+    assert_eq!(is_blamed, callers == 2, "only most of the other nodes can make it unready: {said}");
     control_plane::works_at(cluster.node(others(node)[0])).await;
     cluster.links().heal().unwrap();
 }

@@ -20,6 +20,9 @@ const REPLACED_MAX: Duration = Duration::from_mins(3);
 /// Longer than a move tries to transfer leadership before it changes the voters anyway.
 const TRANSFER_GIVEN_UP: Duration = Duration::from_secs(13);
 
+/// Longer than the leader of the system group takes to give the vote of a silent node to another.
+const NOTICED_AS_ABSENT: Duration = Duration::from_secs(8);
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_with_an_empty_disk_replaces_its_predecessor() {
     let mut arena = Arena::start().await;
@@ -59,7 +62,7 @@ pub(crate) async fn is_replaced(cluster: &mut LocalCluster, number: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_claims_the_address_of_a_running_one_does_not_join() {
+async fn a_node_that_only_claims_the_address_of_another_does_not_join() {
     let _turn = turn().await;
     let mut cluster = start(3, 1).await;
     let file = cluster.folder().join("node-3.toml");
@@ -68,7 +71,67 @@ async fn a_node_that_claims_the_address_of_a_running_one_does_not_join() {
     cluster.node_mut(3).start().unwrap();
     let is_told = async || cluster.node(3).log_tail().contains("node 2 still answers at").then_some(());
     eventually("it is told who has the address", is_told).await;
+    cluster.node_mut(2).stop().await.unwrap();
+    let is_told = async || cluster.node(3).log_tail().contains("does not lead to this node").then_some(());
+    eventually("it is refused while the other node is down, too", is_told).await;
+    assert!(cluster.node(3).log_tail().contains("delete cluster.join_token"), "its cluster might be gone");
+    cluster.node_mut(2).start().unwrap();
+    cluster.node_mut(2).wait_until_ready(READY_MAX).await.unwrap();
     assert_eq!(view(&cluster, 1).await.nodes.len(), 2);
+}
+
+/// A host boots once without its volume, and then with it again.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_gets_its_disk_back_replaces_its_replacement() {
+    let _turn = turn().await;
+    let mut cluster = start(3, 0).await;
+    let (old, operator) = (id_of(&cluster, 3).await, Caller::to(cluster.node(1).endpoint()));
+    // Keeps the old node from being removed.
+    operator.does("cluster pause-balancer --reason test --for 1h").await;
+    cluster.node_mut(3).stop().await.unwrap();
+    let [data, volume] = ["data", "volume"].map(|name| cluster.node(3).home().join(name));
+    std::fs::rename(&data, &volume).unwrap();
+    cluster.node_mut(3).start().unwrap();
+    let says = async |text: &str| operator.tries("cluster status").await.ok().filter(|said| said.contains(text));
+    eventually("the new node has joined", async || says("node 4 has its peer address").await).await;
+
+    cluster.node_mut(3).kill().await.unwrap();
+    std::fs::remove_dir_all(&data).unwrap();
+    std::fs::rename(&volume, &data).unwrap();
+    cluster.node_mut(3).start().unwrap();
+    let is_named = async || says(&format!("node {old} has its peer address")).await;
+    eventually("the old node counts again", is_named).await;
+    operator.does("cluster resume-balancer").await;
+    is_replaced(&mut cluster, 3).await;
+    assert_eq!(id_of(&cluster, 3).await, old);
+    operator.does("cluster maintenance 4 --off").await;
+    cluster.node_mut(2).kill().await.unwrap();
+    control_plane::works_at(cluster.node(3)).await;
+    assert!(operator.does("cluster token --renew --env").await.contains("\n# The old token no longer works"));
+}
+
+/// Node 3 is restarted, and meanwhile nodes 1 and 4 fail.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restarted_node_keeps_a_vote_that_its_zone_or_its_maintenance_needs() {
+    let _turn = turn().await;
+    for (zone, is_in_maintenance) in [("zone-1", false), ("zone-3", true)] {
+        let mut cluster = start(4, 1).await;
+        let file = cluster.folder().join("node-4.toml");
+        std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("zone-4", zone)).unwrap();
+        cluster.node_mut(4).start().unwrap();
+        cluster.node_mut(4).wait_until_ready(READY_MAX).await.unwrap();
+        if is_in_maintenance {
+            let command = format!("cluster maintenance {}", id_of(&cluster, 3).await);
+            Caller::to(cluster.node(1).endpoint()).does(&command).await;
+        }
+        cluster.node_mut(3).stop().await.unwrap();
+        tokio::time::sleep(NOTICED_AS_ABSENT).await;
+        for number in [1, 4] {
+            cluster.node_mut(number).kill().await.unwrap();
+        }
+        cluster.node_mut(3).start().unwrap();
+        control_plane::works_at(cluster.node(2)).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,6 +188,12 @@ pub(crate) async fn view(cluster: &LocalCluster, number: usize) -> admin::Cluste
     let client = Caller::to(cluster.node(number).endpoint()).client();
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     client.ask(admin::GetClusterRequest {}, call).await.unwrap()
+}
+
+/// The id of the node with this number of the launcher.
+async fn id_of(cluster: &LocalCluster, number: usize) -> u64 {
+    let address = cluster.node(number).grpc().to_string();
+    view(cluster, 1).await.nodes.iter().find(|node| node.address == address).unwrap().id
 }
 
 /// The launcher's number of the node with this id.

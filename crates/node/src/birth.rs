@@ -7,6 +7,7 @@
 //!             └─ else ── wait for `baton cluster init` ────────▶ node 1
 //! ```
 
+pub(crate) mod address_proof;
 mod waiting;
 
 use std::fmt;
@@ -21,11 +22,12 @@ use baton_channels::Secret;
 use baton_model::format::Format;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::{Certificates, PeerTls};
-use baton_ports::gateway::{FoundRequest, Founded, JoinRequest, JoinToken};
+use baton_ports::gateway::{FoundRequest, Founded, JoinRequest, JoinToken, Joined};
 use baton_ports::readiness::Obstacle;
 use baton_rpc::{Caller, JoinError, PeerChannels};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use tokio::net::TcpListener;
 
 use crate::config::address::host_and_port;
 use crate::config::{ClusterConfig, Config};
@@ -44,6 +46,10 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 
 /// After so many rounds over the seeds, why none has taken this node is logged again.
 const ROUNDS_PER_LINE: u32 = 40;
+
+/// The token of a cluster that is gone keeps a node from initialising a new one.
+const IF_CLUSTER_IS_GONE: &str = "If that cluster no longer exists, delete cluster.join_token and cluster.id (in join.env, .env or \
+                                  the secret baton-join), restart this node and run `baton cluster init`";
 
 /// What a node does with an empty disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -98,7 +104,7 @@ pub(crate) async fn identity(
         Birth::Alone => Ok(found(config, &FoundRequest { nodes: 1, cluster: None, by: BY_ITSELF.to_owned() })?.0),
         Birth::AsConfigured if config.cluster.join_token.is_some() => {
             let detail = format!(
-                "this node joins its cluster, and no seed has taken it yet: {} (cluster.seeds)",
+                "this node joins its cluster, and no seed has taken it yet: {} (cluster.seeds). {IF_CLUSTER_IS_GONE}",
                 config.cluster.seeds.join(", ")
             );
             let (guard, obstacle) = (waiting::guard(config, certificates), Obstacle { reason: "no_cluster", detail });
@@ -173,15 +179,18 @@ fn check_founding(config: &Config) -> Result<(), StartError> {
     if config.tls.is_on() && format < Format::KEYS { Err(StartError::NoKeys(format)) } else { Ok(()) }
 }
 
-/// Joins a cluster: asks one seed after the other until one says yes, or one refuses for a reason that stays.
+/// Joins the configured cluster.
 async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> Result<Identity, StartError> {
     let Joining { cluster, token, seeds } = Joining::of(&config.cluster)?;
     let joining = &config.cluster;
     let (folder, addresses) = (&config.storage.dir, Addresses::of(config));
     let nonce = nonce(folder).map_err(|source| StartError::Folder { folder: folder.clone(), source })?;
+    let listener = TcpListener::bind(config.node.peer).await.map_err(|error| StartError::Join {
+        reason: format!("cannot listen on {} (node.peer): {error}", config.node.peer),
+    })?;
     let request = JoinRequest {
         token: JoinToken(token.expose().to_owned()),
-        nonce,
+        nonce: nonce.clone(),
         peer_address: addresses.peer,
         grpc_address: addresses.grpc,
         zone: config.node.zone.clone(),
@@ -193,22 +202,34 @@ async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> Resu
     let is_required = Arc::new(config.node.exposed().is_some().into());
     let tls = certificates.cloned().map(|certificates| PeerTls { certificates, is_required });
     let peers = PeerChannels::new(Caller { cluster, node: NodeId(0) }, config.node.dial.clone(), tls);
+    let joined = tokio::select! {
+        joined = ask_seeds(&peers, seeds, &request) => joined?,
+        never = address_proof::answer(listener, &nonce) => match never {},
+    };
+    let mut identity = Identity::new(cluster, joined.node, joined.system_replica, joined.shard_count, None);
+    identity.closed = joined.is_closed;
+    identity.write(folder)?;
+    Ok(identity)
+}
+
+/// Asks one seed after the other until one accepts this node, or refuses it permanently.
+async fn ask_seeds(peers: &PeerChannels, seeds: &[String], request: &JoinRequest) -> Result<Joined, StartError> {
     let mut round = 0;
     loop {
         for seed in seeds {
-            match baton_rpc::join(&peers, seed, request.clone()).await {
+            match baton_rpc::join(peers, seed, request.clone()).await {
                 Ok(joined) => {
-                    let mut identity =
-                        Identity::new(cluster, joined.node, joined.system_replica, joined.shard_count, None);
-                    identity.closed = joined.is_closed;
-                    identity.write(folder)?;
                     tracing::info!(node = %joined.node, seed, "this node joined the cluster");
-                    return Ok(identity);
+                    return Ok(joined);
                 }
                 Err(JoinError::Refused { seed, reason }) => return Err(StartError::Refused { seed, reason }),
                 Err(JoinError::Unavailable { seed, reason }) => {
                     if round % ROUNDS_PER_LINE == 0 {
-                        tracing::info!(seed, reason, "no seed has taken this node yet; it keeps asking");
+                        tracing::info!(
+                            seed,
+                            reason,
+                            "no seed has taken this node yet; it keeps asking. {IF_CLUSTER_IS_GONE}"
+                        );
                     }
                 }
             }

@@ -48,6 +48,13 @@ pub(crate) struct Peer {
     complaints: Option<(MachineTime, MachineTime)>,
 }
 
+impl Peer {
+    /// Whether it has kept saying that it cannot connect to this node.
+    fn complains(&self) -> bool {
+        self.complaints.is_some_and(|(first, last)| last.since(first) >= UNREACHABLE_AFTER)
+    }
+}
+
 /// Since when a node does not answer.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Away {
@@ -70,7 +77,11 @@ impl PeerWatch {
     pub(crate) fn answered(&self, node: NodeId, clock_offset: Option<SignedDuration>, cannot_reach_this: bool) {
         let (now, mut peers) = (self.clock.machine_now(), self.peers());
         let peer = peers.entry(node).or_default();
+        let complained = peer.complains();
         peer.complaints = cannot_reach_this.then(|| (peer.complaints.map_or(now, |(first, _)| first), now));
+        if peer.complains() && !complained {
+            tracing::warn!(%node, "a node cannot connect to this node: check firewalls, DNS and node.peer");
+        }
         peer.clock_offset = clock_offset.or(peer.clock_offset);
         if let Some(away) = peer.away.take().filter(|away| away.is_told) {
             let seconds = self.clock.machine_now().since(away.missed_at).as_secs();
@@ -107,11 +118,16 @@ impl PeerWatch {
     /// itself reaches all. So nodes that cannot connect to each other in a circle do not all give up.
     pub(crate) fn unreachable_from(&self) -> BTreeSet<NodeId> {
         let peers = self.peers();
-        let complains =
-            |peer: &Peer| peer.complaints.is_some_and(|(first, last)| last.since(first) >= UNREACHABLE_AFTER);
-        let nodes: BTreeSet<NodeId> = peers.iter().filter(|(_, peer)| complains(peer)).map(|(node, _)| *node).collect();
+        let nodes: BTreeSet<NodeId> =
+            peers.iter().filter(|(_, peer)| peer.complains()).map(|(node, _)| *node).collect();
         let counts = 2 * nodes.len() > peers.len() || peers.values().all(|peer| peer.away.is_none());
         if counts { nodes } else { BTreeSet::new() }
+    }
+
+    /// Whether most of the other nodes cannot connect to this one. If only a minority cannot, the fault may well be theirs.
+    pub(crate) fn is_unreachable_for_most(&self) -> bool {
+        let peers = self.peers();
+        2 * peers.values().filter(|peer| peer.complains()).count() > peers.len()
     }
 
     /// Asks the other nodes again and again. For clusters whose clocks are not compared: else the comparison does it.
@@ -123,7 +139,12 @@ impl PeerWatch {
             join_all(others.map(async |node| {
                 match read_clock(&channels, node.node, &node.peer_address, ANSWER_MAX).await {
                     Ok(answer) => self.answered(node.node, None, answer.cannot_reach_caller),
-                    Err(error) => self.missed(node.node, &error),
+                    Err(error) => {
+                        if let Some(occupant) = error.answered_by {
+                            system.note_occupant(&node.peer_address, occupant).await;
+                        }
+                        self.missed(node.node, &error);
+                    }
                 }
             }))
             .await;

@@ -2,6 +2,7 @@
 //!
 //! No change lowers the number of node or zone failures that the group survives. So a learner takes the vote of an absent voter
 //! instead of voting beside it, and there is no fourth voter: four survive one failure, as three do, and may have two votes in one zone.
+//! Only a voter that is lost or decommissioned gives its vote to a learner in any zone: an absent one may just be restarting.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +37,7 @@ pub enum Part {
     LeavingVoter,
     /// It votes, and its node does not answer.
     AbsentVoter,
-    /// It votes, and its node has been silent for the balancer's patience.
+    /// It votes, and its node has been silent for the balancer's patience, or is both silent and decommissioned.
     LostVoter,
 }
 
@@ -50,23 +51,32 @@ pub fn next_voters(replicas: &[Candidate<'_>]) -> Option<BTreeSet<ReplicaId>> {
         let others = learners().filter(|one| one.replica != first.replica);
         others.min_by_key(|one| (votes_in(one.zone) + usize::from(one.zone == first.zone), one.replica))
     });
-    let weakest = *voters.iter().max_by_key(|one| (one.part, votes_in(one.zone), one.replica))?;
+    let weakness = |one: &&Candidate<'_>| (one.part, votes_in(one.zone), one.replica);
+    let weakest = voters.iter().copied().max_by_key(weakness)?;
     let with = |new: &[_]| [&voters, new].concat();
-    let without_weakest = || voters.iter().copied().filter(|one| one.replica != weakest.replica);
-    let evens_out = |new: &Candidate<'_>| votes_in(weakest.zone) > votes_in(new.zone) + 1;
+    let without = |old: ReplicaId| voters.iter().copied().filter(move |one| one.replica != old);
+    let swap = first.and_then(|new| {
+        let swapped = |old: &Candidate<'_>| without(old.replica).chain([new]).collect::<Vec<_>>();
+        let keeps_zones = |old: &Candidate<'_>| zones_survived(&swapped(old)) >= zones_survived(&voters);
+        let yields = |old: &&Candidate<'_>| match old.part {
+            Part::LostVoter | Part::LeavingVoter => true,
+            Part::AbsentVoter => keeps_zones(old),
+            Part::Voter => votes_in(old.zone) > votes_in(new.zone) + 1 && keeps_zones(old),
+            Part::Leader | Part::Learner | Part::LaggingLearner => false,
+        };
+        voters.iter().copied().filter(yields).max_by_key(weakness).map(swapped)
+    });
     let next = match (voters.len(), first, second) {
         (1, Some(first), Some(second)) => with(&[first, second]),
         // Two voters stop when either fails. That costs nothing only if shards depend on both nodes anyway.
         (1, Some(first), None) if first.has_shards => with(&[first]),
         (2, Some(first), _) => with(&[first]),
-        (3.., Some(first), _) if weakest.part > Part::Voter || evens_out(first) => {
-            without_weakest().chain([first]).collect()
-        }
+        (3.., _, _) if swap.is_some() => swap?,
         (3, Some(first), Some(second)) if zones_survived(&with(&[first, second])) >= zones_survived(&voters) => {
             with(&[first, second])
         }
-        (4 | 6.., _, _) => without_weakest().collect(),
-        (5, _, _) if weakest.part == Part::LostVoter => without_weakest().collect(),
+        (4 | 6.., _, _) => without(weakest.replica).collect(),
+        (5, _, _) if weakest.part == Part::LostVoter => without(weakest.replica).collect(),
         _ => return None,
     };
     Some(next.into_iter().map(|one| one.replica).collect())
@@ -120,9 +130,12 @@ mod tests {
             ("Al Av Bv Cf", "1 3 4", "a new zone takes a vote from a crowded one"),
             ("Al Av Bv Bv Cv Cf Af", "", "nothing would be more even"),
             ("Al Bv Ca Cf", "1 2 4", "a learner takes the vote of an absent voter"),
+            ("Al Bv Ca Af", "", "unless zone A would have the majority"),
+            ("Al Bv Cx Af", "1 2 4", "which is better than counting on a lost voter"),
+            ("Al Bd Ca Bf", "1 3 4", "the absent one is alone in its zone, so the one that leaves goes first"),
             ("Al Bv Ca C-", "", "but not before it has caught up"),
             ("Al Bd Cv Bf", "1 3 4", "and the vote of one that leaves"),
-            ("Al Bd Ca Bf", "1 2 4", "the absent one first"),
+            ("Al Bd Ca Df", "1 2 4", "the absent one first"),
             ("Al Av Bv Cv", "1 3 4", "three of four are as good, and spread better"),
             ("Al Ba Av Cv", "1 3 4", "and better if one is absent"),
             ("Al Av Aa Av Av", "", "one of five may be restarted"),
@@ -141,7 +154,7 @@ mod tests {
         let spare = |voters: &[&Candidate<'_>]| {
             voters.iter().filter(|one| one.part < Part::AbsentVoter).count().checked_sub(voters.len() / 2 + 1)
         };
-        let words = ["Av", "Bv", "Cv", "Aa", "Bx", "Cd", "Af", "Bf", "Cf", "A-"];
+        let words = ["Av", "Bv", "Cv", "Aa", "Ca", "Bx", "Cd", "Af", "Bf", "Cf", "A-"];
         for mut digits in 0..words.len().pow(5) {
             let mut replicas = "Al".to_owned();
             for _ in 0..5 {
@@ -153,7 +166,8 @@ mod tests {
             let Some(next) = next_voters(&all) else { continue };
             let after: Vec<_> = all.iter().filter(|one| next.contains(&one.replica)).collect();
             assert!(spare(&after) >= spare(&before) && next.contains(&ReplicaId(1)), "{replicas}: {next:?}");
-            if before.iter().all(|one| one.part <= Part::Voter) {
+            let is_given_up = |one: &&Candidate<'_>| matches!(one.part, Part::LeavingVoter | Part::LostVoter);
+            if !before.iter().any(|one| is_given_up(one) && !next.contains(&one.replica)) {
                 assert!(zones_survived(&after) >= zones_survived(&before), "{replicas}: {next:?}");
             }
         }

@@ -220,6 +220,9 @@ impl Agreement {
                 if error.removed {
                     self.system.note_removed();
                 }
+                if let Some(occupant) = error.answered_by {
+                    self.system.note_occupant(&node.peer_address, occupant).await;
+                }
                 self.watch.missed(node.node, &error);
                 (node.node, Read::Nothing, Vec::new())
             }

@@ -204,7 +204,11 @@ impl Gateway {
     /// Another node, of which only its row is known here, and what this one notices of it.
     fn known_node(&self, record: &NodeRecord, lags: &BTreeMap<NodeId, u64>) -> NodeView {
         let NodeRecord { node, grpc_address, zone, capacity, .. } = record;
-        let (address, zone, obstacles) = (grpc_address.clone(), zone.clone(), vec!["not heard of".to_owned()]);
+        let obstacle = match self.system.topology().replacement_of(record) {
+            Some(new) => format!("node {} has its peer address {} and replaces it", new.node, new.peer_address),
+            None => "not heard of".to_owned(),
+        };
+        let (address, zone, obstacles) = (grpc_address.clone(), zone.clone(), vec![obstacle]);
         NodeView {
             node: *node,
             address,

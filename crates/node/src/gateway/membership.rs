@@ -16,7 +16,7 @@ impl Membership for Gateway {
     }
 
     fn join(&self, request: JoinRequest) -> BoxFuture<'_, Result<Joined, MembershipError>> {
-        self.system.join(request).boxed()
+        self.system.join(request, &self.peers).boxed()
     }
 
     fn wall_clock_ms(&self) -> i64 {

@@ -83,6 +83,13 @@ fn a_node_is_unreachable_when_others_keep_saying_so() {
 }
 
 #[test]
+fn a_minority_does_not_make_a_node_unreachable_for_most() {
+    for (round, expected) in [("!++", false), ("!+", false), ("!!++", false), ("!!", true), ("!!-", true)] {
+        assert_eq!(after(&[round; 3]).is_unreachable_for_most(), expected, "{round}");
+    }
+}
+
+#[test]
 fn a_node_that_reaches_no_majority_blames_no_other() {
     for (round, expected) in [("-+", true), ("++", false), ("--", false), ("-", false), ("--+", false), ("--++", true)]
     {

@@ -55,6 +55,9 @@ pub(super) fn obstacles(known: &ShardLeadership) -> Vec<Obstacle> {
 }
 
 fn unreachable(known: &ShardLeadership, topology: &Topology) -> Option<Obstacle> {
+    if !known.peers.is_unreachable_for_most() {
+        return None;
+    }
     let nodes: Vec<String> = known.peers.unreachable_from().iter().map(|node| format!("node {node}")).collect();
     let address = &topology.nodes.get(&known.system.node()).filter(|_| !nodes.is_empty())?.peer_address;
     let detail = format!(
@@ -76,8 +79,20 @@ fn replacing(system: &SystemGroup, topology: &Topology) -> Option<Obstacle> {
     let left =
         |old: &NodeRecord| topology.shards.keys().filter_map(|shard| topology.replica_on(*shard, old.node)).count();
     let old = topology.nodes.values().filter(is_replaced).find(|old| left(old) > 0)?;
-    let paused = topology.balancer.paused_at(system.now()).map_or("", |_| ", after `baton cluster resume-balancer`");
-    let detail = format!("this node replaces node {}: {} replicas are still to be copied{paused}", old.node, left(old));
+    let (left, old) = (left(old), old.node);
+    let is_moving = topology.operations.values().any(|operation| {
+        operation.state.holds_group() && !operation.cancelled && operation.from.is_some_and(|from| from.node == old)
+    });
+    let advice = match topology.balancer.paused_at(system.now()) {
+        Some(_) => ", after `baton cluster resume-balancer`".to_owned(),
+        None if is_moving => String::new(),
+        // A leader of the previous release replaces no node.
+        None => format!(
+            ", but no move has begun. If this lasts, as during an upgrade, run `baton cluster decommission {old} --wait` and \
+             `baton cluster remove {old}`"
+        ),
+    };
+    let detail = format!("this node replaces node {old}: {left} replicas are still to be copied{advice}");
     Some(Obstacle { reason: "replacing", detail })
 }
 

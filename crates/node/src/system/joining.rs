@@ -3,16 +3,17 @@
 use baton_model::format::Format;
 use baton_model::ids::{NodeId, ReplicaId};
 use baton_ports::gateway::{JoinRequest, Joined, MembershipError};
+use baton_rpc::PeerChannels;
 use baton_storage::records::{NodeRecord, cluster_write, node_write};
 
 use super::SystemGroup;
-use crate::birth::{hash, is_nonce};
+use crate::birth::{address_proof, hash, is_nonce};
 
 impl SystemGroup {
     /// Gives the caller its number. The same nonce gets the same one; a node whose disk was wiped has another nonce and
     /// becomes another node, because what its old replica promised is forgotten. At the address of a member it may join only while that
-    /// member is silent, and then replaces it.
-    pub(crate) async fn join(&self, request: JoinRequest) -> Result<Joined, MembershipError> {
+    /// member is silent and the address leads to the caller, and then replaces it.
+    pub(crate) async fn join(&self, request: JoinRequest, peers: &PeerChannels) -> Result<Joined, MembershipError> {
         if !is_nonce(&request.nonce) {
             let message = "it is no nonce: draw 32 hexadecimal digits, and keep them before asking".to_owned();
             return Err(MembershipError::Invalid { field: "nonce", message });
@@ -20,6 +21,8 @@ impl SystemGroup {
         check_address("peer_address", &request.peer_address)?;
         check_address("grpc_address", &request.grpc_address)?;
         let unavailable = |reason: String| MembershipError::Unavailable { reason };
+        // Before the writer is locked, because a probe can take seconds.
+        let has_taken_over = self.has_taken_over_address(&request, peers).await;
         let mut writer = self.writer().await.map_err(|error| unavailable(error.to_string()))?;
         let topology = self.read_topology().await.map_err(|error| unavailable(error.to_string()))?;
         let away = self.away(&topology);
@@ -49,6 +52,13 @@ impl SystemGroup {
                 "node {node} still answers at {peer_address}: stop it if this node replaces it, or correct node.advertise_peer"
             )));
         }
+        let predecessor = topology.nodes.values().rfind(|node| node.peer_address == request.peer_address);
+        if let Some(NodeRecord { node, peer_address, .. }) = predecessor.filter(|_| !has_taken_over) {
+            return Err(unavailable(format!(
+                "{peer_address} is the address of node {node} and does not lead to this node: correct node.advertise_peer, or DNS \
+                 and firewalls if this node replaces it"
+            )));
+        }
         let record = NodeRecord {
             node: NodeId(cluster.next_node),
             system_replica: ReplicaId(cluster.next_replica),
@@ -66,6 +76,15 @@ impl SystemGroup {
         written.map_err(|error| unavailable(error.to_string()))?;
         tracing::info!(node = %record.node, address = record.peer_address, zone = record.zone, "a node joined");
         Ok(Joined { node: record.node, system_replica: record.system_replica, shard_count, is_closed })
+    }
+
+    /// Whether the caller answers at the address of a silent member. Only a caller with the join token is probed.
+    async fn has_taken_over_address(&self, request: &JoinRequest, peers: &PeerChannels) -> bool {
+        let topology = self.topology();
+        let is_there = |node: &NodeId| topology.nodes[node].peer_address == request.peer_address;
+        topology.cluster.as_ref().is_some_and(|cluster| cluster.token_hash == hash(&request.token))
+            && self.away(&topology).iter().any(is_there)
+            && address_proof::leads_to(peers.dialled(&request.peer_address), &request.nonce).await
     }
 }
 

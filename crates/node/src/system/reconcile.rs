@@ -122,11 +122,14 @@ impl SystemGroup {
         let candidates = topology.nodes.values().map(|node| {
             let replica = node.system_replica;
             let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= patience);
-            let leaves = topology.duties.get(&node.node).is_some_and(|record| record.duty == Duty::Leaves);
+            let duty = topology.duties.get(&node.node).map(|record| record.duty);
+            let (leaves, is_away) = (duty == Some(Duty::Leaves), away.contains(&node.node));
             let part = match voters.contains(&replica) {
                 true if node.node == self.node() => Part::Leader,
-                true if is_lost => Part::LostVoter,
-                true if away.contains(&node.node) => Part::AbsentVoter,
+                // A node in maintenance is expected back.
+                true if duty == Some(Duty::Follows) => Part::Voter,
+                true if is_lost || (leaves && is_away) => Part::LostVoter,
+                true if is_away => Part::AbsentVoter,
                 true if leaves => Part::LeavingVoter,
                 true => Part::Voter,
                 false if !leaves && caught_up(self.group(), replica) => Part::Learner,

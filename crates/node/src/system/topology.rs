@@ -51,6 +51,8 @@ pub(crate) struct Topology {
     pub(crate) list_group: Option<ListGroup>,
     /// Its restore, if it was restored from format 8 on.
     pub(crate) restoration: Option<Restoration>,
+    /// Which node last answered this one at a peer address that several nodes have. It is observed here, and not stored.
+    pub(crate) occupants: BTreeMap<String, NodeId>,
 }
 
 impl Topology {
@@ -75,10 +77,12 @@ impl Topology {
         was_there && !self.nodes.is_empty() && !self.nodes.contains_key(&node)
     }
 
-    /// The node that joined last at the peer address of this one, if that is another: it replaces this one.
+    /// The node that has the peer address of this one, if that is another: it replaces this one. It is the node that last answered there,
+    /// or else the one that joined last.
     pub(crate) fn replacement_of(&self, node: &NodeRecord) -> Option<&NodeRecord> {
-        let newest = self.nodes.values().rfind(|other| other.peer_address == node.peer_address);
-        newest.filter(|newest| newest.node != node.node)
+        let answered = self.occupants.get(&node.peer_address).and_then(|occupant| self.nodes.get(occupant));
+        let newest = || self.nodes.values().rfind(|other| other.peer_address == node.peer_address);
+        answered.or_else(newest).filter(|occupant| occupant.node != node.node)
     }
 
     /// The nodes that can be asked: all but those whose address now belongs to a replacement.
@@ -106,6 +110,7 @@ impl SystemGroup {
 
     /// Reads the topology from the rows that are applied here.
     pub(crate) async fn read_topology(&self) -> Result<Topology, SystemRowsError> {
+        let occupants = self.topology().occupants.clone();
         self.read(|records| {
             let nodes = nodes(records)?.into_iter().map(|node| (node.node, node)).collect();
             let shards = shards(records)?.into_iter().map(|shard| (shard.shard, shard)).collect();
@@ -126,6 +131,7 @@ impl SystemGroup {
                 keyring: keyring(records)?,
                 list_group: suppression_list::group(records)?,
                 restoration: restoration(records)?,
+                occupants,
             })
         })
         .await
@@ -143,6 +149,15 @@ impl SystemGroup {
             changed
         });
         Ok(())
+    }
+
+    /// Notes that `node` answered at `address` when another node was asked.
+    pub(crate) async fn note_occupant(&self, address: &str, node: NodeId) {
+        let _in_turn = self.refreshing.lock().await;
+        self.topology.send_if_modified(|topology| {
+            topology.nodes.get(&node).is_some_and(|record| record.peer_address == address)
+                && Arc::make_mut(topology).occupants.insert(address.to_owned(), node) != Some(node)
+        });
     }
 
     /// Reads the topology now, and whenever something was applied, until the replica stops.

@@ -81,13 +81,18 @@ impl PeerChannels {
         if let Some((_, channel)) = channels.get(address).filter(|(made_at, _)| *made_at == generation) {
             return Ok(channel.clone());
         }
-        let dialled = self.pool.dial.get(address).map_or(address, String::as_str);
+        let dialled = self.dialled(address);
         let channel = match self.pool.tls.clone() {
             Some(tls) => Dialer::Peer(tls, address.to_owned()).lazy(&endpoint(dialled)?, 2 * CONNECT_MAX),
             None => Dialer::Plain.lazy(&endpoint(dialled)?, CONNECT_MAX),
         };
         channels.insert(address.to_owned(), (generation, channel.clone()));
         Ok(channel)
+    }
+
+    /// The address to connect to for a peer that advertises `address`.
+    pub fn dialled<'a>(&'a self, address: &'a str) -> &'a str {
+        self.pool.dial.get(address).map_or(address, String::as_str)
     }
 
     /// A call that says who makes it.

@@ -25,6 +25,8 @@ pub struct ReadClockError {
     reason: String,
     /// It refuses because the caller was removed from the cluster.
     pub removed: bool,
+    /// The node that answered at the address instead.
+    pub answered_by: Option<NodeId>,
 }
 
 /// What a node says of itself.
@@ -54,7 +56,8 @@ pub async fn read_clock(
     address: &str,
     max: Duration,
 ) -> Result<PeerClock, ReadClockError> {
-    let failed = |reason: String| ReadClockError { address: address.to_owned(), reason, removed: false };
+    let failed =
+        |reason: String| ReadClockError { address: address.to_owned(), reason, removed: false, answered_by: None };
     let channel = peers.to(address).map_err(|error| failed(error.to_string()))?;
     let mut request = peers.request(ReadClockRequest {});
     request.set_timeout(max);
@@ -66,7 +69,8 @@ pub async fn read_clock(
     });
     let answer = answer?.into_inner();
     if ![0, node.0].contains(&answer.node) {
-        return Err(failed(format!("node {} answers at this address", answer.node)));
+        let error = failed(format!("node {} answers at this address", answer.node));
+        return Err(ReadClockError { answered_by: Some(NodeId(answer.node)), ..error });
     }
     let led = answer.leads.iter().map(|lead| (ShardId(lead.shard), Epoch(lead.epoch))).collect();
     let (wall, format) = (from_millis(answer.unix_ms), Format(answer.format.max(1)));

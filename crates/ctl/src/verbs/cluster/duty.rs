@@ -73,7 +73,7 @@ impl Maintenance {
         let call = async |node: baton_client::Node, request| node.cluster().set_maintenance(request).await;
         connection.client().ask(request, call).await?;
         let text = if off {
-            format!("node {node} leads again what it is to lead, within some seconds")
+            format!("node {node} is no longer in maintenance")
         } else {
             format!(
                 "node {node} hands over what it leads. When `baton cluster status` shows that it leads nothing, stop it"

@@ -6,10 +6,14 @@ use baton_wire::pb::admin::v1 as admin;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Failure};
 
+/// A comment, so that the output of `--env` remains an environment file.
+const DISTRIBUTE: &str = "\n# The old token no longer works. Store this one for every node (join.env, .env or the secret baton-join),\n\
+                          # or a node that loses its disk cannot join again.";
+
 /// Show what a new node needs to join.
 #[derive(Debug, clap::Args)]
 pub struct Token {
-    /// Make another token: the one before lets nobody join any more, and nodes that have joined need none
+    /// Replace the token. Give the new one to every node, which needs it to join again after losing its disk
     #[arg(long)]
     renew: bool,
     /// Print the cluster id and the token as environment variables, for systemd, Compose or a Kubernetes secret
@@ -31,11 +35,14 @@ impl Token {
             client.ask(admin::GetJoinTokenRequest {}, call).await
         };
         let token = token?;
-        let text = if self.env {
+        let mut text = if self.env {
             format!("BATON__CLUSTER__ID={}\nBATON__CLUSTER__JOIN_TOKEN={}", token.cluster_id, token.join_token)
         } else {
             text(&token)
         };
+        if self.renew {
+            text.push_str(DISTRIBUTE);
+        }
         Ok(Answer::new(json::from_pb(&token), text))
     }
 }

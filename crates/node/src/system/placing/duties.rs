@@ -39,8 +39,11 @@ impl Placing {
         self.set_duty(node, Some(Duty::Follows), by, reason)
     }
 
-    /// Lets a node lead again.
+    /// Lets a node lead again. If it came back with a new disk, its replacement has ended the maintenance already.
     pub(crate) fn end_maintenance(&mut self, node: NodeId) -> Result<(), ClusterError> {
+        if self.topology.was_removed(node) || self.is_being_replaced(node) {
+            return Ok(());
+        }
         if self.duty(node) == Some(Duty::Leaves) {
             return Err(refused(format!(
                 "node {node} is being decommissioned, and not in maintenance: `baton cluster recommission {node}` takes it back"

@@ -1,7 +1,8 @@
 //! A node that joined at the address of a member replaces it: the member is decommissioned, and removed once its replicas have moved.
 //!
 //! The member's disk is taken to be gone only while it is silent and the new node answers at its address. Each round starts from the
-//! rows, so a new leader continues the work, and so does a replacement of the replacement.
+//! rows, so a new leader continues the work, and so does a replacement of the replacement. If the member returns with its
+//! disk before it is removed, the two swap roles.
 
 use baton_model::ids::NodeId;
 use baton_placement::plan::plan;
@@ -40,13 +41,21 @@ impl SystemGroup {
 }
 
 impl Placing {
+    /// Whether a node was decommissioned because another one took its address.
+    pub(super) fn is_being_replaced(&self, node: NodeId) -> bool {
+        self.topology.duties.get(&node).is_some_and(|record| record.duty == Duty::Leaves && record.by == NAME)
+    }
+
     /// Unlike `decommission` this accepts the loss of a zone, and moves what it can: the old replicas protect nothing any more.
     pub(super) fn replace(&mut self, old: NodeId, new: NodeId) -> Result<(), ClusterError> {
         if !self.away.contains(&old) {
             return Ok(());
         }
+        if self.is_being_replaced(new) {
+            self.recommission(new, NAME)?;
+        }
         if self.duty(old) != Some(Duty::Leaves) {
-            self.set_duty(old, Some(Duty::Leaves), NAME, &format!("node {new} has joined at its address"))?;
+            self.set_duty(old, Some(Duty::Leaves), NAME, &format!("node {new} answers at its address"))?;
         }
         self.cancel_early(|operation| operation.to.node == old)?;
         let layout = self.layout();

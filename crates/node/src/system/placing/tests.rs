@@ -50,6 +50,7 @@ fn cluster() -> Placing {
     };
     let topology = Topology {
         restoration: None,
+        occupants: BTreeMap::new(),
         cluster: Some(cluster),
         list_group: None,
         nodes: (1..=4).map(|number| (NodeId(number), node(number))).collect(),
@@ -437,4 +438,16 @@ fn a_replacement_that_is_replaced_in_turn_passes_on_its_moves() {
         placing.replace(NodeId(old), NodeId(5)).unwrap();
     }
     assert_eq!(targets(&placing), [5]);
+}
+
+#[test]
+fn a_node_that_returns_swaps_roles_with_its_replacement() {
+    let mut placing = cluster();
+    placing.away = [NodeId(1)].into();
+    placing.replace(NodeId(1), NodeId(4)).unwrap();
+    placing.end_maintenance(NodeId(1)).unwrap();
+    assert_eq!(placing.duty(NodeId(1)), Some(Duty::Leaves));
+    placing.away = [NodeId(4)].into();
+    placing.replace(NodeId(4), NodeId(1)).unwrap();
+    assert_eq!([1, 4].map(|node| placing.duty(NodeId(node))), [None, Some(Duty::Leaves)]);
 }
