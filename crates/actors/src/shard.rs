@@ -184,6 +184,13 @@ impl ShardActor {
         if let Some(at) = self.catch_up_time() {
             return match command {
                 Command::Wake | Command::Permit { .. } => reply(self, ctx, Fate::Retry(RetryReason::ShardBusy)),
+                // These would take effect before the stored events, and a message that they cause could be dropped as already sent.
+                Command::Approve { .. }
+                | Command::Pause(_)
+                | Command::Resume { .. }
+                | Command::EndJourney { .. }
+                | Command::Resend { .. }
+                | Command::Redeliver { .. } => reply(self, ctx, Fate::Retry(RetryReason::Predecessor)),
                 _ => self.send_at(context, id, (command, Some(at)), reply, ctx),
             };
         }

@@ -3,10 +3,12 @@
 //! The shard sorts the events with [`in_order`], and repeats [`Command::CatchUp`] until nothing is left. Each command is one ordinary
 //! decision, so the history can be replayed, and starting over after a crash only meets duplicates. [`add_to_preview`] does the same on a copy.
 
+mod holds;
 mod preview;
 
 use baton_journey::step::call::CALL;
 use baton_model::address::Address;
+use baton_model::catalogue::{Catalogue, ChannelKind};
 use baton_model::catch_up::{CatchUp, Finish};
 use baton_model::event::Event;
 use baton_model::send::{Send, SendState};
@@ -15,6 +17,7 @@ use jiff::Timestamp;
 use crate::commands::ingest::place;
 use crate::unsigned::is_unsigned;
 use crate::{Command, Customer, Environment, Settings};
+pub(crate) use holds::{settings_at, waits_for_hold};
 pub use preview::add_to_preview;
 
 /// The most steps before one event, or after the last. Timers that are still due then fire as any late timers do.
@@ -33,10 +36,12 @@ pub fn in_order(stored: impl IntoIterator<Item = (Event, Timestamp)>, settings: 
     events
 }
 
-/// Whether a timer or a send of the customer is due by that time.
+/// Whether a timer or a send of the customer is due by that time, or waits for a hold.
 pub fn is_behind(customer: &Customer, until: Timestamp) -> bool {
     let sections = customer.sections();
-    sections.timers.armed.values().any(|due| *due <= until) || sections.ledger.pending().any(is_in_outbox)
+    sections.timers.armed.values().any(|due| *due <= until)
+        || sections.ledger.pending().any(is_in_outbox)
+        || waits_for_hold(sections.ledger, sections.enrolments)
 }
 
 /// The addresses by which sources are to find the customer while the event is only stored.
@@ -58,7 +63,8 @@ pub(crate) fn resolve(customer: &Customer, command: Command, environment: &Envir
         (Command::CatchUp { next }, Some(finish)) => {
             let at = next.as_deref().map_or(finish.at, as_of);
             let rest = || (next.map_or(Command::CatchUp { next: None }, Command::Ingest), at);
-            step_until(customer, at.min(finish.at), finish).unwrap_or_else(rest)
+            step_until(customer, at.min(finish.at), finish, &environment.library.current().catalogue)
+                .unwrap_or_else(rest)
         }
         (Command::SetAside { failed, dead_letter }, _) if matches!(*failed, Command::CatchUp { .. }) => {
             let (failed, at) = resolve(customer, *failed, environment);
@@ -69,16 +75,27 @@ pub(crate) fn resolve(customer: &Customer, command: Command, environment: &Envir
 }
 
 /// The next send or timer that is due by that time.
-fn step_until(customer: &Customer, until: Timestamp, finish: Finish) -> Option<(Command, Timestamp)> {
+fn step_until(
+    customer: &Customer,
+    until: Timestamp,
+    finish: Finish,
+    catalogue: &Catalogue,
+) -> Option<(Command, Timestamp)> {
     let sections = customer.sections();
     let (at, ledger) = (sections.head.at, sections.ledger);
     let overdue = |send: &Send| {
-        let drop = send.kind.channel.as_str() != CALL && finish.drop_before.is_some_and(|before| at < before);
+        let drop = can_be_dropped(send, catalogue) && finish.drop_before.is_some_and(|before| at < before);
         let is_open = is_in_outbox(send) && !ledger.is_requested(send.id) && (drop || !ledger.is_overdue(send.id));
         (is_open && at <= finish.at).then_some((Command::Overdue { send: send.id, drop }, at))
     };
     let timer = || sections.timers.armed.values().min().filter(|due| **due <= until).map(|due| (Command::Wake, *due));
     ledger.pending().find_map(overdue).or_else(timer)
+}
+
+/// A journey needs the response to a call, and an inbox message that the old cluster delivered was lost with that cluster.
+fn can_be_dropped(send: &Send, catalogue: &Catalogue) -> bool {
+    let channel = &send.kind.channel;
+    channel.as_str() != CALL && catalogue.channels.get(channel).is_none_or(|channel| channel.kind != ChannelKind::Inbox)
 }
 
 /// The event with the time at which it happened as its timestamp.

@@ -129,6 +129,7 @@ pub enum Command {
     Screen(Box<Event>),
     /// Takes one step of a finished catch-up, as of the time when that step was due: an overdue send, a timer, or else the event. Only the
     /// event is answered [`Answer::Ingest`](crate::Answer::Ingest), and [`Answer::Unknown`](crate::Answer::Unknown) means that nothing is left.
+    /// That last step acts as [`Command::Unhold`] if the customer waits for a hold.
     CatchUp {
         /// The next stored event, as [`in_order`](crate::catch_up::in_order) returns it.
         next: Option<Box<Event>>,

@@ -16,6 +16,7 @@ mod set_aside;
 mod settle;
 mod unhold;
 
+use crate::catch_up::waits_for_hold;
 use crate::phases::fire;
 use crate::turn::{GivenUp, Turn};
 use crate::{Answer, Command};
@@ -61,6 +62,11 @@ pub(crate) fn run(turn: &mut Turn<'_>, command: Command) -> Result<Answer, Given
         Command::Resume { by, reason } => resume::run(turn, by, reason),
         Command::Unhold => Ok(unhold::run(turn)),
         Command::Overdue { send, drop } => Ok(overdue::run(turn, send, drop)),
+        // The last step of a catch-up. The hold may have been the old cluster's, or have been turned off since.
+        Command::CatchUp { .. } if waits_for_hold(&turn.state.ledger, &turn.state.enrolments) => {
+            unhold::run(turn);
+            Ok(Answer::Unknown)
+        }
         Command::Screen(_) | Command::CatchUp { .. } => Err(GivenUp::Unknown),
         Command::SetAside { failed, dead_letter } => Ok(set_aside::run(turn, *failed, &dead_letter)),
     }

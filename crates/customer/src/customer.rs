@@ -126,8 +126,11 @@ impl Customer {
     /// Decides about one command. Total: a refusal is part of the decision. All or nothing: a decision that changes no section
     /// has changed nothing.
     pub fn apply(&mut self, command: Command, environment: &Environment<'_>) -> Decision {
+        let is_catch_up = matches!(command, Command::CatchUp { .. });
         let (command, at) = catch_up::resolve(self, command, environment);
-        let environment = &Environment { at, ..*environment };
+        let is_last_step = matches!(command, Command::CatchUp { .. });
+        let then = is_catch_up.then(|| catch_up::settings_at(environment.settings, at.max(self.state.head.at)));
+        let environment = &Environment { at, settings: then.as_ref().unwrap_or(environment.settings), ..*environment };
         let first_new = self.state.head.next_input;
         let mut turn = self.turn(environment);
         let decided = commands::run(&mut turn, command).and_then(|answer| Ok((answer, finish(&mut turn)?)));
@@ -143,6 +146,9 @@ impl Customer {
             Err(given_up) => {
                 let (at, work) = (turn.at, work(&turn.budget));
                 self.log.take_back(first_new);
+                // A catch-up ends even if its last step changes nothing.
+                let given_up =
+                    if is_last_step && matches!(given_up, GivenUp::Nothing) { GivenUp::Unknown } else { given_up };
                 nothing(at, answer(given_up), work)
             }
         }

@@ -7,7 +7,7 @@ use baton_model::catalogue::Unkeyed;
 use baton_model::catch_up::CatchUp;
 use baton_model::format::Format;
 use baton_model::ids::{ClusterId, Epoch};
-use baton_model::kill_switch::Lifted;
+use baton_model::kill_switch::{KillSwitch, Lifted};
 use baton_model::profile::Pause;
 use baton_model::text_id::{ChannelId, JourneyId};
 use jiff::tz::TimeZone;
@@ -58,6 +58,8 @@ pub struct Settings {
     pub lineage: Option<ClusterId>,
     /// The catch-up after that restore, if there was one.
     pub catch_up: Option<CatchUp>,
+    /// The kill switches of its backup, each ending with the restore at the latest. They apply only to the steps of the catch-up.
+    pub backed_up_holds: Vec<KillSwitch>,
     /// The providers that cannot tell a repeated attempt from a second message.
     pub unkeyed: Unkeyed,
     /// The country of national phone numbers whose customer has none.
@@ -85,6 +87,7 @@ impl Default for Settings {
             lifted_holds: Vec::new(),
             lineage: None,
             catch_up: None,
+            backed_up_holds: Vec::new(),
             unkeyed: Unkeyed::default(),
             default_country: None,
             format: Format::NEWEST,

@@ -185,6 +185,10 @@ impl Gateway {
             CommandError::Retry(RetryReason::CustomerParked) => {
                 unavailable(shard, "the customer is parked: publish what mends it, or resume the customer")
             }
+            CommandError::Retry(RetryReason::Predecessor) => AskError::NotYet {
+                reason: "the cluster is catching up after a restore: try again when the catch-up has finished"
+                    .to_owned(),
+            },
             CommandError::Retry(reason) => unavailable(shard, reason.as_str()),
             CommandError::Unknown => AskError::Unknown,
             CommandError::Failed(detail) => AskError::Internal { detail },

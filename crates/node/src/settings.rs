@@ -42,7 +42,9 @@ pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed, default_
     if let Some(zone) = zone {
         (settings.fallback_zone, settings.fallback_zone_name) = (zone, cluster.fallback_zone.clone());
     }
-    for KillSwitch { scope, hold } in topology.kill_switches.on.iter().cloned() {
+    let (backed_up, on) = topology.kill_switches.on.iter().cloned().partition(|switch| topology.is_backed_up(switch));
+    settings.backed_up_holds = backed_up;
+    for KillSwitch { scope, hold } in on {
         match scope {
             // Shards that catch up send nothing anyway, and decide as of a time before the switch.
             Scope::Everything if topology.catch_up().is_some() => {}

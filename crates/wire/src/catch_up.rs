@@ -9,7 +9,8 @@ pub fn finding(cluster: &admin::Cluster) -> Option<Finding> {
     if let Some(admin::CatchUp { backup_time, start_time }) = cluster.catch_up {
         let text = format!(
             "the cluster is catching up from a backup of {}: it stores events and sends nothing. Preview with `baton cluster catch-up`, \
-             and finish with `baton cluster kill-switch --everything --off`",
+             and finish with `baton cluster kill-switch --everything --off`. Add `--drop-before TIME` to both, with the time of \
+             the failure, or the messages that the old cluster sent after the backup are sent again",
             backup_time.and_then(|time| instant::from_pb(time).ok()).unwrap_or_default()
         );
         return Some(Finding { text, since: start_time });

@@ -1,6 +1,9 @@
 //! A cluster that is restored under the kill switch catches up: resent events and overdue timers are applied in time order, and nothing is
 //! sent until the operator finishes.
 
+mod holds;
+mod refusals;
+
 use std::path::PathBuf;
 
 use baton_wire::pb::v1 as pb;
@@ -196,6 +199,18 @@ async fn a_call_is_made_after_the_catch_up_instead_of_timing_out() {
     accepted(new.connection(), vec![known("ben", "09:30"), at("10:00", "ben", "Asked")]).await;
     finish(&new, &["--drop-before", "2026-01-01T14:00:00Z"]).await;
     assert_eq!(sent(&new), ["ben: Hello"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_inbox_message_is_never_dropped() {
+    let (_old, new) = restored(&[]).await;
+    let steps = "[{id: tell, message: {channel: bell, template: hello}}]";
+    let journey =
+        format!("{{kind: Journey, id: ring, category: transactional, entry: {{event: Paid}}, steps: {steps}}}");
+    apply(&new, &format!("{{kind: Channel, id: bell, type: inbox}}\n---\n{journey}")).await;
+    accepted(new.connection(), vec![known("ben", "09:30"), at("10:00", "ben", "Paid")]).await;
+    let expected = json!([["receipt", "tell", 0, 1], ["ring", "tell", 1, 0]]);
+    assert_eq!(preview(&new, &["--drop-before", "2026-01-01T14:00:00Z"]).await, expected);
 }
 
 /// More customers than a shard reads at once, of whom some are only in the backup and some only in stored events.

@@ -84,7 +84,9 @@ impl Health {
                 div.note.alarm.wait {
                     div.apart {
                         p { b { bdi { (switch.scope) } " is held" } " until " (Clock::UTC.full(switch.until)) ", by " bdi { (switch.by) } ": " bdi { (switch.reason) } }
-                        (forms.button(Act::Release, &[("id", &switch.scope)], "Resume"))
+                        @if self.cluster.catch_up.is_none() || switch.scope != "everything" {
+                            (forms.button(Act::Release, &[("id", &switch.scope)], "Resume"))
+                        }
                     }
                     (self.before(&format!("switch{place}"), switch.since.map(|since| since.seconds.min(self.now))))
                 }

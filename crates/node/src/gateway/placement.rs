@@ -166,7 +166,7 @@ impl Placement for Gateway {
             // The rows are applied here; the topology follows in a moment.
             let read = self.system.read_topology().await;
             let read = read.map_err(|error| ClusterError::Unavailable { reason: error.to_string() })?;
-            Ok(read.kill_switches.on)
+            Ok(read.kill_switches.on.iter().filter(|switch| !read.is_backed_up(switch)).cloned().collect())
         };
         set.boxed()
     }

@@ -86,6 +86,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         keyring,
         list_group: _,
         restoration,
+        occupants: _,
     } = topology;
     let numbers =
         |nodes: &mut dyn Iterator<Item = NodeId>| nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(" ");
@@ -125,7 +126,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         };
         ("catch-up".to_owned(), state)
     }));
-    words.extend(kill_switches.on.iter().map(|switch| {
+    words.extend(kill_switches.on.iter().filter(|switch| !topology.is_backed_up(switch)).map(|switch| {
         let Pause { by, reason, until, .. } = &switch.hold;
         let until = until.map_or_else(String::new, |until| format!(" until {until}"));
         (format!("kill switch of {}", switch.scope), format!("on by {by}{until}{}", because(reason)))

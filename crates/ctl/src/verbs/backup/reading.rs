@@ -75,13 +75,15 @@ impl Reading {
     ) -> Result<Taken, Failure> {
         let recipients = self.recipients.parse()?;
         let older = older.filter(|older| older.manifest.recipients == recipients.names);
+        let before = cluster(connection).await?;
+        self.check_catch_up(before.catch_up.is_none() && before.shards.iter().any(|shard| shard.catching_up))?;
         to.begin().await?;
         let settings = settings(connection).await?;
         let count = settings.shard_count;
         let bar = bar(count.into(), "{bar:30} {pos}/{len} shards {elapsed}");
         let mut source =
             Source { reading: self, connection, to, older, recipients: &recipients, offsets: BTreeMap::new() };
-        let format = cluster(connection).await?.format;
+        let format = before.format;
         if format >= Format::SOURCES.0 {
             let offsets = stream::iter(0..count).map(|shard| source.read_offsets(shard));
             source.offsets = offsets.buffer_unordered(self.at_once.get()).try_collect().await?;
@@ -100,9 +102,23 @@ impl Reading {
         let parts = read.into_iter().map(|read| read.part).collect();
         let id = uuid::Uuid::new_v4().simple().to_string();
         // The format may have grown meanwhile.
-        let manifest = Manifest::new(id, &cluster(connection).await?, &settings, parts).with(keys, recipients.names);
+        let after = cluster(connection).await?;
+        self.check_catch_up(before.catch_up.is_some() && after.catch_up.is_none())?;
+        let manifest = Manifest::new(id, &after, &settings, parts).with(keys, recipients.names);
         to.end(&manifest).await?;
         Ok(Taken { manifest, unchanged })
+    }
+
+    /// Refuses a backup that overlaps the end of a catch-up. It would have stored events, but not how they are to be applied.
+    fn check_catch_up(&self, is_finishing: bool) -> Result<(), Failure> {
+        if !is_finishing || self.survivors_of.is_some() {
+            return Ok(());
+        }
+        let failure = Failure::usage(
+            "no backup was taken, because shards were applying the events of a catch-up",
+            "run the command again when `baton cluster health` no longer reports the catch-up",
+        );
+        Err(Failure { exit: Exit::Unavailable, ..failure })
     }
 
     /// The request for a shard, or for the documents.
