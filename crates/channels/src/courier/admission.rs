@@ -19,7 +19,8 @@ use crate::delivery::{Permit, Wait};
 /// How long a slot that has become free waits for others.
 const GATHER_MAX: Duration = Duration::from_millis(5);
 
-/// How long a slot passes from one send of a lane to the next before it returns to the provider's line.
+/// How long a slot passes from one send of a lane to the next before it returns to the provider's line. All turns end at multiples of
+/// this, so that the slots return together and can be gathered; otherwise they would stay apart, and need a commit each.
 const TURN_MAX: Duration = Duration::from_millis(50);
 
 /// The right to make one request. Dropping it frees the provider's slot.
@@ -108,7 +109,9 @@ impl ProviderCourier {
     }
 
     fn slot(self: &Arc<Self>, permit: Option<Permit>) -> Slot {
-        let turn_ends = MachineTime(self.clock.machine_now().0 + TURN_MAX);
+        let now = self.clock.machine_now().0;
+        let turn_ends =
+            MachineTime(now + TURN_MAX.saturating_sub(Duration::from_nanos_u128(now.as_nanos() % TURN_MAX.as_nanos())));
         Slot { courier: Arc::clone(self), permit, turn_ends, is_paced: false, made_request: false }
     }
 }

@@ -256,6 +256,7 @@ fn marketing() -> Route {
 async fn a_slot_has_successors_until_its_turn_ends() {
     let clock = Skipping::stopped();
     let (courier, route) = (courier(&clock, [config("a", 0, 0, 1, 1e6)], &["a"]).unwrap(), marketing());
+    *clock.skipped.lock().unwrap() += Duration::from_millis(15);
     let (mut slot, mut requests) = (courier.try_admit(&route), 0);
     while let Some(mut held) = slot {
         held.deliver(testing::email(1, 1)).await;
@@ -264,7 +265,7 @@ async fn a_slot_has_successors_until_its_turn_ends() {
         requests += 1;
         slot = held.successor(&route);
     }
-    assert_eq!(requests, 3);
+    assert_eq!(requests, 2, "the turn ends 50 ms after the clock began");
     assert!(courier.try_admit(&route).is_some());
 }
 
