@@ -140,6 +140,21 @@ async fn events_wait_while_the_clock_is_stepped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_step_past_the_end_of_a_kill_switch_sends_what_it_held() {
+    let node = Node::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
+    apply(&node, DOCUMENTS).await;
+    accepted(node.connection(), vec![signed_up("ana")]).await;
+    advance(&node, "2024-01-02T08:30:00Z").await.unwrap();
+    let scope = Some(admin::set_kill_switch_request::Scope::Channel("app".to_owned()));
+    let (by, reason) = ("ada".to_owned(), "an outage".to_owned());
+    let request = admin::SetKillSwitchRequest { by, scope, reason, duration_ms: 3_600_000, ..Default::default() };
+    node.connection().cluster().set_kill_switch(request).await.unwrap();
+    let step = tokio::time::timeout(Duration::from_mins(1), advance(&node, "2024-01-02T11:00:00Z"));
+    step.await.unwrap().unwrap();
+    assert_eq!(read(&node.sink()).unwrap().send_ids().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn real_time_is_not_stepped() {
     let node = Node::start().await;
     let status = advance(&node, "2100-01-01T00:00:00Z").await.unwrap_err();

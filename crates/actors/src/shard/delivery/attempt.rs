@@ -50,6 +50,7 @@ impl ShardActor {
             customer: waiting.customer.clone(),
             kind: kind(context.library.borrow().current(), &permitted.channel),
             permit_times: admitted.as_ref().map(|admitted| (admitted.decided_at, context.machine_now())),
+            is_stepped: self.walk.is_some(),
         };
         waiting.permit = self.walk.is_some().then(|| permitted.clone());
         let made = self.ports.runtime.spawn(async move {
@@ -137,6 +138,8 @@ struct Job {
     kind: Option<ChannelKind>,
     /// When the permit was decided, and when it was applied.
     permit_times: Option<(MachineTime, MachineTime)>,
+    /// The test clock is being stepped. The shard is then ahead of the node's clock, so only the permit can tell which kill switches are on.
+    is_stepped: bool,
 }
 
 impl Job {
@@ -168,7 +171,7 @@ impl Job {
         let destination =
             self.kind.and_then(|kind| destination::of(kind, address, traits, settings.default_country.as_deref()));
         let subject = Subject { category: *category, topic: topic.clone(), subscribed_at: *subscribed_at };
-        Screening { journey: Some(journey.clone()), destination, subject }
+        Screening { journey: (!self.is_stepped).then(|| journey.clone()), destination, subject }
     }
 
     /// Renders the message. The error is how the attempt ends without a provider.
