@@ -21,7 +21,7 @@ pub async fn close_under_load(cluster: &mut LocalCluster) -> usize {
     let (service, client) = watch::channel(stranger.client());
     let (rounds, mut round) = watch::channel(0);
     let load = tokio::spawn(send(client, rounds));
-    assert!(stranger.does("cluster health").await.contains("\nopen: whoever reaches it"));
+    assert!(health(&stranger).await.contains("\nopen: whoever reaches it"));
     assert!(fs::read_to_string(cluster.node(3).log()).unwrap().contains("this cluster is open"));
     assert!(stranger.tries("key create mine --role admin").await.unwrap_err().contains("KEY_REQUIRED"));
     let key = eventually("the format has keys", async || socket.tries("key create root --role admin").await.ok()).await;
@@ -62,9 +62,14 @@ pub async fn close_under_load(cluster: &mut LocalCluster) -> usize {
             eventually("plain text is refused", async || Caller::to(endpoint.clone()).tries("list").await.err()).await;
         assert!(refused.contains("TLS_REQUIRED"), "{refused}");
     }
-    assert!(!admin.does("cluster health").await.contains("open"));
+    assert!(!health(&admin).await.contains("open"));
     drop(service);
     load.await.unwrap()
+}
+
+/// The health report, once any election after a restart is over.
+async fn health(caller: &Caller) -> String {
+    eventually("the cluster is healthy", async || caller.tries("cluster health").await.ok()).await
 }
 
 /// Sends with the newest client, until nobody can give it another.

@@ -218,7 +218,7 @@ mod tests {
         assert_eq!((&shown["id"], &shown["pinned"], shown.get("replicas")), (&json!(0), &json!(false), None));
         assert_eq!(
             from_pb(&admin::ReadPartRequest::default()),
-            json!({"survivors": false, "offsets": false}),
+            json!({"survivors": false, "offsets": false, "keys": false}),
             "all shards are not shard 0"
         );
         let data = Struct { fields: [("shard".to_owned(), prost_types::Value::default())].into() };
