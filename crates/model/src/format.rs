@@ -16,7 +16,8 @@ use std::fmt;
 ///    Channels may be chats or inboxes. The cluster knows the numbers that said stop and the items of catalogs, and shards the ids that
 ///    providers gave. Shards keep figures, and customers their places in experiments.
 /// 8. The cluster has a suppression list. Statistics count unknown outcomes separately. Failed messages can be retried. Inbox keys name
-///    the API key that issued them.
+///    the API key that issued them. A restored cluster can catch up, keeps its send ids, and may have another number of shards. Offsets of
+///    sources name their topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Format(pub u32);
 
@@ -87,8 +88,6 @@ impl Format {
     pub const ISSUED_INBOX_KEYS: Self = Self(8);
     /// From here on profiles record which of their values came from unsigned events.
     pub const UNSIGNED_VALUES: Self = Self(8);
-    /// From here on a node that joins at the address of a member replaces that member.
-    pub const NODE_REPLACEMENT: Self = Self(8);
     /// From here on a restored cluster can catch up before it acts, and keeps the send ids of its backup.
     pub const CATCH_UP: Self = Self(8);
     /// From here on a backup can restore keys, and can go into a different number of shards.
