@@ -94,6 +94,14 @@ impl Format {
     pub const PORTABLE_BACKUPS: Self = Self(8);
     /// From here on events of sources are identified by their own id, and offsets name the topic that they belong to.
     pub const SOURCE_IDENTITIES: Self = Self(8);
+    /// From here on customers store the incremental state of rules.
+    pub const RULE_STATE: Self = Self(8);
+    /// From here on shards have an index of the members of segments.
+    pub const SEGMENT_INDEX: Self = Self(8);
+    /// From here on documents can be deleted.
+    pub const DELETED_DOCUMENTS: Self = Self(8);
+    /// From here on each send stores what its text was rendered from.
+    pub const RENDER_INPUTS: Self = Self(8);
 }
 
 impl fmt::Display for Format {
