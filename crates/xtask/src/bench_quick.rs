@@ -7,6 +7,9 @@
 //! Counts must not depend on the processor. Valgrind shows every program the same one, except for AVX2, by which the C
 //! library chooses its `memcpy` and the like: [`SAME_C_LIBRARY`] makes it choose what every processor has. What is left is
 //! what Rust's `memchr` chooses, far below the tolerance. Another compiler does change counts, so nothing is judged then.
+//!
+//! Nor may counts depend on the state of the heap, which differs between runs because hash maps are dropped in a random order.
+//! [`STEADY_ALLOCATOR`] makes the counted call reuse the blocks that the call before it freed.
 
 mod baseline;
 #[cfg(test)]
@@ -35,8 +38,11 @@ const COUNTED: &str = "instructions::counted";
 const WORSE_MAX_PERCENT: u64 = 10;
 
 /// For glibc on x86-64: leaves out what not every processor has. Others ignore it.
-const SAME_C_LIBRARY: (&str, &str) =
-    ("GLIBC_TUNABLES", "glibc.cpu.hwcaps=-AVX2,-AVX_Fast_Unaligned_Load,-ERMS,-AVX512F,-AVX512VL");
+const SAME_C_LIBRARY: &str = "glibc.cpu.hwcaps=-AVX2,-AVX_Fast_Unaligned_Load,-ERMS,-AVX512F,-AVX512VL";
+
+/// For glibc: keeps freed blocks in the thread cache, and turns off the fast bins. Consolidating those adds up to 2,000
+/// instructions to whichever call happens to trigger it.
+const STEADY_ALLOCATOR: &str = "glibc.malloc.tcache_count=65535:glibc.malloc.mxfast=0";
 
 /// Returns whether nothing became slower; `update` makes the new counts the baseline. Without valgrind nothing is counted.
 pub fn run(root: &Path, update: bool) -> anyhow::Result<bool> {
@@ -102,7 +108,7 @@ fn count(root: &Path, program: &Path) -> anyhow::Result<Counts> {
         .args([format!("--toggle-collect={COUNTED}"), format!("--dump-after={COUNTED}")])
         .arg(format!("--callgrind-out-file={}", out.display()))
         .arg(program)
-        .env(SAME_C_LIBRARY.0, SAME_C_LIBRARY.1)
+        .env("GLIBC_TUNABLES", format!("{SAME_C_LIBRARY}:{STEADY_ALLOCATOR}"))
         .output()?;
     if !output.status.success() {
         bail!("`{PROGRAM}` ended with {}:\n{}", output.status, String::from_utf8_lossy(&output.stderr));
