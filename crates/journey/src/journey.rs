@@ -115,6 +115,8 @@ pub struct Entry {
     pub on: Trigger,
     /// Which of its events; all without one.
     pub filter: Option<Rule>,
+    /// The part of the filter that reads only the event. An event that fails it leaves no record.
+    pub event_filter: Option<Rule>,
     /// Tells the enrolments of one customer apart: computed from the event. Without one, one enrolment per customer.
     pub key: Option<Expression>,
     /// When, for [`Trigger::Scheduled`].
@@ -262,6 +264,11 @@ pub struct Validity {
 }
 
 impl Validity {
+    /// Whether no customer in that zone can enter at that instant or later.
+    pub fn has_ended(&self, at: Timestamp, zone: &TimeZone) -> bool {
+        self.until.is_some_and(|until| until.instant(zone) <= at)
+    }
+
     /// Whether an entry at that instant is in time, for a customer in that zone.
     pub fn contains(&self, at: Timestamp, zone: &TimeZone) -> bool {
         self.from.is_none_or(|from| from.instant(zone) <= at) && self.until.is_none_or(|until| at < until.instant(zone))

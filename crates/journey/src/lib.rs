@@ -12,11 +12,13 @@
 mod annual_day;
 pub mod binding;
 pub mod catalog;
+pub mod concerned;
 pub mod definitions;
 pub mod digest;
 pub mod document;
 pub mod due_date;
 pub mod error;
+pub mod index;
 pub mod journey;
 pub mod library;
 pub mod nearest;

@@ -3,10 +3,12 @@
 //! The former two are evaluated as if every day had 24 hours, and what they give is then looked up in the zone: a time that does not exist there
 //! takes the offset before the gap, one that comes twice is the first.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use baton_model::text_id::SegmentId;
 use baton_model::time::to_millis;
-use baton_rules::Rule;
+use baton_rules::{Reads, Rule};
 use cronexpr::{Crontab, MakeTimestamp, parse_crontab};
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
@@ -31,6 +33,20 @@ pub struct Schedule {
     pub calendar: Calendar,
     /// Who enters; everybody without one.
     pub audience: Option<Rule>,
+    /// Who needs a timer for it.
+    pub candidates: Candidates,
+}
+
+/// The customers whom a schedule may admit, derived from its `audience`, the journey's `audience` and `entry.where`.
+#[derive(Debug, Clone, Default)]
+pub struct Candidates {
+    /// The conjuncts of those rules that could define a segment, so that it is known when they change. A customer who fails one that
+    /// only an input can change is no candidate.
+    pub conditions: Vec<Rule>,
+    /// What the conditions read.
+    pub reads: Reads,
+    /// Every candidate is in at least one of these segments; `None` if the rules do not require one.
+    pub segments: Option<BTreeSet<SegmentId>>,
 }
 
 /// What lets customers in.

@@ -19,6 +19,7 @@ mod brackets;
 mod call;
 mod datum;
 mod evaluate;
+mod event_part;
 mod formula;
 mod function;
 mod kind;

@@ -4,6 +4,7 @@ mod aggregate;
 mod compile;
 mod condition;
 mod did;
+mod event_part;
 mod membership;
 mod message;
 mod occurrences;

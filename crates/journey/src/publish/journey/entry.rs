@@ -1,6 +1,9 @@
 //! What lets customers in.
 
-use baton_rules::RulePlace;
+use std::collections::BTreeSet;
+
+use baton_model::text_id::SegmentId;
+use baton_rules::{Reads, Rule, RuleDocument, RulePlace};
 use jiff::civil::DateTime;
 
 use super::check_positive;
@@ -9,7 +12,7 @@ use crate::document::step::wait_for::SegmentChange;
 use crate::journey::{Entry, Existing, Trigger};
 use crate::publish::desk::Desk;
 use crate::publish::due_date::{self, DateDocument};
-use crate::schedule::{Calendar, Recurrence, Schedule};
+use crate::schedule::{Calendar, Candidates, Recurrence, Schedule};
 use crate::source::path::Path;
 
 /// From when a recurrence rule counts that does not say: a Monday.
@@ -27,7 +30,11 @@ pub(super) fn compile(body: &JourneyDocument, desk: &mut Desk<'_>) -> Option<Ent
         (Some(event), None, None, None) => Some(Trigger::Event(event.clone())),
         (None, None, Some(true), None) => Some(Trigger::Started(body.id.clone())),
         (None, None, None, Some(document)) => {
-            schedule = Some(compile_schedule(document, &path.field("schedule"), desk)?);
+            let path = path.field("schedule");
+            let audience = desk.rule_if(document.audience.as_ref(), RulePlace::ENTRY, &path.field("audience"));
+            let calendar = compile_calendar(document, &path, desk)?;
+            let candidates = candidates([&document.audience, &body.audience, &entry.filter], desk);
+            schedule = Some(Schedule { calendar, audience: audience.ok()?, candidates });
             Some(Trigger::Scheduled)
         }
         (None, Some(change), None, None) => {
@@ -45,7 +52,9 @@ pub(super) fn compile(body: &JourneyDocument, desk: &mut Desk<'_>) -> Option<Ent
         }
     };
     let existing = entry.existing.map(|_| Existing { spread: entry.spread });
-    Some(Entry { on: on?, filter: filter.ok()?, key: key.ok()?, schedule, existing })
+    let filter = filter.ok()?;
+    let event_filter = filter.as_ref().and_then(Rule::event_part);
+    Some(Entry { on: on?, filter, event_filter, key: key.ok()?, schedule, existing })
 }
 
 /// Only a segment has people in it when a journey is published.
@@ -62,9 +71,41 @@ fn check_existing(entry: &EntryDocument, path: &Path, desk: &mut Desk<'_>) {
     check_positive(entry.spread, &path.field("spread"), desk);
 }
 
-fn compile_schedule(document: &ScheduleDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Schedule> {
-    let ScheduleDocument { cron, rrule, from, at, every, offset, local_time, audience } = document;
-    let audience = desk.rule_if(audience.as_ref(), RulePlace::ENTRY, &path.field("audience"));
+/// The customers who may pass all of these rules.
+fn candidates(rules: [&Option<RuleDocument>; 3], desk: &Desk<'_>) -> Candidates {
+    let conjuncts: Vec<_> = rules.into_iter().flatten().flat_map(conjuncts).collect();
+    // A conjunct that reads the event, or uses `now` freely, is only evaluated at the scheduled time.
+    let compile = |rule: &&RuleDocument| Rule::compile(rule, RulePlace::SEGMENT, &desk.shared.names).ok();
+    let conditions: Vec<_> = conjuncts.iter().filter_map(compile).collect();
+    let mut reads = Reads::default();
+    for condition in &conditions {
+        reads.merge(condition.reads());
+    }
+    Candidates { conditions, reads, segments: conjuncts.into_iter().find_map(required_segments) }
+}
+
+fn conjuncts(rule: &RuleDocument) -> Vec<&RuleDocument> {
+    match rule {
+        RuleDocument::All(parts) => parts.iter().flat_map(conjuncts).collect(),
+        _ => vec![rule],
+    }
+}
+
+/// Segments of which a customer must be in at least one for the rule to be true.
+fn required_segments(rule: &RuleDocument) -> Option<BTreeSet<SegmentId>> {
+    match rule {
+        RuleDocument::Segment(segment) => Some(BTreeSet::from([segment.clone()])),
+        RuleDocument::All(parts) => parts.iter().find_map(required_segments),
+        RuleDocument::Any(parts) => {
+            let each: Option<Vec<_>> = parts.iter().map(required_segments).collect();
+            Some(each?.into_iter().flatten().collect())
+        }
+        _ => None,
+    }
+}
+
+fn compile_calendar(document: &ScheduleDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Calendar> {
+    let ScheduleDocument { cron, rrule, from, at, every, offset, local_time, audience: _ } = document;
     if let Some(at) = at {
         if cron.is_some() || rrule.is_some() || from.is_some() {
             desk.fault(
@@ -77,7 +118,7 @@ fn compile_schedule(document: &ScheduleDocument, path: &Path, desk: &mut Desk<'_
         if let Some(message) = due_date::fault(&date) {
             desk.fault(&path.field("at"), message);
         }
-        return Some(Schedule { calendar: Calendar::Own(Box::new(date)), audience: audience.ok()? });
+        return Some(Calendar::Own(Box::new(date)));
     }
     if every.is_some() || offset.is_some() || local_time.is_some() {
         desk.fault(
@@ -96,5 +137,5 @@ fn compile_schedule(document: &ScheduleDocument, path: &Path, desk: &mut Desk<'_
     let recurrence = recurrence.map_err(|message| {
         desk.fault(&if field.is_empty() { path.clone() } else { path.field(field) }, message);
     });
-    Some(Schedule { calendar: Calendar::Common(recurrence.ok()?), audience: audience.ok()? })
+    Some(Calendar::Common(recurrence.ok()?))
 }

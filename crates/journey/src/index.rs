@@ -1,0 +1,110 @@
+//! Finds the journeys and segments that an input can affect, so that a decision does not visit the others.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use baton_model::history::StoredEvent;
+use baton_model::text_id::{EventName, JourneyId, SegmentId};
+use baton_rules::{Reads, Rule};
+
+use crate::due_date::DueDate;
+use crate::journey::{Journey, Trigger};
+
+/// The index of one version of the documents.
+#[derive(Debug, Clone, Default)]
+pub struct Index {
+    by_event: BTreeMap<EventName, Triggered>,
+    /// The segments by what they read, as positions in [`Definitions::segments`](crate::definitions::Definitions::segments).
+    pub segments: Readers,
+    /// The journeys that have a schedule.
+    pub scheduled: Vec<Arc<Journey>>,
+    /// Those journeys by what their dates and audiences read, as positions in `scheduled`.
+    pub schedules: Readers,
+}
+
+/// The journeys that events of one name trigger.
+#[derive(Debug, Clone, Default)]
+struct Triggered {
+    /// Those whose filter requires a property to equal a string, by its path and that string.
+    by_property: BTreeMap<Vec<String>, BTreeMap<String, Vec<Arc<Journey>>>>,
+    others: Vec<Arc<Journey>>,
+}
+
+impl Index {
+    /// Indexes journeys, and the rules of segments in their order.
+    pub fn new<'d>(journeys: &[Arc<Journey>], segments: impl Iterator<Item = &'d Rule>) -> Self {
+        let mut index = Self::default();
+        for rule in segments {
+            index.segments.push(rule.reads());
+        }
+        for journey in journeys {
+            if let Trigger::Event(name) = &journey.entry.on {
+                let Triggered { by_property, others } = index.by_event.entry(name.clone()).or_default();
+                let list = match journey.entry.filter.as_ref().and_then(Rule::required_property) {
+                    Some((path, text)) => {
+                        by_property.entry(path.to_vec()).or_default().entry(text.to_owned()).or_default()
+                    }
+                    None => others,
+                };
+                list.push(Arc::clone(journey));
+            }
+            if let Some(schedule) = &journey.entry.schedule {
+                let mut reads = journey.entry.own_date().and_then(DueDate::reads).cloned().unwrap_or_default();
+                reads.merge(&schedule.candidates.reads);
+                index.schedules.push(&reads);
+                index.scheduled.push(Arc::clone(journey));
+            }
+        }
+        index
+    }
+
+    /// The journeys whose entry the event may match, highest priority first, then by id.
+    pub fn triggered_by(&self, event: &StoredEvent) -> Vec<&Arc<Journey>> {
+        let Some(Triggered { by_property, others }) = self.by_event.get(&event.name) else { return Vec::new() };
+        let matching = by_property
+            .iter()
+            .filter_map(|(path, by_text)| by_text.get(event.properties.at(path.iter().map(String::as_str))?.as_str()?));
+        let mut journeys: Vec<_> = matching.flatten().chain(others).collect();
+        journeys.sort_by_key(|&journey| (Reverse(journey.priority), &journey.id));
+        journeys
+    }
+}
+
+/// The positions of a list's items, by the facts that each reads.
+#[derive(Debug, Clone, Default)]
+pub struct Readers {
+    /// The length of the list.
+    pub count: usize,
+    /// Those that read events of a name.
+    pub of_event: BTreeMap<EventName, Vec<usize>>,
+    /// Those that read a segment membership.
+    pub of_segment: BTreeMap<SegmentId, Vec<usize>>,
+    /// Those that read whether the customer is in a journey.
+    pub of_journey: BTreeMap<JourneyId, Vec<usize>>,
+    /// Those that read the profile.
+    pub of_profile: Vec<usize>,
+    /// Those that read messages.
+    pub of_sends: Vec<usize>,
+    /// Those that read all events, or all segment memberships.
+    pub of_all: Vec<usize>,
+}
+
+impl Readers {
+    fn push(&mut self, reads: &Reads) {
+        fn add<K: Ord + Clone>(map: &mut BTreeMap<K, Vec<usize>>, keys: &BTreeSet<K>, position: usize) {
+            for key in keys {
+                map.entry(key.clone()).or_default().push(position);
+            }
+        }
+        let position = self.count;
+        self.count += 1;
+        add(&mut self.of_event, &reads.events, position);
+        add(&mut self.of_segment, &reads.segments, position);
+        add(&mut self.of_journey, &reads.journeys, position);
+        let profile = [reads.traits, reads.consents, reads.subscriptions, reads.addresses, reads.tickets, reads.zone];
+        self.of_profile.extend(profile.contains(&true).then_some(position));
+        self.of_sends.extend(reads.sends.then_some(position));
+        self.of_all.extend((reads.all_events || reads.all_segments).then_some(position));
+    }
+}
