@@ -37,6 +37,7 @@ mod providers;
 mod publishing;
 mod released;
 mod rendering;
+mod retention;
 mod roles;
 mod segment_api;
 mod short_answers;

@@ -408,6 +408,7 @@ pub fn everything(format: Format) -> (Customer, Decision) {
         seen_removed: Vec::new(),
         records: decision_records(),
         records_removed: 0..0,
+        sends_expired: Vec::new(),
         memberships: vec![Membership { segment: id("vip"), entered: true }],
         addresses: Vec::new(),
         approvals: vec![ApprovalChange { enrolment: ENROLMENT, waits: true }],

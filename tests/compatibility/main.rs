@@ -11,6 +11,7 @@ mod figures;
 mod golden;
 mod outbox;
 mod providers;
+mod render_inputs;
 mod sources;
 mod suppression_list;
 
@@ -278,7 +279,7 @@ fn rows_are_read(name: &str, format: Format) {
 
     let released = records::outbox(keyspace.as_ref(), usize::MAX).unwrap();
     assert_eq!(released, [(everything::RELEASED, id.clone())]);
-    assert_eq!(records::documents(keyspace.as_ref()).unwrap(), [published_document()]);
+    assert_eq!(records::documents_at(keyspace.as_ref(), published_document().version).unwrap(), [published_document()]);
 }
 
 #[test]

@@ -5,12 +5,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{Actor, ActorContext, ActorFutureExt, Addr, AsyncContext, Context, Handler, Message, WrapFuture};
-use baton_customer::{Answer, Command, Customer, Decision, IngestAnswer, PermitAnswer};
+use baton_customer::{Answer, Command, Customer, Decision, Environment, IngestAnswer, PermitAnswer, RenderInputs};
 use baton_model::decision::Verdict;
+use baton_model::format::Format;
 use baton_model::ids::SendId;
 use baton_model::redaction::without_values;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows;
+use baton_shard::entry::RowWrite;
 use baton_storage::records::{self, CustomerRows};
 use jiff::Timestamp;
 use tokio::sync::oneshot;
@@ -114,6 +116,7 @@ impl CustomerActor {
                 let before = context.counts.get().then(|| customer.before());
                 let decision = customer.apply(command, environment);
                 let mut written = Written::of(customer, &decision, environment.settings.format);
+                written.writes.extend(render_inputs(context, customer.id(), &decision, environment));
                 if context.keeps_index.get() {
                     written.writes.extend(records::address_writes(customer.id(), &decision.addresses));
                 }
@@ -293,6 +296,21 @@ impl Handler<Evict> for CustomerActor {
         }
         ctx.stop();
     }
+}
+
+/// The row of what a message is rendered from, if the decision gives a permit.
+fn render_inputs(
+    context: &ShardContext,
+    customer: &CustomerId,
+    decision: &Decision,
+    environment: &Environment<'_>,
+) -> Option<RowWrite> {
+    let Answer::Permit(PermitAnswer::Given(permitted)) = &decision.answer else { return None };
+    (environment.settings.format >= Format::RENDER_INPUTS).then(|| {
+        let reads = context.ports.renderer.reads(permitted.version, &permitted.template);
+        let inputs = RenderInputs::of(permitted, &reads, environment.library);
+        records::render_inputs_write(customer, permitted.send, Some(&inputs))
+    })
 }
 
 /// The answer in place of a permit, for which nothing is written: the send is to wait for admission, or its items are to be read first.

@@ -20,6 +20,7 @@ mod housekeeping;
 mod ingest;
 pub(crate) mod leadership_transfer;
 mod near_timers;
+mod old_rows;
 mod parked;
 pub(crate) mod provider_ids;
 mod timers;

@@ -27,6 +27,7 @@ mod output;
 mod page;
 mod part;
 mod parts;
+mod reads;
 mod render;
 mod set;
 mod sharing;

@@ -7,6 +7,7 @@ use baton_model::language::Language;
 
 use crate::fault::Fault;
 use crate::part::Part;
+use crate::reads::Reads;
 use crate::set::{CompileError, TemplateSource};
 use crate::syntax::node::Body;
 use crate::template::Compiled;
@@ -18,6 +19,7 @@ pub(crate) struct Template {
     pub(crate) source: TemplateSource,
     parts: Parts,
     languages: BTreeMap<Language, Parts>,
+    pub(crate) reads: Reads,
 }
 
 /// One part of a template.
@@ -44,11 +46,13 @@ impl Template {
         };
         let parts = compile(None, &source.texts);
         let languages = source.languages.iter();
-        let languages =
+        let languages: BTreeMap<_, _> =
             languages.map(|(language, variant)| (language.clone(), compile(Some(language), &variant.texts))).collect();
+        let compiled = languages.values().chain([&parts]).flat_map(Parts::values);
+        let reads = Reads::of(compiled.map(|compiled| &compiled.body));
         match errors.get(known) {
             Some(error) => Err(error.clone()),
-            None => Ok(Self { source, parts, languages }),
+            None => Ok(Self { source, parts, languages, reads }),
         }
     }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_journey::template::{Texts, Variant};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::language::Language;
+use baton_model::selection::Selection;
 use baton_model::text_id::TemplateId;
 use baton_ports::channel::{RenderError, RenderRequest, Rendered, Variables};
 use baton_ports::preview::Preview;
@@ -16,6 +17,7 @@ use crate::names::Declared;
 use crate::page::Page;
 use crate::part::Part;
 use crate::parts::{PartOf, Template};
+use crate::reads::Reads;
 use crate::render::scope::Roots;
 use crate::sharing::{self, Needs, given};
 use crate::syntax::node::Body;
@@ -70,6 +72,30 @@ impl TemplateSet {
         Self { templates, errors }
     }
 
+    /// Compiles one template of a published set and the templates that it renders, without checking them again.
+    pub fn for_template(id: &TemplateId, source: &dyn Fn(&TemplateId) -> Option<TemplateSource>) -> Self {
+        let (mut set, mut next) = (Self::default(), vec![id.clone()]);
+        while let Some(id) = next.pop() {
+            if !set.templates.contains_key(&id)
+                && let Some(source) = source(&id)
+            {
+                let template = Template::new(source, &mut set.errors);
+                next.extend(template.iter().flat_map(rendered).cloned());
+                set.templates.insert(id, template);
+            }
+        }
+        set
+    }
+
+    /// Whether the set is complete, and `source` has each of its templates exactly as it was compiled.
+    pub fn is_compiled_from(&self, source: &dyn Fn(&TemplateId) -> Option<TemplateSource>) -> bool {
+        let is_same = |template: &Template| {
+            source(&template.source.id).as_ref() == Some(&template.source)
+                && rendered(template).all(|id| self.templates.contains_key(id))
+        };
+        !self.templates.is_empty() && self.templates.values().all(|template| template.as_ref().is_ok_and(is_same))
+    }
+
     /// Everything that is wrong with the set.
     pub fn errors(&self) -> &[CompileError] {
         &self.errors
@@ -83,6 +109,11 @@ impl TemplateSet {
     /// The message that `request` asks for, with everything that is missing.
     pub fn preview(&self, request: &RenderRequest) -> Result<Preview, RenderError> {
         Ok(self.page(request)?.preview(&request.form))
+    }
+
+    /// The variables that a template may read.
+    pub fn reads(&self, template: &TemplateId) -> Selection {
+        Reads::with_rendered(template, |id| Some(&self.templates.get(id)?.as_ref().ok()?.reads))
     }
 
     fn page<'a>(&'a self, request: &'a RenderRequest) -> Result<Page<'a>, RenderError> {
@@ -120,6 +151,11 @@ impl TemplateSet {
             false
         })
     }
+}
+
+/// The templates that any part of this one renders.
+fn rendered(template: &Template) -> impl Iterator<Item = &TemplateId> {
+    template.all().flat_map(|part| Needs::new(&part.compiled.body).templates())
 }
 
 /// What those templates that can be read would never render.

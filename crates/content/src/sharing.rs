@@ -34,6 +34,11 @@ impl<'a> Needs<'a> {
         });
         needs
     }
+
+    /// The templates that it renders.
+    pub(crate) fn templates(self) -> impl Iterator<Item = &'a TemplateId> {
+        self.renders.into_iter().map(|render| &render.template)
+    }
 }
 
 /// The names that each template is given by those that render it.

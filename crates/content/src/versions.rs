@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use baton_model::ids::DefinitionsVersion;
+use baton_model::selection::Selection;
+use baton_model::text_id::TemplateId;
 use baton_ports::channel::{RenderError, RenderRequest, Rendered, Renderer};
 use baton_ports::preview::Preview;
 
@@ -42,6 +44,10 @@ impl Versions {
 }
 
 impl Renderer for Versions {
+    fn reads(&self, version: DefinitionsVersion, template: &TemplateId) -> Selection {
+        self.get(version).map_or(Selection::All, |set| set.reads(template))
+    }
+
     fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
         let version = request.version;
         self.get(version).ok_or(RenderError::UnknownVersion { version })?.render(request)

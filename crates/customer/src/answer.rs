@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use baton_governance::Attempt;
+use baton_governance::{Attempt, Carried};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
 use baton_model::language::Language;
 use baton_model::profile::Device;
@@ -135,6 +135,8 @@ pub struct Permitted {
     pub event: Fields,
     /// The enrolment's context: the starting event's properties and what was captured on the way.
     pub context: Fields,
+    /// What `event` and `context` were taken from.
+    pub carried: Option<Carried>,
     /// The `vars` of the step.
     pub vars: Fields,
     /// Some of them name items of catalogs, which are not read yet.

@@ -6,7 +6,7 @@ use baton_governance::OutboxChange;
 use baton_model::address::{Address, AddressKind};
 use baton_model::decision::DecisionRecord;
 use baton_model::history::InputNumber;
-use baton_model::ids::EnrolmentId;
+use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
@@ -33,6 +33,8 @@ pub struct Decision {
     pub records: Vec<DecisionRecord>,
     /// The numbers of the records that are too old: remove their rows.
     pub records_removed: Range<u64>,
+    /// The sends that are too old, or too many: remove their [render inputs](crate::RenderInputs).
+    pub sends_expired: Vec<SendId>,
     /// Index rows of segment members to add and remove.
     pub memberships: Vec<Membership>,
     /// Index rows of enrolments that wait for a person to add and remove.

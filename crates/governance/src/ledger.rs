@@ -182,19 +182,10 @@ impl Ledger {
         self.sends.note_address(channel, address);
     }
 
-    /// Removes the final sends that were decided and counted before `before`: retention.
-    pub fn forget(&mut self, before: Timestamp) {
-        self.sends.retain_ended(|send| newest(send) >= before);
-        self.forget_orphans();
-    }
-
     /// Removes final sends.
     pub(crate) fn remove(&mut self, leaving: &BTreeSet<SendId>) {
         self.sends.retain_ended(|send| !leaving.contains(&send.id));
-        self.forget_orphans();
-    }
 
-    fn forget_orphans(&mut self) {
         let Self { sends, resends, unknown, contents, .. } = self;
         unknown.retain(|id, _| sends.get(*id).is_some());
         resends.retain(|id, _| sends.get(*id).is_some());

@@ -36,8 +36,8 @@ pub use intent::Intent;
 pub use ledger::{Contents, Cooldown, Ledger, Resend};
 pub use life::{
     Asked, Attempt, AttemptOutcome, Permit, PermitAnswer, Reported, cancel, cancel_visit, decide, drop_dead,
-    expires_at, forget_surplus, next_wake, overdue, permit, permit_deadline, report, resend, retry_dead, retry_failed,
-    settle, was_attempted,
+    expires_at, forget_old, forget_surplus, next_wake, overdue, permit, permit_deadline, report, resend, retry_dead,
+    retry_failed, settle, was_attempted,
 };
 pub use message::{Message, Messages, OnRefusal, Strategy};
 pub use pipeline::caps::cap_uses;

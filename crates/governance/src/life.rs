@@ -31,7 +31,7 @@ pub use permit::{Permit, PermitAnswer, permit};
 pub use report::{Reported, report, was_attempted};
 pub use resend::{resend, retry_failed};
 pub use settle::settle;
-pub use surplus::forget_surplus;
+pub use surplus::{forget_old, forget_surplus};
 pub use wake::next_wake;
 
 #[cfg(test)]

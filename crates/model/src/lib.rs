@@ -30,6 +30,7 @@ pub mod profile;
 pub mod queue;
 pub mod reason;
 pub mod redaction;
+pub mod selection;
 pub mod send;
 pub mod sends;
 pub mod small_map;

@@ -11,6 +11,7 @@ mod group;
 mod holders;
 mod lookups;
 mod migration;
+mod old_tokens;
 mod screening;
 mod writing;
 

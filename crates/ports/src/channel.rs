@@ -14,6 +14,7 @@ use baton_model::ids::{DefinitionsVersion, Epoch, SendId};
 use baton_model::language::Language;
 use baton_model::profile::Device;
 use baton_model::redaction::Masked;
+use baton_model::selection::Selection;
 use baton_model::send::Category;
 use baton_model::text_id::{ChannelId, CustomerId, TemplateId};
 use baton_model::tracking::Tracking;
@@ -200,6 +201,11 @@ impl fmt::Debug for Request {
 pub trait Renderer: Send + Sync {
     /// The message that `request` asks for.
     fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError>;
+
+    /// The fields of [`Variables`] that a template may read. Rendering with only these gives the same text.
+    fn reads(&self, _version: DefinitionsVersion, _template: &TemplateId) -> Selection {
+        Selection::All
+    }
 }
 
 /// What one rendering needs.

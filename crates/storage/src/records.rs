@@ -7,6 +7,7 @@
 //! 0x10  u16        customer 0x00 0x80 number           one input of a customer
 //! 0x10  u16        customer 0x00 0x81 number           a message id of a customer whose event was removed
 //! 0x11  u16        customer 0x00 number                one decision record
+//! 0x12  u16        customer 0x00 send                  what the text of a send was rendered from
 //! 0x20  u16        due customer 0x00 timer             an armed timer
 //! 0x21  u16        send                                a released send, and its queue
 //! 0x22  u16        customer 0x00 number                an event that waits for its parked customer
@@ -90,6 +91,7 @@ mod outbox;
 mod placement;
 mod profile;
 mod provider_ids;
+mod render_inputs;
 pub mod resharding;
 mod search;
 mod seen;
@@ -118,13 +120,15 @@ pub use cluster::{
 pub use customer::{decision_writes, each_customer, inputs, load_customer, load_customer_at_rest, load_events};
 pub use customer_rows::CustomerRows;
 pub use decision::decision_records;
-pub use documents::{PublishedDocument, document_write, documents};
+pub use documents::{
+    JOURNEY_EXIT, PublishedDocument, document_names, document_write, documents, documents_at, revision_at, revisions,
+};
 pub use figures::{
     Counting, Figures, Fold, JournalPlace, Recount, Whose, counting, counting_write, fold, journal_place,
     journal_write, lacking, old_pages, recount,
 };
 pub use history::{outcome, read_outcome};
-pub use items::{item, item_count, item_count_write, item_write, items};
+pub use items::{all_item_count, item, item_count, item_count_write, item_write, items};
 pub use join_token::{JoinTokenRecord, join_token, join_token_write};
 pub use key::{CustomerPart, MalformedKey, customer_row};
 pub use keyring::{keyring, keyring_in, keyring_rows, keyring_write};
@@ -132,7 +136,7 @@ pub use kill_switches::{kill_switches, kill_switches_write, take_kill_switches};
 pub use layout::Malformed;
 pub use link_key::{LinkKey, link_key, link_key_write, take_link_key};
 pub use members::{members, segment_size_write, segment_sizes};
-pub use offsets::{all_progress, leftovers, leftovers_write, progress, progress_write};
+pub use offsets::{all_progress, leftovers, leftovers_write, old_leftovers, progress, progress_write};
 pub use opt_outs::{opt_out, opt_out_forget, opt_out_write, opt_outs, take_opt_outs};
 pub use outbox::{Queued, is_released, outbox, queue_of, queued, released};
 pub use placement::{
@@ -140,6 +144,7 @@ pub use placement::{
     operation_write, operations, placement, placement_write,
 };
 pub use provider_ids::{old_provider_ids, provider_id_write, send_of};
+pub use render_inputs::{render_inputs, render_inputs_write};
 pub use search::each_without_past;
 pub use tallies::{Tallies, tallies, tally_write};
 pub use timers::{ArmedTimer, TimerPlace, has_timer, timers, timers_between};

@@ -247,7 +247,7 @@ impl ShardActor {
         self.inherit_attempts(&context, ctx);
         self.let_everybody_look(&context, ctx);
         self.open_index(&context, indexed, ctx);
-        self.forget_provider_ids(&context, ctx);
+        self.remove_old_rows(&context, ctx);
         self.customers.standby().housekeeping_tick(&self.ports, true, &self.config);
         self.publish_status();
     }

@@ -134,16 +134,13 @@ fn given(
     let channel = turn.current.catalogue.channels.get(&send.kind.channel);
     let address = channel.and_then(|channel| channel.address(&turn.state.profile)).unwrap_or_default().into_owned();
     let (providers, device) = providers_and_device(turn, &send);
-    let event = carried.map(|carried| event_fields(&carried.event)).unwrap_or_default();
-    let context = carried.map(|carried| carried.context().to_fields()).unwrap_or_default();
     let contents = Contents {
         attempt,
         record_first,
         address,
         device,
         providers,
-        event,
-        context,
+        carried: carried.cloned(),
         vars,
         lacks_items,
         tracking,
@@ -159,8 +156,7 @@ struct Contents {
     address: String,
     device: Option<Device>,
     providers: Vec<String>,
-    event: Fields,
-    context: Fields,
+    carried: Option<Carried>,
     vars: Fields,
     lacks_items: bool,
     tracking: Option<Tracking>,
@@ -190,8 +186,9 @@ fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents) -> Permitted {
         providers: contents.providers,
         customer: turn.state.profile.traits.clone(),
         language: Language::of(&turn.state.profile),
-        event: contents.event,
-        context: contents.context,
+        event: contents.carried.as_ref().map(|carried| event_fields(&carried.event)).unwrap_or_default(),
+        context: contents.carried.as_ref().map(|carried| carried.context().to_fields()).unwrap_or_default(),
+        carried: contents.carried,
         vars: contents.vars,
         lacks_items: contents.lacks_items,
         tracking: contents.tracking,

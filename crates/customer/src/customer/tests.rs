@@ -3,6 +3,7 @@
 mod explained;
 mod failed_timers;
 mod order;
+mod retention;
 mod sampled;
 mod statements;
 mod support;

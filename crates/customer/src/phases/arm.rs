@@ -6,9 +6,9 @@ use baton_model::small_map::SmallMap;
 use baton_model::time::saturating_add;
 use jiff::{SignedDuration, Timestamp};
 
-use super::retention::Removed;
+use super::retention::{Removed, next_visit};
 use crate::turn::Turn;
-use crate::{Enrolment, Marks, TimerChange, TimerKey, Timers, Waiting};
+use crate::{Enrolment, TimerChange, TimerKey, Timers, Waiting};
 
 /// A step's deadline is due that much later: an event of its very millisecond comes first. Also what lies between a decision and the
 /// next one that it asks for.
@@ -70,16 +70,9 @@ fn pause_end(turn: &Turn<'_>) -> Option<Timestamp> {
     ends.filter(|end| *end > turn.due).min()
 }
 
-/// When all that is kept now is too old; at once if what this decision removed asks for another one.
+/// When rows are to be removed next; at once if what this decision removed asks for another one.
 fn retention(turn: &Turn<'_>, removed: &Removed) -> Option<Timestamp> {
-    if removed.asks_for_more() {
-        return Some(saturating_add(turn.at, AFTER_DEADLINE));
-    }
-    let newest = turn.state.marks.marks.back()?;
-    let settings = turn.environment.settings;
-    let keeps_ids = turn.log.seen.len() + removed.outliving.len() > removed.seen.len();
-    let kept = if keeps_ids { settings.dedup_retention } else { settings.history_retention };
-    Some(saturating_add(newest.at, kept + Marks::SPACING))
+    if removed.asks_for_more() { Some(saturating_add(turn.at, AFTER_DEADLINE)) } else { next_visit(turn, removed) }
 }
 
 /// Arms what is needed now; the rows to remove and to add.

@@ -1,30 +1,58 @@
-//! Surplus: more sends have ended than are kept. Those leave first that nobody needs any more.
+//! Retention of sends that have ended: they are removed when they are too old, or too many.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_model::ids::SendId;
 use baton_model::send::Send;
+use jiff::Timestamp;
 
 use crate::ledger::{Ledger, newest};
 use crate::policy::reaches_back_to;
 use crate::world::World;
 
+/// Expires the sends that ended before `before`, and returns their ids. They leave the inbox. They also leave the ledger, unless a cap, a gap
+/// or a spacing still counts them, or `is_needed` says so.
+pub fn forget_old(
+    ledger: &mut Arc<Ledger>,
+    world: &World<'_>,
+    before: Timestamp,
+    is_needed: impl Fn(&Send) -> bool,
+) -> Vec<SendId> {
+    let old: Vec<Send> = ledger.sends().ended().iter().filter(|send| newest(send) < before).collect();
+    let leaving = old.iter().filter(|send| !is_counted(send, world) && !is_needed(send));
+    let leaving: BTreeSet<SendId> = leaving.map(|send| send.id).collect();
+    if !leaving.is_empty() {
+        Arc::make_mut(ledger).remove(&leaving);
+    }
+    for send in &old {
+        if ledger.contents().inbox.contains_key(&send.id) {
+            Arc::make_mut(ledger).dismiss(send.id);
+        }
+    }
+    old.iter().map(|send| send.id).collect()
+}
+
 /// Removes ended sends above [`Ledger::ENDED_MAX`], the oldest first: of those that are neither counted by a cap, a gap or a spacing nor
-/// awaited by their enrolment; then of the awaited ones; and only then of those that are counted.
-pub fn forget_surplus(ledger: &mut Arc<Ledger>, world: &World<'_>, is_awaited: impl Fn(&Send) -> bool) {
+/// awaited by their enrolment; then of the awaited ones; and only then of those that are counted. Returns their ids.
+pub fn forget_surplus(
+    ledger: &mut Arc<Ledger>,
+    world: &World<'_>,
+    is_awaited: impl Fn(&Send) -> bool,
+) -> BTreeSet<SendId> {
     let ended = ledger.sends().ended();
     let surplus = ended.len().saturating_sub(Ledger::ENDED_MAX);
     if surplus == 0 {
-        return;
+        return BTreeSet::new();
     }
-    let is_counted = |send: &Send| {
-        let counted = send.counted_at();
-        counted.is_some_and(|counted| reaches_back_to(world.policies, send, counted, world.at))
-    };
-    let rank = |send: Send| (is_counted(&send), is_awaited(&send), newest(&send), send.id);
+    let rank = |send: Send| (is_counted(&send, world), is_awaited(&send), newest(&send), send.id);
     let mut all: Vec<_> = ended.iter().map(rank).collect();
     all.sort_unstable();
     let leaving: BTreeSet<SendId> = all[..surplus].iter().map(|(.., id)| *id).collect();
     Arc::make_mut(ledger).remove(&leaving);
+    leaving
+}
+
+fn is_counted(send: &Send, world: &World<'_>) -> bool {
+    send.counted_at().is_some_and(|counted| reaches_back_to(world.policies, send, counted, world.at))
 }

@@ -7,7 +7,7 @@ use baton_model::value::{Fields, Packed, Value};
 use baton_ports::gateway::{AskError, Catalogs, ClusterError, ItemChange, ItemPage, Uploaded};
 use baton_ports::record_store::Records;
 use baton_shard::entry::RowWrite;
-use baton_storage::records::{ReadError, item, item_count, item_count_write, item_write, items};
+use baton_storage::records::{ReadError, all_item_count, item, item_count, item_count_write, item_write, items};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
@@ -17,6 +17,9 @@ use super::templates::unknown;
 /// The most items of a catalog, and the most bytes of one: every node has them all. What would pass either is rejected.
 const ITEMS_MAX: u64 = 1_000_000;
 const ITEM_WEIGHT_MAX: usize = 16 * 1024;
+
+/// The most items of all catalogs together. Further items are rejected; those that exist can still be changed.
+const ALL_ITEMS_MAX: u64 = 5_000_000;
 
 /// The bytes at which a page of items ends.
 const PAGE_WEIGHT_MAX: usize = 1 << 20;
@@ -79,6 +82,7 @@ fn merge(
     changes: Vec<(ItemId, ItemChange)>,
 ) -> Result<(Vec<Vec<RowWrite>>, Uploaded), ReadError> {
     let mut uploaded = Uploaded { count: item_count(records, catalog)?, rejected: Vec::new() };
+    let in_others = all_item_count(records)? - uploaded.count;
     let (mut changed, mut entries) = (BTreeMap::<ItemId, Option<Packed>>::new(), Vec::new());
     let (mut writes, mut bytes) = (BTreeMap::new(), 0);
     let mut changes = changes.into_iter().enumerate().peekable();
@@ -95,6 +99,9 @@ fn merge(
             uploaded
                 .rejected
                 .push((place, format!("the catalog has {ITEMS_MAX} items: remove some, or ask a service")));
+        } else if count > uploaded.count && in_others + count > ALL_ITEMS_MAX {
+            let reason = format!("all catalogs together have {ALL_ITEMS_MAX} items: remove some, or ask a service");
+            uploaded.rejected.push((place, reason));
         } else if after != before {
             writes.insert(id.clone(), item_write(catalog, &id, after.as_ref()));
             changed.insert(id, after);
@@ -124,4 +131,34 @@ fn after(before: Option<&Packed>, change: ItemChange) -> Option<Packed> {
 
 fn unavailable(reason: impl std::fmt::Display) -> ClusterError {
     ClusterError::Unavailable { reason: reason.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use baton_ports::record_store::{KeyspaceName, RecordStore};
+    use baton_storage::engine::fjall::FjallStore;
+
+    use super::*;
+
+    #[test]
+    fn all_catalogs_together_have_a_limit() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
+        let rows = store.open(&KeyspaceName::new("system").unwrap()).unwrap();
+        for (catalog, count) in
+            ["a", "ab", "b", "y", "z"].into_iter().zip([ITEMS_MAX - 1, ITEMS_MAX, ITEMS_MAX, ITEMS_MAX, ITEMS_MAX])
+        {
+            let catalog = catalog.parse().unwrap();
+            let item = item_write(&catalog, &"x".parse().unwrap(), Some(&Packed::default()));
+            rows.write(&[item_count_write(&catalog, count), item]).unwrap();
+        }
+        let put = |id: &str, price: i64| {
+            (id.parse().unwrap(), ItemChange::Merge([("price".to_owned(), Value::from(price))].into_iter().collect()))
+        };
+        let changes =
+            vec![put("1", 1), put("2", 1), put("1", 2), ("1".parse().unwrap(), ItemChange::Remove), put("2", 1)];
+        let (_, uploaded) = merge(rows.as_ref(), &"tea".parse().unwrap(), changes).unwrap();
+        let reason = "all catalogs together have 5000000 items: remove some, or ask a service".to_owned();
+        assert_eq!((uploaded.count, uploaded.rejected), (1, vec![(1, reason)]));
+    }
 }

@@ -108,6 +108,9 @@ impl Gateway {
         let ledger = known.sections().ledger;
         let with_send = |(id, message): (&SendId, &InboxMessage)| Some((ledger.get(*id)?, message.clone()));
         let mut filed: Vec<_> = ledger.contents().inbox.iter().filter_map(with_send).collect();
+        // Retention removes them some weeks later at the latest.
+        let (now, retention) = (self.clock.now(), self.decision_settings().history_retention);
+        filed.retain(|(send, _)| now.duration_since(send.counted_at().unwrap_or(send.decided_at)) <= retention);
         filed.sort_by_key(|(send, _)| Reverse((send.counted_at(), send.decided_at)));
         if !has_links {
             let links = signed_links(&self.config);

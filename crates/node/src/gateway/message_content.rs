@@ -1,15 +1,18 @@
-//! What a message says. Texts are not stored: they are written again from what was known when its sender was permitted to send it.
+//! What a message says. Texts are not stored: they are rendered again from the inputs that were stored with the permit. For a message that
+//! was sent below format 8, those are found by replaying the customer's history.
 
 use baton_actors::rendering;
 use baton_customer::replay::{PermitThen, permit_then};
-use baton_customer::{Customer, Environment, HttpCall, Permitted};
+use baton_customer::{Carried, Customer, Environment, HttpCall, Input, Permitted, RenderInputs, was_attempted};
 use baton_journey::definitions::Definitions;
+use baton_model::catalogue::ChannelKind;
 use baton_model::ids::{Epoch, SendId};
-use baton_model::send::SendState;
+use baton_model::send::{Send as SendRecord, SendState};
 use baton_model::text_id::CustomerId;
 use baton_ports::channel::{RenderRequest, Rendered, Renderer, Request};
 use baton_ports::gateway::{AskError, MessageContent};
 use baton_ports::items::Items;
+use baton_storage::records::{inputs, render_inputs};
 use jiff::Timestamp;
 
 use super::Gateway;
@@ -26,24 +29,59 @@ impl Gateway {
         send: SendId,
     ) -> Result<MessageContent, AskError> {
         let mut known = self.customer(customer).await?;
-        let state = known.sections().ledger.get(send).map(|send| send.state);
+        let record = known.sections().ledger.get(send);
+        let is_attempted = match &record {
+            Some(record) if record.state.is_failure() || was_attempted(&record.state) => true,
+            Some(record) => self.is_attempt_known(customer, record.clone()).await?,
+            None => false,
+        };
+        // Inputs are also stored with a permit that is given back unused.
+        if let Some(record) = record.as_ref().filter(|_| is_attempted)
+            && let Some(inputs) = self.render_inputs(customer, send).await?
+        {
+            let (kind, at) = (inputs.channel_kind, inputs.at);
+            return self.written(customer, inputs.into_permit(record), kind, Some(at)).await;
+        }
+        let since = self.clock.now().saturating_sub(self.decision_settings().history_retention);
+        let is_recent = record.as_ref().is_some_and(|record| since.is_ok_and(|since| record.decided_at >= since));
         let invalid = |message: String| AskError::Invalid { field: FIELD, message };
-        match (self.permit_then(&mut known, send).await?, state) {
+        let not_attempted = |state: SendState| invalid(format!("is {}: nobody has tried to deliver it", state.name()));
+        match (self.permit_then(&mut known, send).await?, record.map(|record| record.state)) {
             (PermitThen::Given { permitted, documents }, _) => {
-                let at = permitted.at;
-                self.written(customer, Permitted { send, ..*permitted }, &documents, Some(at)).await
+                let (kind, at) = (channel_kind(&documents, &permitted), permitted.at);
+                self.written(customer, Permitted { send, ..*permitted }, kind, Some(at)).await
             }
             (_, None) => Err(AskError::NotFound { what: "message", id: send.to_string() }),
             (_, Some(SendState::Deferred { .. } | SendState::Released { .. } | SendState::Attempting { .. })) => {
                 self.outlook(known, send).await
             }
+            (PermitThen::Forgotten, Some(state)) if is_recent && !is_attempted => Err(not_attempted(state)),
             (PermitThen::Forgotten, Some(_)) => Err(invalid(
                 "is too old: what its text was written from is not kept any more (cluster.history_days)".to_owned(),
             )),
-            (PermitThen::NotAttempted, Some(state)) => {
-                Err(invalid(format!("is {}: nobody has tried to deliver it", state.name())))
-            }
+            (PermitThen::NotAttempted, Some(state)) => Err(not_attempted(state)),
         }
+    }
+
+    /// What the enrolment carried when the message was rendered, for a resend or a retry; `None` if that is no longer known.
+    pub(super) async fn carried_of(&self, customer: Customer, send: SendRecord) -> Result<Option<Carried>, AskError> {
+        let id = customer.id().clone();
+        let stored = self.render_inputs(&id, send.id).await?;
+        let Some((number, stored)) = stored.and_then(|stored| Some((stored.event.as_ref()?.number, stored))) else {
+            return self.carried(customer, send).await;
+        };
+        // A retry uses the current template, which may read other fields of the event than those that were stored.
+        let row = self.read(customer.id(), move |records| inputs(records, &id, number.0 + 1, 1)).await?.pop();
+        let whole = match row.map(|row| row.input) {
+            Some(Input::Event { event, .. } | Input::Emitted { event }) => Some(event),
+            _ => customer.sections().enrolments.live.get(&send.enrolment).map(|enrolment| enrolment.event.clone()),
+        };
+        Ok(stored.carried(whole))
+    }
+
+    async fn render_inputs(&self, customer: &CustomerId, send: SendId) -> Result<Option<RenderInputs>, AskError> {
+        let id = customer.clone();
+        self.read(customer, move |records| render_inputs(records, &id, send)).await
     }
 
     /// The permit of the attempt that counts.
@@ -71,14 +109,15 @@ impl Gateway {
         let Some((customer, permitted, documents)) = looked else {
             return Err(AskError::NotFound { what: "message", id: send.to_string() });
         };
-        self.written(&customer, permitted, &documents, None).await
+        let kind = channel_kind(&documents, &permitted);
+        self.written(&customer, permitted, kind, None).await
     }
 
     async fn written(
         &self,
         customer: &CustomerId,
         mut permitted: Permitted,
-        documents: &Definitions,
+        kind: Option<ChannelKind>,
         attempted_at: Option<Timestamp>,
     ) -> Result<MessageContent, AskError> {
         if permitted.lacks_items {
@@ -93,7 +132,7 @@ impl Gateway {
         } else {
             // The real link would let a reader change the customer's subscriptions.
             let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.of_a_test());
-            let request = RenderRequest { unsubscribe, ..rendering(customer, documents, permitted) };
+            let request = RenderRequest { unsubscribe, ..rendering(customer, kind, permitted) };
             let rendered = self.definitions.templates().render(&request);
             rendered.map_err(|error| AskError::Invalid { field: FIELD, message: error.to_string() })?
         };
@@ -103,6 +142,10 @@ impl Gateway {
         };
         Ok(MessageContent { message, from, attempted_at })
     }
+}
+
+fn channel_kind(documents: &Definitions, permitted: &Permitted) -> Option<ChannelKind> {
+    documents.catalogue.channels.get(&permitted.channel).map(|channel| channel.kind)
 }
 
 fn internal(error: &tokio::task::JoinError) -> AskError {

@@ -134,7 +134,7 @@ impl Messages for Gateway {
             if ledger.get(again).is_none() {
                 // The customer says no to all others.
                 let carried = match record.state {
-                    SendState::Accepted { .. } | SendState::Unknown { .. } => self.carried(known, record).await?,
+                    SendState::Accepted { .. } | SendState::Unknown { .. } => self.carried_of(known, record).await?,
                     _ => None,
                 };
                 self.done(customer.clone(), Command::Resend { send, again, carried, by, reason }).await?;
@@ -154,7 +154,7 @@ impl Gateway {
         if last.may_arrive() {
             return Ok((self.new_send(&customer, last.id).await?, true));
         }
-        let (send, again, carried) = (last.id, last.id.retry(), self.carried(known, last).await?);
+        let (send, again, carried) = (last.id, last.id.retry(), self.carried_of(known, last).await?);
         self.done(customer.clone(), Command::Resend { send, again, carried, by, reason: String::new() }).await?;
         Ok((self.new_send(&customer, again).await?, false))
     }
@@ -166,7 +166,7 @@ impl Gateway {
     }
 
     /// Whether the end of an attempt is on record that got as far as a provider.
-    async fn is_attempt_known(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, AskError> {
+    pub(super) async fn is_attempt_known(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, AskError> {
         let id = customer.clone();
         let attempts = self.read(customer, move |records| attempts(records, &id, [&send])).await?;
         let reached = |attempt: &Attempted| ![Attempted::NOT_ASKED, Attempted::RENDER_ERROR].contains(&attempt.outcome);

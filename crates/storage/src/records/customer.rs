@@ -47,6 +47,9 @@ pub fn decision_writes(customer: &Customer, decision: &Decision, format: Format)
     writes.extend(decision.records_removed.clone().map(|number| delete(key::decision(id, number))));
     writes.extend(decision.seen_removed.iter().map(|number| delete(key::seen(id, number.0))));
     writes.extend(decision.seen.iter().map(|kept| put(key::seen(id, kept.number.0), row(seen::VERSION, kept))));
+    if format >= Format::RENDER_INPUTS {
+        writes.extend(decision.sends_expired.iter().map(|send| super::render_inputs_write(id, *send, None)));
+    }
     for input in &decision.history {
         writes.push(put(key::input(id, input.number.0), row(history::VERSION, input)));
     }

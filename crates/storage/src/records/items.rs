@@ -41,6 +41,22 @@ pub fn item_count(records: &dyn Records, catalog: &CatalogId) -> Result<u64, Rea
     records.get(&key)?.map_or(Ok(0), |value| read(&key, &value))
 }
 
+/// How many items all catalogs have. It reads one row of each: the count comes first.
+pub fn all_item_count(records: &dyn Records) -> Result<u64, ReadError> {
+    let (mut rest, mut count) = (KeyRange::prefix(key::prefix(Kind::Item)), 0);
+    while let Some(first) = records.range(rest.clone()).next().transpose()? {
+        let start = key::prefix(Kind::Item).len();
+        let length = first.key[start..].iter().position(|byte| *byte == 0);
+        let end = start + length.ok_or_else(|| MalformedKey::new("item", &first.key))? + 1;
+        if first.key.len() == end {
+            count += read::<u64>(&first.key, &first.value)?;
+        }
+        // No id has this byte.
+        rest = rest.after([&first.key[..end], &[u8::MAX]].concat());
+    }
+    Ok(count)
+}
+
 /// The row of an item; without fields it is removed.
 pub fn item_write(catalog: &CatalogId, id: &ItemId, fields: Option<&Packed>) -> RowWrite {
     RowWrite { key: key_of(catalog, id.as_str()), value: fields.map(|fields| layout::row(VERSION, fields)) }

@@ -20,6 +20,8 @@ pub(crate) enum Kind {
     Customer = 0x10,
     /// A decision record.
     Decision = 0x11,
+    /// What a send was rendered from.
+    RenderInputs = 0x12,
     /// An armed timer.
     Timer = 0x20,
     /// A released send.

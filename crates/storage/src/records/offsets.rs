@@ -4,9 +4,10 @@
 //! Progress that has a mark is version 2: version 1 followed by the mark.
 
 use baton_model::source::{Leftover, LeftoverKind, Loss, Mark, PartitionId, Pin, Progress, SourceCounts, Stamp};
-use baton_ports::record_store::{KeyRange, Records};
+use baton_ports::record_store::{KeyRange, Records, Row};
 use baton_shard::entry::RowWrite;
 use bytes::Bytes;
+use jiff::Timestamp;
 
 use super::ReadError;
 use super::cluster::{VERSION, write};
@@ -63,6 +64,21 @@ pub fn leftovers(records: &dyn Records, partition: &PartitionId) -> Result<Vec<L
 /// Notes them.
 pub fn leftovers_write(partition: &PartitionId, leftovers: &[Leftover]) -> RowWrite {
     write(key_of(Kind::Leftovers, partition), &leftovers.to_vec())
+}
+
+/// The writes that remove leftovers older than `before` from at most `max` partitions, also of sources that no longer exist.
+pub fn old_leftovers(records: &dyn Records, before: Timestamp, max: usize) -> Result<Vec<RowWrite>, ReadError> {
+    let mut writes = Vec::new();
+    for row in records.range(KeyRange::prefix(key::prefix(Kind::Leftovers))) {
+        let Row { key, value } = row?;
+        let mut kept: Vec<Leftover> =
+            read_row(VERSION, &value).map_err(|cause| ReadError::row("partition", &key, cause))?;
+        if writes.len() < max && kept.iter().any(|leftover| leftover.at < before) {
+            kept.retain(|leftover| leftover.at >= before);
+            writes.push(if kept.is_empty() { RowWrite { key, value: None } } else { write(key, &kept) });
+        }
+    }
+    Ok(writes)
 }
 
 fn read_progress(key: &[u8], value: &[u8]) -> Result<Progress, ReadError> {

@@ -98,7 +98,7 @@ fn owner(row: &Row) -> Result<Owner, ReadError> {
     let malformed = || MalformedKey::new("restored", key);
     let rest = key.get(PREFIX_BYTES..).ok_or_else(malformed)?;
     let is_any = |kinds: &[Kind]| kinds.iter().any(|kind| is(row, *kind));
-    let customer = if is_any(&[Kind::Customer, Kind::Decision, Kind::Deferred, Kind::Approval]) {
+    let customer = if is_any(&[Kind::Customer, Kind::Decision, Kind::RenderInputs, Kind::Deferred, Kind::Approval]) {
         key::customer_of(key)?.0
     } else if is_any(&[Kind::Member, Kind::Address, Kind::Attention]) {
         let last = rest.rsplit(|byte| *byte == 0).next().unwrap_or_default();

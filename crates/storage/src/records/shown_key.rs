@@ -20,8 +20,16 @@ pub(super) fn shown_key(key: &[u8]) -> String {
 
 /// Where the id of the customer begins, if keys of this kind have one.
 fn start_of_customer(key: &[u8]) -> Option<usize> {
-    let kinds =
-        [Kind::Customer, Kind::Decision, Kind::Approval, Kind::Timer, Kind::Member, Kind::Deferred, Kind::Attention];
+    let kinds = [
+        Kind::Customer,
+        Kind::Decision,
+        Kind::RenderInputs,
+        Kind::Approval,
+        Kind::Timer,
+        Kind::Member,
+        Kind::Deferred,
+        Kind::Attention,
+    ];
     let kind = kinds.into_iter().find(|kind| key.first() == Some(&(*kind as u8)))?;
     let start = prefix(kind).len();
     Some(match kind {

@@ -1,7 +1,8 @@
 //! The rows of the suppression list, the changes that nodes send to its leader, and its row in the system group.
 //!
 //! Keys: kinds 0x50 to 0x53, with keyed hashes of 16 bytes in place of addresses and tokens. Values, layout version 1. The row of an address
-//! is never removed: an older opt-out may arrive late. That of a token goes when its provider says that the token has ended.
+//! is never removed: an older opt-out may arrive late. That of a token goes when its provider says that the token has ended, or
+//! when it is old and its owner no longer has it.
 
 use std::collections::BTreeMap;
 
@@ -57,6 +58,8 @@ pub enum Change {
     },
     /// A customer registered a token.
     Claim(ListKey, TokenOwner),
+    /// The owner of a token no longer has it. Its row is removed, unless there was another claim meanwhile.
+    Release(ListKey, TokenOwner),
     /// A row is written or removed. The entries of an address are merged with those that are there.
     Row {
         /// Its key.
@@ -80,7 +83,7 @@ pub enum Effect {
 layout_words!(ListKey);
 layout_struct!(ListGroup { founders, first, lacks_opt_outs });
 layout_struct!(TokenOwner { customer, at });
-layout_enum!(Change { 1 => State { key, national, statement }, 2 => Claim(key, owner), 3 => Row { key, value } });
+layout_enum!(Change { 1 => State { key, national, statement }, 2 => Claim(key, owner), 3 => Row { key, value }, 4 => Release(key, owner) });
 layout_enum!(Effect { 1 => None, 2 => Turned, 3 => Lost(customer, at) });
 layout_enum!(ChannelKind { 1 => Email, 2 => Sms, 3 => Whatsapp, 4 => Push, 5 => Chat, 6 => Inbox, 7 => Webhook });
 layout_enum!(Cause { 1 => Stop, 2 => Bounce, 3 => Complaint, 4 => Manual, 5 => Unsubscribe });
@@ -139,6 +142,21 @@ pub fn with_national_digits(records: &dyn Records, national: ListKey) -> Result<
 /// Who registered a token last.
 pub fn token_owner(records: &dyn Records, token: ListKey) -> Result<Option<TokenOwner>, ReadError> {
     get(records, &key_of(Kind::TokenOwner, &[token]))
+}
+
+/// At most `max` owners of tokens after that one, in the order of their keys.
+pub fn token_owners(
+    records: &dyn Records,
+    after: Option<ListKey>,
+    max: usize,
+) -> Result<Vec<(ListKey, TokenOwner)>, ReadError> {
+    let all = KeyRange::prefix(key::prefix(Kind::TokenOwner));
+    let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(Kind::TokenOwner, &[after])));
+    let owners = records.range(range).take(max).map(|row| {
+        let row = row?;
+        Ok((last_hash(&row.key)?, read(&row.key, &row.value)?))
+    });
+    owners.collect()
 }
 
 /// Forgets a token.
@@ -217,6 +235,13 @@ impl Overlay<'_> {
                 Ok(other
                     .filter(|other| *other != owner.customer)
                     .map_or(Effect::None, |other| Effect::Lost(other, owner.at)))
+            }
+            Change::Release(token, owner) => {
+                let key = key_of(Kind::TokenOwner, &[token]);
+                if self.get(&key)? == Some(owner) {
+                    self.written.insert(key, None);
+                }
+                Ok(Effect::None)
             }
             Change::Row { key, value: Some(value) } if key.starts_with(&key::prefix(Kind::Suppression)) => {
                 let other: Record = read(&key, &value)?;

@@ -190,7 +190,7 @@ impl Job {
             let unsubscribe =
                 permitted.topic.as_ref().and_then(|topic| ports.links.link(customer, topic, send_id, address));
             permitted.address = destination.and_then(|known| known.corrected.clone()).unwrap_or(permitted.address);
-            ports.renderer.render(&RenderRequest { unsubscribe, ..render_request(customer, *kind, permitted) })
+            ports.renderer.render(&RenderRequest { unsubscribe, ..rendering(customer, *kind, permitted) })
         };
         let message = match rendered {
             Ok(Rendered::Note(note)) if *kind == Some(ChannelKind::Inbox) => {
@@ -316,11 +316,6 @@ fn told(attempted: courier::Attempted) -> Attempted {
     Attempted { outcome, asked, provider: attempted.provider, after: wait }
 }
 
-/// What the message of a permit is rendered from, where those documents are in force.
-pub fn rendering(customer: &CustomerId, documents: &Definitions, permitted: Permitted) -> RenderRequest {
-    render_request(customer, kind(documents, &permitted.channel), permitted)
-}
-
 fn kind(documents: &Definitions, channel: &ChannelId) -> Option<ChannelKind> {
     documents.catalogue.channels.get(channel).map(|channel| channel.kind)
 }
@@ -329,7 +324,8 @@ fn provider(reason: String) -> Reason {
     Reason::new(ReasonCode::Provider, reason)
 }
 
-fn render_request(customer: &CustomerId, kind: Option<ChannelKind>, permitted: Permitted) -> RenderRequest {
+/// What the message of a permit is rendered from, on a channel of that type.
+pub fn rendering(customer: &CustomerId, kind: Option<ChannelKind>, permitted: Permitted) -> RenderRequest {
     let text = |text: &str| Value::from(text);
     let message: Fields = [
         ("id", text(&permitted.send.to_string())),

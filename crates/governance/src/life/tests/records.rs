@@ -197,12 +197,6 @@ fn a_ledger_comes_back_as_it_was_and_forgets_what_is_old() {
     let ledger = stage.ledger.as_ref().clone();
     let sends = ledger.sends().iter().collect();
     let cooldowns = ledger.cooldowns().iter().map(|(id, cooldown)| (id.clone(), *cooldown));
-    let mut restored = Ledger::restore(sends, cooldowns);
+    let restored = Ledger::restore(sends, cooldowns);
     assert_eq!(restored, ledger);
-
-    restored.forget("2024-03-02T00:00:00Z".parse().unwrap());
-    assert_eq!(restored.sends().len(), 2);
-    // What is pending stays, however old.
-    restored.forget("2025-01-01T00:00:00Z".parse().unwrap());
-    assert_eq!((restored.sends().len(), restored.pending().len()), (1, 1));
 }

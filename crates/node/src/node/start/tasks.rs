@@ -45,6 +45,7 @@ pub(super) fn spawn(context: &Context, groups: &Groups, gateway: &Arc<Gateway>, 
     background.spawn(shards().remove_orphans(system()));
     background.spawn(definitions().adopt(shards()));
     background.spawn(Arc::clone(&gateway.list).migrate_profiles(shards(), definitions()));
+    background.spawn(Arc::clone(&gateway.list).release_old_tokens(shards()));
     background.spawn(Arc::clone(gateway).check_daily());
     let leader = Arc::clone(gateway);
     background.spawn(Arc::clone(&gateway.providers).tell(

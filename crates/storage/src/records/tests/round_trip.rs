@@ -53,6 +53,7 @@ proptest! {
         check::<ShardRecord>(&choices, flip);
         check::<CustomerId>(&choices, flip);
         check::<OutboxRow>(&choices, flip);
+        check::<baton_customer::RenderInputs>(&choices, flip);
         check::<baton_figures::Figure>(&choices, flip);
     }
 }

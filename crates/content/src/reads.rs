@@ -1,0 +1,105 @@
+//! Which variables a template may read, so that only those are stored with its messages.
+//!
+//! The answer errs on the side of more: it covers all parts, languages and branches, and a name that the template assigns itself still
+//! counts as the variable of that name.
+
+use std::collections::BTreeSet;
+
+use baton_model::selection::Selection;
+use baton_model::text_id::TemplateId;
+
+use crate::syntax::expression::{Path, Step};
+use crate::syntax::node::Body;
+use crate::syntax::walk::{Seen, walk};
+
+/// What one template reads by itself.
+#[derive(Debug, Default)]
+pub(crate) struct Reads {
+    variables: Selection,
+    /// The templates that it renders. They see the same variables.
+    templates: BTreeSet<TemplateId>,
+}
+
+impl Reads {
+    pub(crate) fn of<'a>(bodies: impl Iterator<Item = &'a Body>) -> Self {
+        let mut reads = Self::default();
+        for body in bodies {
+            walk(body, &mut |seen| match seen {
+                Seen::Path(path) => reads.add(path),
+                Seen::Render(render) => drop(reads.templates.insert(render.template.clone())),
+                _ => {}
+            });
+        }
+        reads
+    }
+
+    /// What a template reads together with all that it renders.
+    pub(crate) fn with_rendered<'a>(id: &'a TemplateId, find: impl Fn(&TemplateId) -> Option<&'a Self>) -> Selection {
+        let (mut variables, mut seen, mut next) = (Selection::default(), BTreeSet::new(), vec![id]);
+        while let Some(id) = next.pop() {
+            let Some(reads) = find(id) else { continue };
+            variables.merge(&reads.variables);
+            next.extend(reads.templates.iter().filter(|id| seen.insert(*id)));
+        }
+        variables
+    }
+
+    fn add(&mut self, path: &Path) {
+        // A computed key and `size` depend on all the fields at their level.
+        let names = std::iter::once(&path.root).chain(&path.steps).map_while(|step| match step {
+            Step::Name(name) if &**name != "size" => Some(&**name),
+            _ => None,
+        });
+        let names: Vec<&str> = names.take(DEPTH_MAX).collect();
+        match (&path.root, names.as_slice()) {
+            (Step::Name(_), []) => return,
+            (_, ["customer", "traits", rest @ ..]) => self.variables.add(["customer"].iter().chain(rest).copied()),
+            _ => {}
+        }
+        self.variables.add(names);
+    }
+}
+
+/// Below this depth a value is selected whole, which bounds the recursion over a selection.
+const DEPTH_MAX: usize = 8;
+
+#[cfg(test)]
+mod tests {
+    use baton_model::value::Value;
+
+    use super::*;
+    use crate::part::Part;
+    use crate::template::Compiled;
+
+    fn map<const N: usize>(fields: [(&str, Value); N]) -> Value {
+        Value::Map(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+    }
+
+    #[test]
+    fn only_what_a_template_may_read_is_selected() {
+        let all =
+            r#"{"context":{"cart":{"id":1,"items":[{"sku":"a"}]},"key":"name"},"customer":{"age":3,"name":"Ada"}}"#;
+        let cart = map([("id", 1.into()), ("items", Value::List(vec![map([("sku", "a".into())])]))]);
+        let customer = map([("age", 3.into()), ("name", "Ada".into())]);
+        let variables = map([("context", map([("cart", cart), ("key", "name".into())])), ("customer", customer)]);
+        let Value::Map(variables) = variables else { unreachable!() };
+        let reads = |source: &str| Reads::of([&Compiled::new(Part::Text, source).unwrap().body].into_iter());
+        let footer = reads("{{ customer.age }}{% render 'footer' %}");
+        for (source, expected) in [
+            ("Hello {{ size }}", "{}"),
+            ("{{ customer.name | upcase }}", r#"{"customer":{"name":"Ada"}}"#),
+            ("{{ customer.traits.name }}", r#"{"customer":{"name":"Ada"}}"#),
+            ("{% if false %}{{ context.cart.id }}{% endif %}", r#"{"context":{"cart":{"id":1}}}"#),
+            ("{{ context.cart.items.first.sku }}", r#"{"context":{"cart":{"items":[{"sku":"a"}]}}}"#),
+            ("{{ context.cart.size }}", r#"{"context":{"cart":{"id":1,"items":[{"sku":"a"}]}}}"#),
+            ("{% assign c = customer %}{{ c.name }}", r#"{"customer":{"age":3,"name":"Ada"}}"#),
+            ("{{ customer[context.key] }}", r#"{"context":{"key":"name"},"customer":{"age":3,"name":"Ada"}}"#),
+            ("{{ [context.key] }}", all),
+            ("{% render 'footer' %}", r#"{"customer":{"age":3}}"#),
+        ] {
+            let (own, id) = (reads(source), "own".parse().unwrap());
+            let selection = Reads::with_rendered(&id, |other| Some(if *other == id { &own } else { &footer }));
+            assert_eq!(Value::Map(selection.apply(&variables)).to_string(), expected, "{source}");
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! What the text of a message was rendered from, kept so that the message can be shown and sent again without a replay.
+
+use std::sync::Arc;
+
+use baton_governance::{Attempt, Carried};
+use baton_journey::binding::Binding;
+use baton_journey::library::Library;
+use baton_journey::step::StepKind;
+use baton_model::catalogue::ChannelKind;
+use baton_model::history::StoredEvent;
+use baton_model::ids::Epoch;
+use baton_model::language::Language;
+use baton_model::selection::Selection;
+use baton_model::send::Send;
+use baton_model::value::{Fields, Packed, Value};
+use jiff::Timestamp;
+
+use crate::commands::permit::event_fields;
+use crate::{HttpCall, Permitted};
+
+/// The part of a permit that the message depends on.
+#[derive(Clone, PartialEq)]
+pub struct RenderInputs {
+    /// When the permit was given.
+    pub at: Timestamp,
+    /// The type that the channel had then.
+    pub channel_kind: Option<ChannelKind>,
+    /// The recipient.
+    pub address: String,
+    /// The providers that were to be tried.
+    pub providers: Vec<String>,
+    /// The customer's language.
+    pub language: Option<Language>,
+    /// The traits that the template reads.
+    pub traits: Fields,
+    /// The event of the enrolment, with only those fields that the template or the step reads.
+    pub event: Option<Arc<StoredEvent>>,
+    /// What the enrolment had captured, over the properties of that event. Unlike the event it is in no other row, so it is kept whole
+    /// for a retry, which may use another template.
+    pub captured: Fields,
+    /// The variables of the step, with their catalog items.
+    pub vars: Fields,
+    /// The catalog items were not read, because the message was dropped in a catch-up.
+    pub lacks_items: bool,
+    /// The request of a `call` step.
+    pub call: Option<HttpCall>,
+}
+
+impl RenderInputs {
+    /// Takes from a permit what its template `reads`.
+    pub fn of(permitted: &Permitted, reads: &Selection, library: &Library) -> Self {
+        let channel_kind = library.current().catalogue.channels.get(&permitted.channel).map(|channel| channel.kind);
+        let carried = permitted.carried.as_ref().filter(|_| permitted.call.is_none());
+        let mut captured = Fields::new();
+        if let Some(Carried { event, context: Some(_) }) = carried {
+            captured.clone_from(&permitted.context);
+            captured.retain(|name, value| event.properties.get(name).as_ref() != Some(value));
+        }
+        let event = carried.map(|Carried { event, .. }| {
+            let mut properties = context_read_by_step(permitted, library);
+            properties.merge(reads.of("context"));
+            properties.merge(reads.of("event").of("properties"));
+            let select = |selection: &Selection, field: &str| match permitted.event.get(field) {
+                Some(Value::Map(fields)) => Packed::from(selection.apply(fields)),
+                _ => Packed::default(),
+            };
+            Arc::new(StoredEvent {
+                client_timestamp: None,
+                properties: select(&properties, "properties"),
+                context: select(reads.of("event").of("context"), "context"),
+                ..StoredEvent::clone(event)
+            })
+        });
+        // Every channel but email delivers the variables themselves, as data.
+        let is_text_only = channel_kind == Some(ChannelKind::Email) && !permitted.lacks_items;
+        Self {
+            at: permitted.at,
+            channel_kind,
+            address: permitted.address.clone(),
+            providers: permitted.providers.clone(),
+            language: permitted.language.clone(),
+            traits: if permitted.call.is_some() {
+                Fields::new()
+            } else {
+                reads.of("customer").apply(&permitted.customer)
+            },
+            event,
+            captured,
+            vars: if is_text_only { reads.of("vars") } else { &Selection::All }.apply(&permitted.vars),
+            lacks_items: permitted.lacks_items,
+            call: permitted.call.clone(),
+        }
+    }
+
+    /// What the enrolment carried. `whole` is its event with all fields, if the history still has it.
+    pub fn carried(&self, whole: Option<Arc<StoredEvent>>) -> Option<Carried> {
+        let stored = self.event.as_ref()?;
+        let is_same =
+            |whole: &Arc<StoredEvent>| (whole.number, &whole.message_id) == (stored.number, &stored.message_id);
+        let event = whole.filter(is_same).unwrap_or_else(|| Arc::clone(stored));
+        let context = (!self.captured.is_empty()).then(|| {
+            let mut context = event.properties.to_fields();
+            context.extend(self.captured.clone());
+            context.into()
+        });
+        Some(Carried { event, context })
+    }
+
+    /// A permit that renders the same message. It is only for showing: it lacks what delivery needs.
+    pub fn into_permit(self, send: &Send) -> Permitted {
+        let (kind, carried) = (&*send.kind, self.carried(None));
+        Permitted {
+            send: send.id,
+            attempt: Attempt { epoch: Epoch(0), number: 1, failed: 0 },
+            record_first: false,
+            journey: kind.journey.clone(),
+            step: kind.step.clone(),
+            visit: send.visit,
+            channel: kind.channel.clone(),
+            address: self.address,
+            device: None,
+            version: kind.version,
+            template: kind.template.clone(),
+            category: kind.category,
+            role: kind.role.clone(),
+            topic: kind.topic.clone(),
+            subscribed_at: None,
+            country_traits: Fields::new(),
+            providers: self.providers,
+            customer: self.traits,
+            language: self.language,
+            event: carried.as_ref().map(|carried| event_fields(&carried.event)).unwrap_or_default(),
+            context: carried.as_ref().map(|carried| carried.context().to_fields()).unwrap_or_default(),
+            carried,
+            vars: self.vars,
+            lacks_items: self.lacks_items,
+            tracking: None,
+            call: self.call,
+            at: self.at,
+        }
+    }
+}
+
+impl std::fmt::Debug for RenderInputs {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { at, traits, event, captured, vars, call, .. } = self;
+        let mut fields = f.debug_struct("RenderInputs");
+        fields.field("at", at).field("traits", traits).field("event", event).field("captured", captured);
+        fields.field("vars", vars).field("call", call).finish_non_exhaustive()
+    }
+}
+
+/// The context that the variables and the guard of the step may read. A resend evaluates them again.
+fn context_read_by_step(permitted: &Permitted, library: &Library) -> Selection {
+    let journey = library.version(permitted.version).and_then(|it| it.journeys.get(&permitted.journey));
+    let step = journey.and_then(|journey| journey.find(&permitted.step));
+    let Some(StepKind::Message(message)) = step.map(|(_, step)| &step.kind) else { return Selection::All };
+    if message.guard.as_ref().is_some_and(|guard| guard.reads().context) {
+        return Selection::All;
+    }
+    let mut selection = Selection::default();
+    for binding in message.vars.values() {
+        if let Binding::Expression(expression) = binding
+            && expression.reads().context
+        {
+            // Any use other than `context.NAME` selects everything.
+            for after in expression.source().split("context").skip(1) {
+                selection.add(field_name(after));
+            }
+        }
+    }
+    selection
+}
+
+/// The name of the field that a piece of CEL begins by selecting. A method is not a field.
+fn field_name(source: &str) -> Option<&str> {
+    let source = source.strip_prefix('.')?;
+    let end = source.find(|char: char| !char.is_ascii_alphanumeric() && char != '_').unwrap_or(source.len());
+    let (name, rest) = source.split_at(end);
+    (!name.is_empty() && !rest.trim_start().starts_with('(')).then_some(name)
+}

@@ -1,0 +1,75 @@
+//! What the text of a send was rendered from. No decision reads these rows.
+//!
+//! Key: kind 0x12, the customer, 0x00 and the send (u128), big endian. Value, layout version 1. Each permit replaces the row, and the
+//! customer's retention removes it.
+
+use baton_customer::{HttpCall, RenderInputs};
+use baton_model::ids::SendId;
+use baton_model::language::Language;
+use baton_model::text_id::CustomerId;
+use baton_ports::record_store::Records;
+use baton_shard::entry::RowWrite;
+use bytes::Bytes;
+
+use super::ReadError;
+use super::key::{self, Kind};
+use super::layout::{Input, Layout, Malformed, layout_struct, read_row, row};
+
+/// The layout this version writes.
+const VERSION: u8 = 1;
+
+layout_struct!(RenderInputs {
+    at,
+    channel_kind,
+    address,
+    providers,
+    language,
+    traits,
+    event,
+    captured,
+    vars,
+    lacks_items,
+    call,
+});
+layout_struct!(HttpCall { method, url, headers, body });
+
+impl Layout for Language {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.to_string().put(out);
+    }
+
+    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        let tag = input.text()?;
+        let language = Self::new(tag).filter(|language| language.to_string() == tag);
+        language.ok_or_else(|| Malformed::InvalidText { reason: "it is not a language tag".to_owned() })
+    }
+}
+
+#[cfg(test)]
+impl super::tests::made_up::MadeUp for Language {
+    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
+        Self::new(if bool::make_up(choices) { "de" } else { "zh-Hant-TW" }).unwrap()
+    }
+}
+
+/// The row of a send; with `None`, its removal.
+pub fn render_inputs_write(customer: &CustomerId, send: SendId, inputs: Option<&RenderInputs>) -> RowWrite {
+    RowWrite { key: key_of(customer, send), value: inputs.map(|inputs| row(VERSION, inputs)) }
+}
+
+/// What a send was rendered from; `None` if it got no permit from format 8 on, or is too old.
+pub fn render_inputs(
+    records: &dyn Records,
+    customer: &CustomerId,
+    send: SendId,
+) -> Result<Option<RenderInputs>, ReadError> {
+    let key = key_of(customer, send);
+    let read = |value: Bytes| read_row(VERSION, &value).map_err(|cause| ReadError::row("render inputs", &key, cause));
+    records.get(&key)?.map(read).transpose()
+}
+
+fn key_of(customer: &CustomerId, send: SendId) -> Bytes {
+    let mut key = key::customer_prefix(Kind::RenderInputs, customer);
+    key.extend_from_slice(&send.0.to_be_bytes());
+    key.into()
+}
