@@ -1,6 +1,7 @@
 //! Compiles `proto/` to Rust, without `protoc`, and keeps the file descriptors for server reflection.
 //!
-//! Unary calls are sent through `src/unary.rs`, for which tonic's generator has no setting.
+//! Unary calls are sent through `src/unary.rs`, and servers decode the requests of streams with `src/request.rs`. tonic's generator has
+//! no setting for either.
 
 use std::error::Error;
 use std::path::Path;
@@ -36,6 +37,10 @@ const PACKAGES: [&str; 3] = ["baton.v1", "baton.admin.v1", "baton.peer.v1"];
 const CALL: &str = "self.inner.unary(req, path, codec)";
 const SERVE: &str = "grpc.unary(method, req)";
 const CODEC: &str = "let codec = tonic_prost::ProstCodec::default();";
+
+/// What follows the codec in a server, and the codec that its streams get.
+const SERVER: &str = "let mut grpc = tonic::server::Grpc::new(codec)";
+const REQUEST_CODEC: &str = "let codec = crate::request::RequestCodec::default();";
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed={PROTO_ROOT}");
@@ -81,5 +86,19 @@ fn over_bytes(generated: &str) -> Result<String, String> {
         rest = later;
     }
     code.push_str(rest);
+    bounded_streams(&code)
+}
+
+/// The generated servers, whose streams apply the limits of requests.
+fn bounded_streams(generated: &str) -> Result<String, String> {
+    let mut pieces = generated.split(CODEC);
+    let mut code = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let is_server = piece.trim_start().starts_with(SERVER);
+        code.extend([if is_server { REQUEST_CODEC } else { CODEC }, piece]);
+    }
+    if code.matches(REQUEST_CODEC).count() != code.matches("streaming(method, req)").count() {
+        return Err(format!("tonic does not generate `{SERVER}` after the codec of each stream"));
+    }
     Ok(code)
 }

@@ -59,6 +59,8 @@ async fn a_bad_event_is_rejected_by_field_and_its_neighbours_are_taken() {
         ("name", pb::Event { name: String::new(), ..good("f") }),
         ("type", pb::Event { r#type: 77, ..good("g") }),
         ("properties", large),
+        // Decoded, these objects would take 16 MB. The request is rewritten instead, with all its events.
+        ("properties", track("ana", "dense", "Seen", &json!({"items": vec![json!({"": null}); 20_000]}))),
     ];
     let mut batch = vec![good("first")];
     for (number, (_, event)) in bad.iter().enumerate() {

@@ -10,7 +10,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use baton_ports::gateway::WhenParked;
-use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
 use futures::{Stream, StreamExt};
 use tokio::sync::watch;
@@ -18,7 +17,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::deadline::{CALL_MAX, Deadline};
 use crate::observer::Observer;
-use crate::request::{RequestError, check_workspace, wrong};
+use crate::request::check_workspace;
 use crate::server::pass::Pass;
 use crate::status;
 use router::{Router, Taken};
@@ -40,7 +39,6 @@ impl pb::event_service_server::EventService for EventService {
             let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
             let request = request.into_inner();
             check_workspace(request.workspace)?;
-            check_batch(request.events.len())?;
             let parked = if request.store_if_parked { WhenParked::Store } else { WhenParked::Retry };
             let events = request.events.into_iter().map(batch::parse).collect();
             let Taken { answers, hints } = batch::take(&self.router, events, parked, deadline).await;
@@ -75,9 +73,3 @@ impl pb::event_service_server::EventService for EventService {
     }
 }
 
-fn check_batch(events: usize) -> Result<(), RequestError> {
-    if events > BATCH_EVENTS_MAX {
-        return Err(wrong("events", format!("has {events} events: send at most {BATCH_EVENTS_MAX} in one request")));
-    }
-    Ok(())
-}

@@ -29,13 +29,39 @@ use crate::page;
 use crate::request::{RequestError, check_workspace, instant, note, optional, owner, wrong};
 use crate::status::{Failure, answer};
 
-/// The most events of one simulation: as many as are kept of a customer.
-const EVENTS_MAX: usize = 10_000;
-
 /// The service.
 pub(crate) struct JourneyService {
     pub(crate) journeys: Arc<dyn Journeys>,
     pub(crate) way: Way,
+}
+
+impl JourneyService {
+    /// Where enrolments stand and what has become of them, in the whole cluster if this port forwards.
+    pub(crate) async fn sums(
+        &self,
+        deadline: Deadline,
+        request: &pb::GetStatsRequest,
+    ) -> Result<pb::GetStatsResponse, Failure> {
+        let journey = optional("journey", &request.journey, JourneyId::new)?;
+        let here = async { Ok(stats_to_pb(deadline.bound(self.journeys.stats(journey)).await??)) };
+        if !self.way.forwards() {
+            return here.await;
+        }
+        let there = method!(JourneyServiceClient::get_stats);
+        let parts = whole(self.way.ask_each(Whom::Leaders, deadline, request, here, there).await?)?;
+        let (mut steps, mut versions) = (BTreeMap::new(), BTreeMap::new());
+        for part in parts {
+            for pb::StepStats { journey, version, step, live } in part.steps {
+                *steps.entry((journey, version, step)).or_default() += live;
+            }
+            for pb::VersionStats { journey, version, entered, sent, goals, exited } in part.versions {
+                *versions.entry((journey, version)).or_default() += Tally { entered, sent, goals, exited };
+            }
+        }
+        let step = |((journey, version, step), live)| pb::StepStats { journey, version, step, live };
+        let (steps, versions) = (steps.into_iter().map(step).collect(), versions.into_iter().map(version_to_pb));
+        Ok(pb::GetStatsResponse { steps, versions: versions.collect() })
+    }
 }
 
 #[tonic::async_trait]
@@ -44,7 +70,7 @@ impl pb::journey_service_server::JourneyService for JourneyService {
         &self,
         request: Request<pb::ListJourneysRequest>,
     ) -> Result<Response<pb::ListJourneysResponse>, Status> {
-        answer(async { self.outlines(request.get_ref()) }).await
+        answer(self.outlines(request.get_ref())).await
     }
 
     async fn stats(&self, request: Request<pb::StatsRequest>) -> Result<Response<pb::StatsResponse>, Status> {
@@ -76,25 +102,7 @@ impl pb::journey_service_server::JourneyService for JourneyService {
             let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
             self.way.check_leads(request.metadata())?;
             check_workspace(request.get_ref().workspace)?;
-            let journey = optional("journey", &request.get_ref().journey, JourneyId::new)?;
-            let here = async { Ok(stats_to_pb(deadline.bound(self.journeys.stats(journey)).await??)) };
-            if !self.way.forwards() {
-                return here.await;
-            }
-            let there = method!(JourneyServiceClient::get_stats);
-            let parts = whole(self.way.ask_each(Whom::Leaders, deadline, request.get_ref(), here, there).await?)?;
-            let (mut steps, mut versions) = (BTreeMap::new(), BTreeMap::new());
-            for part in parts {
-                for pb::StepStats { journey, version, step, live } in part.steps {
-                    *steps.entry((journey, version, step)).or_default() += live;
-                }
-                for pb::VersionStats { journey, version, entered, sent, goals, exited } in part.versions {
-                    *versions.entry((journey, version)).or_default() += Tally { entered, sent, goals, exited };
-                }
-            }
-            let step = |((journey, version, step), live)| pb::StepStats { journey, version, step, live };
-            let (steps, versions) = (steps.into_iter().map(step).collect(), versions.into_iter().map(version_to_pb));
-            Ok(pb::GetStatsResponse { steps, versions: versions.collect() })
+            self.sums(deadline, request.get_ref()).await
         })
         .await
     }
@@ -194,9 +202,6 @@ pub(crate) fn failure(error: SimulateError) -> Failure {
 
 fn parse(request: pb::SimulateRequest, customer: CustomerId) -> Result<Simulation, RequestError> {
     let pb::SimulateRequest { events, files, version, as_decided, until, .. } = request;
-    if events.len() > EVENTS_MAX {
-        return Err(wrong("events", format!("there are {}: write at most {EVENTS_MAX}", events.len())));
-    }
     let documents = if as_decided {
         if !events.is_empty() || !files.is_empty() || version != 0 {
             return Err(wrong("as_decided", "leaves no choice: leave `events`, `files` and `version` out"));

@@ -7,7 +7,6 @@ use baton_model::printable::one_line;
 use baton_model::suppression::{Cause, Entry, KINDS, Record, Scope};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::gateway::{LiftRequest, NewSuppression, SuppressionFilter, Suppressions, WrittenAddress};
-use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::suppression_service_client::SuppressionServiceClient;
 use tonic::{Request, Response, Status};
@@ -121,9 +120,6 @@ impl SuppressionService {
     ) -> Result<pb::ImportSuppressionsResponse, Failure> {
         let pb::ImportSuppressionsRequest { workspace, suppressions, by, name } = request;
         check_workspace(workspace)?;
-        if suppressions.len() > PAGE_SIZE_MAX {
-            return Err(wrong("suppressions", format!("are more than {PAGE_SIZE_MAX}: send several requests")).into());
-        }
         if name.is_empty() || name.len() > TEXT_BYTES_MAX {
             return Err(
                 wrong("name", format!("must have 1 to {TEXT_BYTES_MAX} bytes: write the name of the file")).into()

@@ -1,6 +1,8 @@
-//! The body of a payload as a value.
+//! The body of a payload as a value, which takes at most 16 times its size.
 
-use baton_model::value::{Fields, Value};
+use std::collections::BTreeMap;
+
+use baton_model::value::{Fields, Value, read_json};
 
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
@@ -26,10 +28,21 @@ pub fn read(body: &[u8], media_type: &str) -> Result<Value, String> {
     // curl calls everything a form.
     let looks_like_json = matches!(body.trim_ascii_start().first(), Some(b'{' | b'['));
     if media_type == "application/x-www-form-urlencoded" && !looks_like_json {
-        let fields = form_urlencoded::parse(body).map(|(name, value)| (name.into_owned(), Value::from(&*value)));
-        return Ok(Value::Map(fields.collect::<Fields>()));
+        return Ok(Value::Map(form(body)));
     }
-    let values: Result<Vec<Value>, _> = serde_json::Deserializer::from_slice(body).into_iter().collect();
-    let mut values = values.map_err(|error| format!("the body is not JSON in UTF-8: {error}"))?;
+    let mut values = read_json(body).map_err(|error| format!("the body is not JSON in UTF-8: {error}"))?;
     Ok(if values.len() > 1 { Value::List(values) } else { values.pop().unwrap_or_default() })
+}
+
+/// The last of equal names wins. It is found first, so that no memory is spent on the others.
+fn form(body: &[u8]) -> Fields {
+    let field = |start: usize| form_urlencoded::parse(&body[start..]).next();
+    let mut last = BTreeMap::new();
+    for start in (0..body.len()).filter(|&at| body[at] != b'&' && (at == 0 || body[at - 1] == b'&')) {
+        last.extend(field(start).map(|(name, _)| (name, start)));
+    }
+    let starts: Vec<usize> = last.into_values().collect();
+    let mut fields = Vec::with_capacity(starts.len());
+    fields.extend(starts.into_iter().filter_map(field).map(|(name, value)| (name.into_owned(), Value::from(&*value))));
+    Fields::from_sorted_store_unchecked(fields)
 }

@@ -15,8 +15,8 @@ const REQUIRED: [&str; 4] = ["specversion", "id", "source", "type"];
 /// The events of a payload.
 pub(crate) enum CloudEvents {
     One(Body),
-    /// Each is one, or is not, by itself.
-    Batch(Vec<Result<Body, String>>),
+    /// Each is checked by [`structured`] when its turn comes.
+    Batch(Vec<Value>),
 }
 
 pub(crate) fn read(payload: &Payload) -> Result<CloudEvents, String> {
@@ -30,12 +30,12 @@ pub(crate) fn read(payload: &Payload) -> Result<CloudEvents, String> {
     }
     // NATS says no type.
     match body::read(&payload.body, "")? {
-        Value::List(events) => Ok(CloudEvents::Batch(events.into_iter().map(structured).collect())),
+        Value::List(events) => Ok(CloudEvents::Batch(events)),
         event => structured(event).map(CloudEvents::One),
     }
 }
 
-fn structured(event: Value) -> Result<Body, String> {
+pub(crate) fn structured(event: Value) -> Result<Body, String> {
     let Value::Map(mut fields) = event else {
         return Err("this is no CloudEvent: send an object, or the attributes as `ce-` headers".to_owned());
     };

@@ -20,6 +20,16 @@ use crate::shape::Shape;
 /// Why a text that [`is_damaged`] is no id.
 pub(crate) const NOT_UTF8: &str = "which has characters that were not UTF-8: send it in UTF-8";
 
+/// How much of the beginning and of the end of a reason is kept. A reason may quote a whole body, and each item may have one.
+const REASON_END_BYTES: usize = 256;
+
+/// How much of a payload is copied into one event at most. An event with more is too large in any case, because a packed value has at
+/// least a fifth of its [weight](Value::weight).
+const COPIED_WEIGHT_MAX: usize = 5 * Event::WEIGHT_MAX;
+
+/// The bytes of a value that cost one step to read.
+const STEP_BYTES: u64 = 64;
+
 /// A compiled line.
 #[derive(Debug, Clone)]
 pub(crate) struct Line {
@@ -80,8 +90,18 @@ pub struct Gap {
 
 impl Gap {
     pub(crate) fn of(field: &str, fault: &NoValue<'_>) -> Self {
-        Self { field: field.to_owned(), reason: fault.to_string(), is_unfit: matches!(fault, NoValue::Unfit(_)) }
+        let reason = shortened(fault.to_string());
+        Self { field: field.to_owned(), reason, is_unfit: matches!(fault, NoValue::Unfit(_)) }
     }
+}
+
+/// A reason, without its middle if it is long.
+pub(crate) fn shortened(reason: String) -> String {
+    if reason.len() <= 2 * REASON_END_BYTES {
+        return reason;
+    }
+    let end = reason.ceil_char_boundary(reason.len() - REASON_END_BYTES);
+    [&reason[..reason.floor_char_boundary(REASON_END_BYTES)], "…", &reason[end..]].concat()
 }
 
 /// An item that a line takes.
@@ -106,8 +126,10 @@ pub(crate) type Fault = (String, String);
 /// Evaluates the expressions of one draft.
 pub(crate) struct Drafting<'a> {
     pub values: &'a [&'a Value],
-    pub budget: &'a mut Budget,
+    budget: &'a mut Budget,
     pub gaps: Vec<Gap>,
+    /// The weight of the values that the event is to have.
+    copied: usize,
 }
 
 impl<'a> Drafting<'a> {
@@ -116,7 +138,19 @@ impl<'a> Drafting<'a> {
         let value = formula.evaluate(self.values, self.budget);
         let value = value
             .and_then(|value| if *value == Value::Null { Err(NoValue::Missing(formula.source())) } else { Ok(value) });
-        value.map_err(|fault| self.gaps.push(Gap::of(field, &fault))).ok()
+        let value = value.map_err(|fault| self.gaps.push(Gap::of(field, &fault))).ok()?;
+        self.charge(value.weight()).then_some(value)
+    }
+
+    /// Charges reading so many bytes.
+    pub(crate) fn charge(&mut self, bytes: usize) -> bool {
+        self.budget.charge(bytes as u64 / STEP_BYTES)
+    }
+
+    /// A value for the event, unless the event has become too large.
+    pub(crate) fn copy(&mut self, value: Cow<'_, Value>) -> Option<Value> {
+        self.copied += value.weight();
+        (self.copied <= COPIED_WEIGHT_MAX).then(|| value.into_owned())
     }
 
     /// Why the last fields have no value; they are no gaps then.
@@ -128,7 +162,9 @@ impl<'a> Drafting<'a> {
 impl Line {
     /// The event, or why the item is set aside.
     pub(crate) fn draft(&self, subject: Subject<'_>, budget: &mut Budget) -> Result<Draft, String> {
-        let mut drafting = Drafting { values: subject.values, budget, gaps: Vec::new() };
+        let mut drafting = Drafting { values: subject.values, budget, gaps: Vec::new(), copied: 0 };
+        // The message id is made from it. The caller notices an exhausted budget.
+        drafting.charge(subject.name.len());
         match self.ways(&mut drafting).and_then(|ways| Ok((ways, self.event(&subject, &mut drafting)?))) {
             Ok((ways, (event, has_id))) => {
                 Ok(Draft { origin: subject.origin, place: subject.place, ways, event, has_id, gaps: drafting.gaps })
@@ -202,8 +238,9 @@ impl Line {
             context: object("context", &self.context)?.into(),
             traits: object("traits", &self.traits)?,
         };
-        if event.weight() > Event::WEIGHT_MAX {
-            let (bytes, max) = (event.weight(), Event::WEIGHT_MAX);
+        let bytes = if drafting.copied > COPIED_WEIGHT_MAX { drafting.copied } else { event.weight() };
+        if bytes > Event::WEIGHT_MAX {
+            let max = Event::WEIGHT_MAX;
             let reason = format!("the event takes {bytes} bytes, and may have {max}: name the fields that rules read");
             return Err(("properties".to_owned(), reason));
         }

@@ -11,7 +11,7 @@ use baton_rules::{Budget, Formula, NoValue};
 
 use crate::body::{self, Body};
 use crate::cloud_event::{self, CloudEvents};
-use crate::line::{Draft, Subject};
+use crate::line::{Draft, Subject, shortened};
 use crate::source::{BodyFormat, Source};
 
 /// The most lists in each other.
@@ -28,6 +28,9 @@ const ITEMS_MAX: usize = 10_000;
 
 /// The most bytes of the events of one payload: each item may bring a copy of the body.
 const WEIGHT_MAX: usize = 8 << 20;
+
+/// The most gaps that are kept for one payload. After them, an event keeps only its first unfit value.
+const GAPS_MAX: usize = 10_000;
 
 /// A body with its place in a batch, or why what stands there is none.
 type Placed = (Option<usize>, Result<Body, String>);
@@ -69,7 +72,8 @@ impl Source {
     pub fn map(&self, payload: &Payload, format: Format) -> Result<Mapped, Unreadable> {
         let (headers, key) = headers_and_key(payload);
         let (budget, lists) = (Budget::new(STEPS_MAX), BTreeMap::new());
-        let mut walk = Walk { source: self, payload, format, budget, items: 0, lists, mapped: Mapped::default() };
+        let mut walk =
+            Walk { source: self, payload, format, budget, items: 0, gaps: 0, lists, mapped: Mapped::default() };
         for (in_batch, body) in self.bodies(payload).map_err(Unreadable)? {
             let mut place = ItemPlace { in_batch, items: Vec::new() };
             match body {
@@ -83,7 +87,7 @@ impl Source {
     /// An item that stands behind others, and so not where its payload begins, as JSON.
     pub fn later_item(&self, payload: &Payload, place: &ItemPlace) -> Option<String> {
         place.in_batch.iter().chain(&place.items).find(|number| **number > 0)?;
-        let body = self.bodies(payload).ok()?.into_iter().nth(place.in_batch.unwrap_or(0))?.1.ok()?.value;
+        let body = self.bodies(payload).ok()?.nth(place.in_batch.unwrap_or(0))?.1.ok()?.value;
         let ((headers, key), mut around) = (headers_and_key(payload), vec![body.clone()]);
         for (each, number) in self.each.iter().zip(&place.items) {
             let values: Vec<&Value> = [&body, &headers, &key].into_iter().chain(&around).collect();
@@ -95,15 +99,18 @@ impl Source {
     }
 
     /// The body, or those of a batch with their places.
-    fn bodies(&self, payload: &Payload) -> Result<Vec<Placed>, String> {
-        if self.format == BodyFormat::Json {
+    fn bodies(&self, payload: &Payload) -> Result<impl Iterator<Item = Placed>, String> {
+        let (one, batch) = if self.format == BodyFormat::Json {
             let value = body::read(&payload.body, &body::media_type(payload.headers.get("content-type")))?;
-            return Ok(vec![(None, Ok(Body { name: payload.name.clone(), value }))]);
-        }
-        Ok(match cloud_event::read(payload)? {
-            CloudEvents::One(event) => vec![(None, Ok(event))],
-            CloudEvents::Batch(events) => (0..).map(Some).zip(events).collect(),
-        })
+            (Some(Body { name: payload.name.clone(), value }), Vec::new())
+        } else {
+            match cloud_event::read(payload)? {
+                CloudEvents::One(body) => (Some(body), Vec::new()),
+                CloudEvents::Batch(events) => (None, events),
+            }
+        };
+        let batch = (0..).map(Some).zip(batch.into_iter().map(cloud_event::structured));
+        Ok(one.into_iter().map(|body| (None, Ok(body))).chain(batch))
     }
 }
 
@@ -151,6 +158,7 @@ struct Walk<'a> {
     format: Format,
     budget: Budget,
     items: usize,
+    gaps: usize,
     /// For each message id without a position, the inner list in which it first appeared.
     lists: BTreeMap<MessageId, Vec<usize>>,
     mapped: Mapped,
@@ -205,10 +213,16 @@ impl Walk<'_> {
                 Ok(mut draft) => {
                     draft.has_id |= source.format == BodyFormat::CloudEvents;
                     self.keep_lists_apart(&mut draft);
+                    self.gaps += draft.gaps.len();
+                    if self.gaps > GAPS_MAX {
+                        draft.gaps = draft.gaps.iter().find(|gap| gap.is_unfit).cloned().into_iter().collect();
+                        draft.gaps.shrink_to_fit();
+                    }
                     self.mapped.weight += draft.event.weight();
                     self.mapped.drafts.push(draft);
                 }
                 Err(reason) => {
+                    let reason = shortened(reason);
                     self.mapped.left.push(Left { kind: LeftoverKind::SetAside, place: place.clone(), reason });
                 }
             }
@@ -236,7 +250,8 @@ impl Walk<'_> {
 
     fn leave(&mut self, kind: LeftoverKind, place: &ItemPlace, reason: &str) -> Result<(), Unreadable> {
         self.items += 1;
-        self.mapped.left.push(Left { kind, place: place.clone(), reason: format!("{}{reason}", place.prefix()) });
+        let reason = shortened(format!("{}{reason}", place.prefix()));
+        self.mapped.left.push(Left { kind, place: place.clone(), reason });
         self.check_bounds()
     }
 

@@ -26,8 +26,16 @@ pub(crate) enum Shape {
 impl Shape {
     /// The fields, as an event has them.
     pub(crate) fn object<'a>(&'a self, field: &str, drafting: &mut Drafting<'a>) -> Result<Fields, Fault> {
-        match self.value(field, drafting) {
-            Some(Value::Map(mut fields)) => {
+        let value = match self {
+            // Only an object is copied.
+            Self::Computed(formula) => match drafting.value(field, formula) {
+                Some(value) if matches!(*value, Value::Map(_)) => drafting.copy(value).map(Cow::Owned),
+                other => other,
+            },
+            _ => self.value(field, drafting).map(Cow::Owned),
+        };
+        match value {
+            Some(Cow::Owned(Value::Map(mut fields))) => {
                 for (name, value) in fields.iter_mut() {
                     settle(value, Event::NESTING_MAX).map_err(|reason| (format!("{field}.{name}"), reason))?;
                 }
@@ -46,7 +54,7 @@ impl Shape {
             Self::Literal(value) => Some(value.clone()),
             Self::Computed(formula) => {
                 let value = drafting.value(field, formula)?;
-                drafting.budget.charge(value.weight() as u64 / 64).then(|| Cow::into_owned(value))
+                drafting.copy(value)
             }
             Self::Object(shapes) => {
                 let mut value = |(name, shape): &'a (String, Self)| {
@@ -60,7 +68,7 @@ impl Shape {
                 let (name, data) = ["data", "data_base64"]
                     .into_iter()
                     .find_map(|name| Some((name, drafting.values.first()?.at([name])?)))?;
-                let data = drafting.budget.charge(data.weight() as u64 / 64).then(|| data.clone())?;
+                let data = drafting.charge(data.weight()).then(|| drafting.copy(Cow::Borrowed(data)))??;
                 Some(if matches!(data, Value::Map(_)) {
                     data
                 } else {

@@ -5,10 +5,10 @@
 
 use baton_model::text_id::Owner;
 use bytes::Bytes;
-use prost::Message;
-use prost_reflect::{DynamicMessage, Value};
+use prost_reflect::Kind;
 
 use crate::json::CONTRACT;
+use crate::protobuf;
 
 /// As an extension of a request, it is stamped into its message.
 #[derive(Debug, Clone)]
@@ -19,11 +19,12 @@ impl Credential {
     pub(crate) fn stamp(&self, message_name: &str, encoded: Bytes) -> Bytes {
         let stamped = || {
             let descriptor = CONTRACT.get_message_by_name(message_name)?;
-            let field = descriptor.get_field_by_name("by")?;
-            let mut message = DynamicMessage::decode(descriptor, encoded.clone()).ok()?;
-            let by = self.beside(message.get_field(&field).as_str()?);
-            message.set_field(&field, Value::String(by));
-            Some(message.encode_to_vec().into())
+            let field = descriptor.get_field_by_name("by").filter(|field| field.kind() == Kind::String)?;
+            let by = self.beside(str::from_utf8(protobuf::last(&encoded, field.number()).ok()?).ok()?);
+            // The last record of a field replaces earlier ones.
+            let mut message = encoded.to_vec();
+            protobuf::append_bytes(field.number(), by.as_bytes(), &mut message);
+            Some(message.into())
         };
         stamped().unwrap_or(encoded)
     }
@@ -38,7 +39,7 @@ impl Credential {
 
 #[cfg(test)]
 mod tests {
-    use prost::Name;
+    use prost::{Message, Name};
 
     use super::*;
     use crate::pb::v1::PauseCustomerRequest;

@@ -66,12 +66,27 @@ impl TryFrom<pb::Event> for CustomerEvent {
 }
 
 impl From<CustomerEvent> for pb::Event {
-    fn from(CustomerEvent { customer, event }: CustomerEvent) -> Self {
+    fn from(event: CustomerEvent) -> Self {
+        event.into_pb(object_to_pb)
+    }
+}
+
+impl CustomerEvent {
+    /// The message for another node. Its objects are JSON text, because a `Struct` takes up to 80 times the memory.
+    pub fn into_forwarded(self) -> pb::Event {
+        self.into_pb(|object| {
+            let text = || serde_json::to_string(object).expect("fields have strings as their names");
+            (None, if object.is_empty() { String::new() } else { text() })
+        })
+    }
+
+    fn into_pb(self, object: fn(&Fields) -> (Option<prost_types::Struct>, String)) -> pb::Event {
+        let Self { customer, event } = self;
         let timestamp = event.client_timestamp.or_else(|| event.timestamp.map(|instant| instant.to_string()));
-        let (properties, properties_json) = packed_to_pb(&event.properties);
-        let (context, context_json) = packed_to_pb(&event.context);
-        let (traits, traits_json) = object_to_pb(&event.traits);
-        Self {
+        let (properties, properties_json) = object(&event.properties.to_fields());
+        let (context, context_json) = object(&event.context.to_fields());
+        let (traits, traits_json) = object(&event.traits);
+        pb::Event {
             customer_id: customer.to_string(),
             message_id: event.message_id.to_string(),
             r#type: kind_to_pb(event.kind).into(),
@@ -198,6 +213,7 @@ fn packed(field: &str, object: Option<&prost_types::Struct>, text: &str) -> Resu
     };
     packed.map_err(|error| match error.fault {
         FieldsFault::NotJson { .. } => EventError::new(format!("{field}_json"), error.fault),
+        FieldsFault::TooLarge => EventError::new(field, error.fault),
         _ => EventError::new(format!("{field}.{}", error.path), error.fault),
     })
 }

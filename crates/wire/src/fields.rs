@@ -7,7 +7,7 @@
 use baton_model::value::{Fields, Packed, Packer, Value};
 use prost_types::value::Kind;
 
-use crate::limits::FIELDS_DEPTH_MAX;
+use crate::limits::{FIELDS_DEPTH_MAX, has_too_many_values, too_many_values};
 
 /// 2⁵³: below it every whole number is a double of its own.
 const EXACT_END: i64 = 1 << 53;
@@ -43,6 +43,9 @@ pub enum FieldsFault {
     /// Nested too deeply.
     #[error("objects and lists are nested deeper than {FIELDS_DEPTH_MAX}: make it flatter")]
     TooDeep,
+    /// More values than an event can have. They were counted, not parsed.
+    #[error("{}", too_many_values())]
+    TooLarge,
 }
 
 impl FieldsFault {
@@ -51,6 +54,9 @@ impl FieldsFault {
 
 /// The fields of a JSON object, packed.
 pub fn pack_json(text: &str) -> Result<Packed, FieldsError> {
+    if has_too_many_values(text) {
+        return Err(FieldsError { path: String::new(), fault: FieldsFault::TooLarge });
+    }
     let fault = |reason| FieldsError { path: String::new(), fault: FieldsFault::NotJson { reason } };
     let value = serde_json::from_str(text).map_err(|error| fault(error.to_string()))?;
     let Value::Map(fields) = value else {

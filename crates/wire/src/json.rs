@@ -5,12 +5,14 @@
 
 mod method;
 mod openapi;
+mod request;
 
 use std::sync::LazyLock;
 
 use prost::{Message, Name};
 use prost_reflect::{
-    DescriptorPool, DynamicMessage, Kind as FieldKind, ReflectMessage, SerializeOptions, Value as Field,
+    DescriptorPool, DynamicMessage, FieldDescriptor, Kind as FieldKind, MessageDescriptor, ReflectMessage,
+    SerializeOptions, Value as Field,
 };
 use prost_types::value::Kind;
 use serde_json::{Map, Number, Value};
@@ -28,6 +30,26 @@ pub(crate) static CONTRACT: LazyLock<DescriptorPool> = LazyLock::new(|| {
     }
     pool
 });
+
+/// What nodes say to each other is no part of the API.
+pub(crate) const PEER_PACKAGE: &str = "baton.peer.v1";
+
+/// Whether a message is an object with any fields.
+pub(crate) fn is_object(message: &MessageDescriptor) -> bool {
+    message.full_name() == "google.protobuf.Struct"
+}
+
+/// The type of a field, if that is a message of the contract. Those of protobuf itself have forms of their own.
+pub(crate) fn own_message(field: &FieldDescriptor) -> Option<MessageDescriptor> {
+    let kind = field.kind();
+    kind.as_message().filter(|message| !field.is_map() && !message.package_name().starts_with("google.")).cloned()
+}
+
+/// The field that takes the JSON text of an object in its place.
+pub(crate) fn text_field(object: &FieldDescriptor) -> Option<FieldDescriptor> {
+    object.kind().as_message().filter(|message| is_object(message))?;
+    object.parent_message().get_field_by_name(&format!("{}_json", object.name()))
+}
 
 /// The message as a JSON object.
 pub fn from_pb<M: Message + Name>(message: &M) -> Value {
@@ -133,14 +155,20 @@ pub fn from_value(value: &prost_types::Value) -> Value {
 
 /// JSON as a value of an object.
 pub fn to_value(value: &Value) -> prost_types::Value {
+    into_value(value.clone())
+}
+
+fn into_value(value: Value) -> prost_types::Value {
     let kind = match value {
         Value::Null => Kind::NullValue(0),
-        Value::Bool(value) => Kind::BoolValue(*value),
-        Value::Number(number) if is_exact(number) => Kind::NumberValue(number.as_f64().unwrap_or(f64::NAN)),
+        Value::Bool(value) => Kind::BoolValue(value),
+        Value::Number(number) if is_exact(&number) => Kind::NumberValue(number.as_f64().unwrap_or(f64::NAN)),
         Value::Number(number) => Kind::StringValue(number.to_string()),
-        Value::String(text) => Kind::StringValue(text.clone()),
-        Value::Array(items) => Kind::ListValue(prost_types::ListValue { values: items.iter().map(to_value).collect() }),
-        Value::Object(fields) => Kind::StructValue(to_struct(fields)),
+        Value::String(text) => Kind::StringValue(text),
+        Value::Array(items) => {
+            Kind::ListValue(prost_types::ListValue { values: items.into_iter().map(into_value).collect() })
+        }
+        Value::Object(fields) => Kind::StructValue(into_struct(fields)),
     };
     prost_types::Value { kind: Some(kind) }
 }
@@ -156,8 +184,17 @@ const EXACT_END: f64 = 9_007_199_254_740_992.0;
 /// A JSON object for a field of an event, and the text for the field beside it: empty unless a number needs it to be exact, or to be
 /// refused.
 pub fn to_exact(fields: &Map<String, Value>) -> (prost_types::Struct, String) {
-    let text = if fields.values().all(fits_struct) { None } else { serde_json::to_string(fields).ok() };
-    (to_struct(fields), text.unwrap_or_default())
+    into_exact(fields.clone())
+}
+
+/// [`to_exact`], freeing the JSON as it is converted.
+pub(crate) fn into_exact(fields: Map<String, Value>) -> (prost_types::Struct, String) {
+    let text = if fields.values().all(fits_struct) { None } else { serde_json::to_string(&fields).ok() };
+    (into_struct(fields), text.unwrap_or_default())
+}
+
+fn into_struct(fields: Map<String, Value>) -> prost_types::Struct {
+    prost_types::Struct { fields: fields.into_iter().map(|(name, value)| (name, into_value(value))).collect() }
 }
 
 fn fits_struct(value: &Value) -> bool {
@@ -171,7 +208,7 @@ fn fits_struct(value: &Value) -> bool {
 
 /// A JSON object as an object of the contract. Numbers of 2⁵³ and more become texts.
 pub fn to_struct(fields: &Map<String, Value>) -> prost_types::Struct {
-    prost_types::Struct { fields: fields.iter().map(|(name, value)| (name.clone(), to_value(value))).collect() }
+    into_struct(fields.clone())
 }
 
 #[cfg(test)]

@@ -19,6 +19,8 @@ pub mod limits;
 pub mod message;
 pub mod pb;
 pub mod profile;
+mod protobuf;
+pub mod request;
 pub mod segment;
 pub mod stored_event;
 pub mod summary;

@@ -1,5 +1,8 @@
 //! The bounds of the API. What exceeds one is refused with a message that names the bound.
 
+use baton_model::value::least_packed_bytes;
+use prost_reflect::FieldDescriptor;
+
 use crate::pb::v1::Event;
 
 /// The most events of one batch: as many as one proposal to a shard carries, and few enough that all can be answered
@@ -17,6 +20,9 @@ pub const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// How deep objects and lists may be nested in the fields of an event. A deeper event is rejected.
 pub const FIELDS_DEPTH_MAX: usize = baton_model::event::Event::NESTING_MAX;
 
+/// No object of a request is larger than an event may be.
+pub(crate) const OBJECT_BYTES_MAX: usize = baton_model::event::Event::WEIGHT_MAX;
+
 /// The most bytes of a request to a webhook, packed and unpacked: as many as Kafka and NATS take of a record by default.
 pub const PAYLOAD_BYTES_MAX: usize = 1 << 20;
 
@@ -32,6 +38,39 @@ pub const PAGE_SIZE_MAX: usize = 1_000;
 
 /// The most bytes of a text that a person writes about an action, such as why a customer is held. A longer one is refused.
 pub const NOTE_BYTES_MAX: usize = 1_024;
+
+/// The most entries of a list or map of a request that has no lower limit, such as the events of a simulation: as many as are kept of a
+/// customer. A request with more is refused before they are decoded.
+pub const LIST_ENTRIES_MAX: usize = 10_000;
+
+/// The most entries of a list or map in a request.
+pub(crate) fn entries_max(field: &FieldDescriptor) -> usize {
+    match field.full_name() {
+        "baton.v1.IngestRequest.events" | "baton.v1.IngestStreamRequest.events" => BATCH_EVENTS_MAX,
+        "baton.v1.FindCustomersRequest.addresses"
+        | "baton.v1.FindMessagesRequest.provider_ids"
+        | "baton.v1.ImportSuppressionsRequest.suppressions"
+        | "baton.v1.UploadItemsRequest.items"
+        | "baton.v1.UploadItemsRequest.removed" => PAGE_SIZE_MAX,
+        _ => LIST_ENTRIES_MAX,
+    }
+}
+
+/// Refuses a list or map with too many entries.
+pub(crate) fn check_entries(field: &FieldDescriptor, count: usize) -> Result<(), String> {
+    let (max, entries) = (entries_max(field), if field.name() == "events" { "events" } else { "entries" });
+    if count > max { Err(format!("has {count} {entries}: send at most {max} in one request")) } else { Ok(()) }
+}
+
+/// Whether a JSON object has more values than fit into an event, so that parsing it would be wasted.
+pub(crate) fn has_too_many_values(json: &str) -> bool {
+    json.len() > OBJECT_BYTES_MAX && least_packed_bytes(json) > OBJECT_BYTES_MAX
+}
+
+/// The error for such an object.
+pub(crate) fn too_many_values() -> String {
+    format!("has more values than fit in {OBJECT_BYTES_MAX} bytes: send fewer fields and shorter lists")
+}
 
 /// How many of a request's bytes an event takes as one of [`IngestRequest::events`](crate::pb::v1::IngestRequest::events).
 /// A request takes no others.

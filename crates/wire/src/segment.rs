@@ -11,7 +11,7 @@ mod time;
 use prost_types::Struct;
 use serde_json::{Map, Value};
 
-use crate::json::to_exact;
+use crate::json::into_exact;
 use crate::pb::v1::{Event, EventType};
 
 pub use calls::calls;
@@ -123,9 +123,9 @@ impl Said {
             self.traits_of_identify();
         }
         let (timestamp, sent_at) = self.times.said();
-        let (properties, properties_json) = object(with(self.properties, self.asides).as_ref());
-        let (context, context_json) = object(with(self.context, self.others).as_ref());
-        let (traits, traits_json) = object(self.traits.as_ref());
+        let (properties, properties_json) = object(with(self.properties, self.asides));
+        let (context, context_json) = object(with(self.context, self.others));
+        let (traits, traits_json) = object(self.traits);
         Ok(Event {
             customer_id,
             message_id: self.message_id.unwrap_or_default(),
@@ -157,8 +157,8 @@ fn with<N: Into<String>>(object: Option<Map<String, Value>>, more: Vec<(N, Value
     Some(object)
 }
 
-fn object(fields: Option<&Map<String, Value>>) -> (Option<Struct>, String) {
-    fields.map(to_exact).map_or_else(Default::default, |(fields, text)| (Some(fields), text))
+fn object(fields: Option<Map<String, Value>>) -> (Option<Struct>, String) {
+    fields.map(into_exact).map_or_else(Default::default, |(fields, text)| (Some(fields), text))
 }
 
 /// Whether an event of a type that has no names says the type once more, as some libraries do.

@@ -2,7 +2,7 @@
 //!
 //! tonic's client and server are generic over their messages, and so would be compiled again for each of some fifty methods, in each crate
 //! that calls or serves them. Here messages are encoded before, and decoded after, one codec of bytes, with which tonic is compiled once.
-//! `build.rs` sends the generated clients and servers this way; streams keep tonic's own codec.
+//! `build.rs` sends the generated clients and servers this way.
 
 use std::future::{Future, ready};
 
@@ -58,9 +58,9 @@ impl Method {
                 Some(credential) => credential.stamp(&Q::full_name(), message),
                 None => message,
             };
-            let message = match Q::decode(message) {
+            let message = match crate::request::decode(message) {
                 Ok(message) => message,
-                Err(error) => return Box::pin(ready(Err(undecodable(&error)))),
+                Err(status) => return Box::pin(ready(Err(status))),
             };
             let links = extensions.get::<SignedLinks>().cloned();
             let answer = service.call(Request::from_parts(metadata, extensions, message));

@@ -183,7 +183,10 @@ fn take_fields(input: &mut Input<'_>) -> Result<Fields, Malformed> {
     for _ in 0..count {
         fields.push((input.text()?.to_owned(), Value::take(input)?));
     }
-    Ok(Fields::from_iter(fields))
+    fields.shrink_to_fit();
+    // Collecting would copy them into a vector with spare capacity.
+    let is_sorted = fields.is_sorted_by(|(left, _), (right, _)| left < right);
+    Ok(if is_sorted { Fields::from_sorted_store_unchecked(fields) } else { Fields::from_iter(fields) })
 }
 
 impl Value {
@@ -232,6 +235,7 @@ impl Value {
                 for _ in 0..count {
                     items.push(Self::take(input)?);
                 }
+                items.shrink_to_fit();
                 Ok(Self::List(items))
             }),
             MAP => input.nested(take_fields).map(Self::Map),

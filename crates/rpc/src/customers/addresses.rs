@@ -69,9 +69,6 @@ impl CustomerService {
 
 fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<Address>, RequestError> {
     check_workspace(request.workspace)?;
-    if request.addresses.len() > PAGE_SIZE_MAX {
-        return Err(wrong("addresses", format!("has {}: ask for at most {PAGE_SIZE_MAX}", request.addresses.len())));
-    }
     let address = |(place, address): (usize, &pb::Address)| {
         let read = address.address.as_ref().and_then(|written| match written {
             Written::Email(text) => Address::new(AddressKind::Email, text),

@@ -159,7 +159,7 @@ impl Router {
 }
 
 fn to_pb(IngestEvent { customer, event }: IngestEvent) -> pb::Event {
-    CustomerEvent { customer, event }.into()
+    CustomerEvent { customer, event }.into_forwarded()
 }
 
 fn customers(events: &[IngestEvent]) -> Vec<CustomerId> {

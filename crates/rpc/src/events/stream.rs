@@ -22,10 +22,10 @@ use futures::{Stream, StreamExt};
 use tokio::sync::watch;
 use tonic::Status;
 
+use super::answer;
 use super::batch::{self, Parsed};
 use super::broken::{BROKEN_CUSTOMERS_MAX, Broken};
 use super::router::{Router, Taken};
-use super::{answer, check_batch};
 use crate::deadline::Deadline;
 use crate::observer::Observer;
 use crate::request::{RequestError, check_workspace, wrong};
@@ -176,7 +176,6 @@ impl Session {
     /// Takes the events of a request, if their numbers follow the last one and the client had the credits.
     fn receive(&mut self, request: pb::IngestStreamRequest) -> Result<(), RequestError> {
         check_workspace(request.workspace)?;
-        check_batch(request.events.len())?;
         let expected = self.received + 1;
         if request.first_sequence != expected {
             let message = format!("is {}: the next event of this stream has number {expected}", request.first_sequence);

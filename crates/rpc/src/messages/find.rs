@@ -1,7 +1,6 @@
 //! Messages by the ids that their provider gave them: each shard knows its own.
 
 use baton_ports::gateway::FoundSends;
-use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
 
@@ -22,11 +21,6 @@ impl MessageService {
         check_workspace(workspace)?;
         if provider.is_empty() || provider.contains(char::is_control) {
             return Err(wrong("provider", "is none: write its name in the configuration").into());
-        }
-        if provider_ids.len() > PAGE_SIZE_MAX {
-            return Err(
-                wrong("provider_ids", format!("has {}: ask for at most {PAGE_SIZE_MAX}", provider_ids.len())).into()
-            );
         }
         let here = async {
             let FoundSends { sends, shards } = deadline.bound(self.messages.find(provider, provider_ids)).await??;

@@ -1,14 +1,10 @@
 //! The unary methods of the API for callers who speak JSON: requests become protobuf, answers and errors JSON, all by the descriptors.
 
-use prost::Message;
-use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor};
-use serde_json::{Map, Value, json};
+use prost_reflect::{DynamicMessage, MethodDescriptor};
+use serde_json::{Value, json};
 use tonic::Status;
 
-use super::{CONTRACT, EXACT_TEXTS, fits_struct, from_dynamic, shown};
-
-/// What nodes say to each other is no part of the API.
-const PEER_PACKAGE: &str = "baton.peer.v1";
+use super::{CONTRACT, PEER_PACKAGE, from_dynamic, request, shown};
 
 /// A method of the API.
 #[derive(Debug, Clone)]
@@ -46,17 +42,11 @@ impl JsonMethod {
 
     /// The encoded request that a body says. An empty body says one in which nothing is set.
     pub fn request(&self, body: &[u8]) -> Result<Vec<u8>, JsonFault> {
-        let whole = |message| JsonFault { field: "body".to_owned(), message };
         let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body).trim_ascii_end();
         if body.is_empty() {
             return Ok(Vec::new());
         }
-        let mut request: Value = serde_json::from_slice(body).map_err(|error| whole(format!("is no JSON: {error}")))?;
-        keep_digits(&self.0.input(), &mut request);
-        match DynamicMessage::deserialize(self.0.input(), &request) {
-            Ok(message) => Ok(message.encode_to_vec()),
-            Err(error) => Err(locate(&self.0.input(), &request, "").unwrap_or_else(|| whole(error.to_string()))),
-        }
+        request::encode(&self.0.input(), body)
     }
 
     /// An encoded answer as JSON; `None` if it is none of this method.
@@ -73,78 +63,10 @@ pub fn from_status(status: &Status) -> Value {
     json!({"code": status.code() as i32, "message": status.message(), "details": details.unwrap_or_else(|| json!([]))})
 }
 
-/// Gives each object whose numbers do not fit a double its text, where the message has a field for that.
-fn keep_digits(descriptor: &MessageDescriptor, value: &mut Value) {
-    let Value::Object(fields) = value else { return };
-    for (name, text) in EXACT_TEXTS {
-        let Some(field) = descriptor.get_field_by_name(text) else { continue };
-        let is_given = fields.contains_key(text) || fields.contains_key(field.json_name());
-        if let Some(object) = fields.get(name).filter(|object| !is_given && !fits_struct(object)) {
-            fields.insert(text.to_owned(), object.to_string().into());
-        }
-    }
-    for (name, value) in fields {
-        let Some(inner) = field(descriptor, name).as_ref().and_then(own_message) else { continue };
-        match value {
-            Value::Array(items) => items.iter_mut().for_each(|item| keep_digits(&inner, item)),
-            value => keep_digits(&inner, value),
-        }
-    }
-}
-
-/// The first field that cannot be read. The errors of the mapping do not say where they are.
-fn locate(descriptor: &MessageDescriptor, value: &Value, path: &str) -> Option<JsonFault> {
-    value.as_object()?.iter().find_map(|(name, value)| {
-        let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-        let Some(field) = field(descriptor, name) else {
-            let known: Vec<_> = descriptor.fields().map(|field| field.name().to_owned()).collect();
-            let advice =
-                if known.is_empty() { "leave it out".to_owned() } else { format!("it has {}", known.join(", ")) };
-            return Some(JsonFault { field: path, message: format!("is no field of {}: {advice}", descriptor.name()) });
-        };
-        let alone = Value::Object(Map::from_iter([(name.clone(), value.clone())]));
-        let error = DynamicMessage::deserialize(descriptor.clone(), &alone).err()?;
-        let within = own_message(&field).and_then(|inner| match value {
-            Value::Array(items) => {
-                items.iter().enumerate().find_map(|(index, item)| locate(&inner, item, &format!("{path}[{index}]")))
-            }
-            value => locate(&inner, value, &path),
-        });
-        within.or_else(|| Some(JsonFault { field: path, message: format!("{error}{}", advice(&field)) }))
-    })
-}
-
-fn advice(field: &FieldDescriptor) -> String {
-    match field.kind() {
-        Kind::Enum(words) => {
-            let words: Vec<_> =
-                words.values().filter(|word| word.number() != 0).map(|word| word.name().to_owned()).collect();
-            format!(": write one of {}", words.join(", "))
-        }
-        Kind::String if !field.is_list() => ": write it in quotes".to_owned(),
-        Kind::Message(message) if message.full_name() == "google.protobuf.Timestamp" => {
-            ": write it as `2026-05-01T09:00:00Z`".to_owned()
-        }
-        _ => String::new(),
-    }
-}
-
-/// By its name in the protos, or in camel case.
-fn field(descriptor: &MessageDescriptor, name: &str) -> Option<FieldDescriptor> {
-    descriptor.get_field_by_name(name).or_else(|| descriptor.get_field_by_json_name(name))
-}
-
-/// The type of a field, if that is a message of the contract. Those of protobuf itself have forms of their own.
-fn own_message(field: &FieldDescriptor) -> Option<MessageDescriptor> {
-    field
-        .kind()
-        .as_message()
-        .filter(|message| !field.is_map() && !message.package_name().starts_with("google."))
-        .cloned()
-}
-
 #[cfg(test)]
 mod tests {
+    use prost::Message;
+
     use super::*;
     use crate::event::CustomerEvent;
     use crate::json::as_set;
@@ -177,6 +99,9 @@ mod tests {
             (r#"{"events": [{"type": "track"}]}"#, "events[0].type", "write one of EVENT_TYPE_TRACK, "),
             (r#"{"events": [{"customer_id": 7}]}"#, "events[0].customer_id", "write it in quotes"),
             (r#"{"events": {}}"#, "events", "expected a list"),
+            (r#"{"events": [[]]}"#, "events[0]", "expected a map"),
+            (r#"{"events": [{"properties": [1]}]}"#, "events[0].properties", "expected a"),
+            (&format!(r#"{{"events": [{}7]}}"#, "{},".repeat(1_001)), "events", "has 1002 events: send at most 1000"),
         ] {
             let fault = ingest(body).unwrap_err();
             assert!(fault.field == field && fault.message.contains(said), "{body}: {fault}");

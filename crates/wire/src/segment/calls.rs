@@ -19,8 +19,9 @@ pub fn calls(posted: Value) -> Result<Vec<Map<String, Value>>, String> {
                 return Ok(vec![envelope]);
             };
             let mut calls = calls(items)?;
+            envelope.retain(|name, _| INHERITED.contains(&name.as_str()));
             for call in &mut calls {
-                inherit(call, &envelope);
+                inherit(call, envelope.clone());
             }
             Ok(calls)
         }
@@ -31,16 +32,16 @@ pub fn calls(posted: Value) -> Result<Vec<Map<String, Value>>, String> {
 }
 
 /// Adds the `context` of the envelope, and when it was sent. Its other fields are about the request, such as its own `timestamp`.
-pub(super) fn inherit(call: &mut Map<String, Value>, envelope: &Map<String, Value>) {
+pub(super) fn inherit(call: &mut Map<String, Value>, mut envelope: Map<String, Value>) {
     for name in INHERITED {
-        match (call.get_mut(name), envelope.get(name)) {
+        match (call.get_mut(name), envelope.remove(name)) {
             (Some(Value::Object(own)), Some(Value::Object(shared))) => {
                 for (name, value) in shared {
-                    own.entry(name).or_insert_with(|| value.clone());
+                    own.entry(name).or_insert(value);
                 }
             }
             (Some(Value::Null) | None, Some(shared)) => {
-                call.insert(name.to_owned(), shared.clone());
+                call.insert(name.to_owned(), shared);
             }
             _ => {}
         }

@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use baton_model::value::least_packed_bytes;
 use prost::Message;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
@@ -11,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::calls::{INHERITED, inherit};
 use super::{clear, event, folded};
-use crate::limits::REQUEST_BYTES_MAX;
+use crate::limits::{OBJECT_BYTES_MAX, REQUEST_BYTES_MAX, too_many_values};
 use crate::pb::v1::{Event, EventType};
 
 /// Segment's bound of one call, 32 KB. A larger one is refused: alone, if it is in a batch.
@@ -40,8 +41,10 @@ pub enum Endpoint {
 pub struct Request<'b> {
     endpoint: Endpoint,
     write_key: Option<String>,
-    /// What each call of a batch inherits.
-    envelope: Map<String, Value>,
+    /// What each call of a batch inherits. It is parsed for each call, so that only one copy of it exists at a time.
+    envelope: Object<'b>,
+    /// The least that the envelope adds to an event.
+    envelope_weight: usize,
     calls: Vec<&'b RawValue>,
     bytes: usize,
 }
@@ -108,11 +111,11 @@ impl<'b> Request<'b> {
                 "with its `context` in each call the batch has {bytes} bytes: send at most {REQUEST_BYTES_MAX}"
             ));
         }
-        let inherited = fields.into_iter().map(|(name, value)| match serde_json::from_str(value.get()) {
-            Ok(value) => Ok((name, value)),
-            Err(error) => Err(format!("`{name}` cannot be read: {error}")),
-        });
-        Ok(Self { endpoint, write_key, envelope: inherited.collect::<Result<_, _>>()?, calls, bytes })
+        let envelope_weight = fields.values().map(|value| least_packed_bytes(value.get())).sum();
+        if envelope_weight <= OBJECT_BYTES_MAX {
+            inherited(&fields)?;
+        }
+        Ok(Self { endpoint, write_key, envelope: fields, envelope_weight, calls, bytes })
     }
 
     /// The field `writeKey`.
@@ -134,7 +137,9 @@ impl<'b> Request<'b> {
         self.calls.iter().map(move |text| {
             let mut call = self.call(text.get())?;
             if call.event.message_id.is_empty() {
-                let mut said = Event { sent_at: String::new(), ..call.event.clone() }.encode_to_vec();
+                let sent_at = std::mem::take(&mut call.event.sent_at);
+                let mut said = call.event.encode_to_vec();
+                call.event.sent_at = sent_at;
                 said.extend(nonce.iter().filter(|_| call.event.timestamp.is_empty()));
                 let hash = xxh3_128(&said);
                 let count = seen.entry(hash).or_default();
@@ -149,11 +154,16 @@ impl<'b> Request<'b> {
         if text.len() > CALL_BYTES_MAX {
             return Err(format!("a call has more than {CALL_BYTES_MAX} bytes: leave out what no rule reads"));
         }
+        if self.envelope_weight + text.len() > OBJECT_BYTES_MAX
+            && self.envelope_weight + least_packed_bytes(text) > OBJECT_BYTES_MAX
+        {
+            return Err(format!("with the batch's `context`, a call {}", too_many_values()));
+        }
         let read = serde_json::from_str(text).map_err(|error| {
             format!("a call has a value that JSON cannot hold, such as NaN or half of an emoji: {error}")
         });
         let Value::Object(mut call) = read? else { return Err("a call is no object".to_owned()) };
-        inherit(&mut call, &self.envelope);
+        inherit(&mut call, inherited(&self.envelope)?);
         if let Endpoint::One(kind) = self.endpoint {
             clear(&mut call, "type");
             call.insert("type".to_owned(), kind.as_str_name().into());
@@ -186,6 +196,14 @@ pub fn as_json(body: &str) -> Cow<'_, str> {
         rest = &rest[sign.len_utf8()..];
     }
     Cow::Owned(json)
+}
+
+fn inherited(envelope: &Object<'_>) -> Result<Map<String, Value>, String> {
+    let fields = envelope.iter().map(|(name, value)| match serde_json::from_str(value.get()) {
+        Ok(value) => Ok((name.clone(), value)),
+        Err(error) => Err(format!("`{name}` cannot be read: {error}")),
+    });
+    fields.collect()
 }
 
 fn object(value: &RawValue) -> Option<Object<'_>> {

@@ -1,0 +1,199 @@
+//! Reads values without spare capacity. A value needs at least 2 bytes of JSON and takes 32 bytes of memory, so a parsed text takes at
+//! most 16 times its size.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::de::{Deserialize, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+
+use super::{Fields, Value};
+
+/// Lists and objects with more entries are counted first and allocated once: a vector that grows briefly takes three times its size.
+const GROWN_ENTRIES_MAX: usize = 256;
+
+/// A shorter text is read without counting, because even three times its parsed size is small.
+const UNCOUNTED_BYTES_MAX: usize = 32 * 1024;
+
+/// `serde_json` refuses deeper nesting.
+const DEPTH_MAX: usize = 128;
+
+/// The JSON values that follow each other in a text.
+pub fn read_json(json: &[u8]) -> serde_json::Result<Vec<Value>> {
+    let mut text = serde_json::Deserializer::from_slice(json);
+    if json.len() <= UNCOUNTED_BYTES_MAX {
+        return text.into_iter().collect();
+    }
+    // The syntax is checked first, so that no memory is reserved for commas without values.
+    let count = text.into_iter::<IgnoredAny>().try_fold(0, |count, value| value.map(|_| count + 1))?;
+    let (mut values, mut reader) = (Vec::with_capacity(count), Reader { opened: 0, lengths: long_containers(json) });
+    text = serde_json::Deserializer::from_slice(json);
+    for _ in 0..count {
+        values.push(reader.deserialize(&mut text)?);
+    }
+    Ok(values)
+}
+
+/// A lower bound of the [packed](super::Packed) size of a JSON object without duplicate names. It allocates nothing.
+pub fn least_packed_bytes(json: &str) -> usize {
+    // A colon stands for the length of a name, an opening bracket for the length of a container, and a comma or a closing bracket for the
+    // tag of the value before it, unless the container may be empty.
+    let mut last = 0;
+    let counts = |&byte: &u8| !matches!((std::mem::replace(&mut last, byte), byte), (b'[', b']') | (b'{', b'}'));
+    punctuation(json.as_bytes()).filter(counts).count()
+}
+
+/// The brackets, commas and colons outside strings.
+fn punctuation(json: &[u8]) -> impl Iterator<Item = u8> {
+    let (mut is_quoted, mut is_escaped) = (false, false);
+    json.iter().copied().filter(move |&byte| {
+        is_quoted ^= byte == b'"' && !is_escaped;
+        is_escaped = byte == b'\\' && !is_escaped;
+        !is_quoted && matches!(byte, b'[' | b']' | b'{' | b'}' | b',' | b':')
+    })
+}
+
+/// The lengths of the long lists and objects of valid JSON, by the order in which all of them open.
+fn long_containers(json: &[u8]) -> BTreeMap<usize, usize> {
+    let (mut lengths, mut open, mut opened) = (BTreeMap::new(), Vec::new(), 0..);
+    for byte in punctuation(json) {
+        match (byte, open.len()) {
+            (_, DEPTH_MAX) => break,
+            (b'[' | b'{', _) => open.extend(opened.next().map(|number| (number, 1))),
+            (b']' | b'}', _) => lengths.extend(open.pop().filter(|(_, length)| *length > GROWN_ENTRIES_MAX)),
+            (b',', depth @ 1..) => open[depth - 1].1 += 1,
+            _ => {}
+        }
+    }
+    // Reading fails at the nesting that is too deep, after what has been counted.
+    lengths.extend(open);
+    lengths
+}
+
+impl<'de> Deserialize<'de> for Value {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Reader::default().deserialize(deserializer)
+    }
+}
+
+/// Takes whatever a self-describing format holds.
+#[derive(Default)]
+struct Reader {
+    /// How many lists and objects have opened.
+    opened: usize,
+    lengths: BTreeMap<usize, usize>,
+}
+
+impl Reader {
+    /// The vector for the next list or object, and whether it has its final capacity.
+    fn open<T>(&mut self) -> (Vec<T>, bool) {
+        let length = self.lengths.get(&self.opened).copied();
+        self.opened += 1;
+        (Vec::with_capacity(length.unwrap_or(0)), length.is_some())
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for &mut Reader {
+    type Value = Value;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for &mut Reader {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a JSON value")
+    }
+
+    fn visit_unit<E>(self) -> Result<Value, E> {
+        Ok(Value::Null)
+    }
+
+    fn visit_none<E>(self) -> Result<Value, E> {
+        Ok(Value::Null)
+    }
+
+    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        deserializer.deserialize_any(self)
+    }
+
+    fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
+        Ok(Value::Bool(value))
+    }
+
+    fn visit_i64<E>(self, number: i64) -> Result<Value, E> {
+        Ok(Value::Int(number))
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "a number above i64::MAX is only kept roughly, as in JavaScript")]
+    fn visit_u64<E>(self, number: u64) -> Result<Value, E> {
+        Ok(i64::try_from(number).map_or(Value::Double(number as f64), Value::Int))
+    }
+
+    fn visit_f64<E>(self, number: f64) -> Result<Value, E> {
+        Ok(Value::Double(number))
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Value, E> {
+        Ok(Value::String(text.to_owned()))
+    }
+
+    fn visit_string<E>(self, text: String) -> Result<Value, E> {
+        Ok(Value::String(text))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Value, A::Error> {
+        let (mut items, _) = self.open();
+        while let Some(item) = seq.next_element_seed(&mut *self)? {
+            items.push(item);
+        }
+        items.shrink_to_fit();
+        Ok(Value::List(items))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Value, A::Error> {
+        let (mut fields, is_counted) = self.open::<(String, Value)>();
+        while let Some(name) = map.next_key()? {
+            fields.push((name, map.next_value_seed(&mut *self)?));
+        }
+        // Sorted once and in place: inserting each field would take seconds for a large object. The last of equal names wins.
+        if !fields.is_sorted_by(|(left, _), (right, _)| left < right) {
+            fields.reverse();
+            fields.sort_by(|(left, _), (right, _)| left.cmp(right));
+            fields.dedup_by(|(left, _), (right, _)| left == right);
+        }
+        if !is_counted {
+            fields.shrink_to_fit();
+        }
+        Ok(Value::Map(Fields::from_sorted_store_unchecked(fields)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::value::Packed;
+
+    #[test]
+    fn a_long_text_is_read_like_a_short_one() {
+        let list = format!("[{}0]", r#""],\"\\",[1],"#.repeat(GROWN_ENTRIES_MAX));
+        let short = format!(r#"{{"b":1,"a":{list},"b":2}} 3 "c""#);
+        let values = read_json(short.as_bytes()).unwrap();
+        assert_eq!(Value::List(values.clone()).to_string(), format!(r#"[{{"a":{list},"b":2}},3,"c"]"#));
+        let long = short + &" ".repeat(UNCOUNTED_BYTES_MAX);
+        assert_eq!(read_json(long.as_bytes()).unwrap(), values);
+        assert_eq!(long_containers(long.as_bytes()), BTreeMap::from([(1, 2 * GROWN_ENTRIES_MAX + 1)]));
+        assert!(read_json((long + "[,]").as_bytes()).is_err());
+    }
+
+    #[test]
+    fn the_least_packed_size_is_never_too_high() {
+        for (json, least) in [(r#"{"":{"":{"":null}}}"#, 9), (r#"{"":[null,[],{}]}"#, 9), (r#"{"a,":"[{:"}"#, 3)] {
+            let Ok(Value::Map(fields)) = serde_json::from_str(json) else { panic!("{json}") };
+            assert_eq!(least_packed_bytes(json), least, "{json}");
+            assert!(least <= Packed::from(fields).weight(), "{json}");
+        }
+    }
+}
