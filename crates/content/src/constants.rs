@@ -28,31 +28,33 @@ const TAKE_NUMBERS: [&str; 13] = [
     "truncate",
 ];
 
-pub(crate) fn check(body: &Body, is_html: bool, faults: &mut Vec<Fault>) {
-    let mut budget = Budget::default();
+/// The work that each byte of a source pays for, so that publishing takes time in proportion to the documents.
+const WORK_PER_SOURCE_BYTE: usize = 256;
+
+/// What would take too long is left to rendering.
+pub(crate) fn check(body: &Body, source_bytes: usize, is_html: bool, faults: &mut Vec<Fault>) {
+    let budget = Budget::new(source_bytes * WORK_PER_SOURCE_BYTE);
     walk(body, &mut |seen| match seen {
-        Seen::Filtered(value) => faults.extend(check_filtered(value, is_html, &mut budget).err()),
+        Seen::Filtered(value) => {
+            faults.extend(check_filtered(value, is_html, &budget).err().filter(|_| !budget.is_exhausted()));
+        }
         Seen::Comparison(comparison) => faults.extend(check_comparison(comparison).err()),
         _ => {}
     });
 }
 
-/// What would take too long is left to those who render.
-fn check_filtered(value: &Filtered, is_html: bool, budget: &mut Budget) -> Result<(), Fault> {
+fn check_filtered(value: &Filtered, is_html: bool, budget: &Budget) -> Result<(), Fault> {
     let mut known = value.value.literal().cloned();
     for call in &value.calls {
-        if budget.work(known.as_ref().map_or(0, Value::weight)).is_err() {
-            return Ok(());
-        }
         let literals: Option<Vec<Value>> = call.arguments.iter().map(|argument| argument.literal().cloned()).collect();
         let Some(arguments) = literals.filter(|_| !["default", "where_exp"].contains(&call.filter.name)) else {
             known = None;
             continue;
         };
         known = match known {
-            Some(value) => Some(run(call, value, arguments, is_html)?),
+            Some(value) => Some(run(call, value, arguments, is_html, budget)?),
             None if TAKE_NUMBERS.contains(&call.filter.name) => {
-                run(call, Value::Number(Number::Whole(0)), arguments, is_html)?;
+                run(call, Value::Number(Number::Whole(0)), arguments, is_html, budget)?;
                 None
             }
             None => None,
@@ -61,10 +63,10 @@ fn check_filtered(value: &Filtered, is_html: bool, budget: &mut Budget) -> Resul
     Ok(())
 }
 
-fn run(call: &Call, value: Value, arguments: Vec<Value>, is_html: bool) -> Result<Value, Fault> {
+fn run(call: &Call, value: Value, arguments: Vec<Value>, is_html: bool, budget: &Budget) -> Result<Value, Fault> {
     let some_time = Value::text("2000-01-01T00:00:00Z");
     let is_first_literal = matches!(arguments.first(), Some(Value::Text(_)));
-    let input = Input { value, arguments, is_first_literal, now: Some(&some_time) };
+    let input = Input { value, arguments, is_first_literal, now: Some(&some_time), budget };
     call.filter.run(input, is_html).map_err(|reason| Fault::new(call.at, reason))
 }
 

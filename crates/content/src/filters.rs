@@ -8,6 +8,7 @@
 use baton_journey::nearest::nearest;
 
 use crate::html::{cleaned, markup, plain, swapped};
+use crate::render::budget::{Budget, VALUE_BYTES};
 use crate::value::Value;
 
 mod choice;
@@ -43,11 +44,17 @@ pub(crate) struct Input<'a> {
     pub(crate) is_first_literal: bool,
     /// When the message goes out.
     pub(crate) now: Option<&'a Value>,
+    /// One pass over the value and the arguments is paid for. A filter charges whatever else it does.
+    pub(crate) budget: &'a Budget,
 }
 
 impl Input<'_> {
     fn argument(&self, index: usize) -> &Value {
         self.arguments.get(index).unwrap_or(&Value::Nil)
+    }
+
+    fn arguments_weight(&self) -> usize {
+        self.arguments.iter().map(Value::weight).sum()
     }
 }
 
@@ -100,8 +107,16 @@ impl Filter {
     }
 
     pub(crate) fn run(&self, input: Input<'_>, is_html: bool) -> Made {
+        let budget = input.budget;
+        budget.each(1, input.value.weight() + input.arguments_weight())?;
         let value = if is_html { self.run_in_html(input)? } else { (self.run)(&input)? };
-        if value.weight() > VALUE_BYTES_MAX { Err(too_long()) } else { Ok(value) }
+        let weight = value.weight();
+        if weight > VALUE_BYTES_MAX {
+            return Err(too_long());
+        }
+        // A template can keep the result. It is at most a few times the size of what has been paid for.
+        let items = if let Value::List(items) = &value { items.len() } else { 0 };
+        budget.work(weight + items * VALUE_BYTES).map(|()| value)
     }
 
     fn run_in_html(&self, mut input: Input<'_>) -> Made {

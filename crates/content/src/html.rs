@@ -85,7 +85,7 @@ pub(crate) fn written(text: &str) -> String {
 
 /// Whether `&` and this are a character reference, such as `&nbsp;` or `&#8364;`.
 fn begins_reference(after: &str) -> bool {
-    let name = after.split_once(';').map_or("", |(name, _)| name);
+    let name = after[..after.floor_char_boundary(REFERENCE_BYTES_MAX)].split_once(';').map_or("", |(name, _)| name);
     let (digits, length) = (name.strip_prefix('#').unwrap_or(name), 1..REFERENCE_BYTES_MAX);
     length.contains(&name.len()) && !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }

@@ -161,6 +161,17 @@ impl Number {
         }
     }
 
+    /// Its share of [`Value::weight`]. Numbers print without an exponent, so `1e308` has 309 digits.
+    pub(crate) fn weight(self) -> usize {
+        match self {
+            Self::Real { value, .. } if value != 0.0 => {
+                let binary_exponent = (value.abs().to_bits() >> 52).abs_diff(1023);
+                8 + usize::try_from(binary_exponent / 3).unwrap_or(0)
+            }
+            _ => 1,
+        }
+    }
+
     fn is_pointed(self) -> bool {
         matches!(self, Self::Real { is_pointed: true, .. })
     }

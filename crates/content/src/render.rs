@@ -10,9 +10,9 @@ use crate::filters::{VALUE_BYTES_MAX, too_long};
 use crate::html;
 use crate::order::is_equal;
 use crate::output::{Full, Output};
-use crate::render::budget::Budget;
+use crate::render::budget::{Budget, VALUE_BYTES};
 use crate::render::scope::{Roots, Scope};
-use crate::syntax::expression::{Expression, Filtered};
+use crate::syntax::expression::Expression;
 use crate::syntax::node::{Arm, Body, Branch, Cycle, IsEach, Node, Render};
 use crate::value::Value;
 
@@ -23,6 +23,9 @@ pub(crate) mod scope;
 
 /// How deep templates may render one another.
 pub(crate) const RENDERS_MAX: usize = 8;
+
+/// The most missing values that a preview lists for one part. Further ones are only shown in the text.
+const HOLES_MAX: usize = 100;
 
 /// Why a part does not render.
 #[derive(Debug, PartialEq, Eq)]
@@ -99,24 +102,28 @@ impl<'r, 'a> Renderer<'r, 'a> {
     /// In a preview, what is missing is noted, and shown in its place as the template names it.
     fn hole(&mut self, name: String, out: &mut Output) -> Result<Flow, Failure> {
         let Some(holes) = &mut self.holes else { return Err(Failure::Missing(name)) };
-        out.push(&format!("{{{{ {name} }}}}"))?;
-        if !holes.contains(&name) {
+        let shown = format!("{{{{ {name} }}}}");
+        if holes.len() < HOLES_MAX && !holes.contains(&name) {
             holes.push(name);
         }
+        self.write(&shown, out)?;
         Ok(Flow::On)
     }
 
     fn node(&mut self, node: &Node, out: &mut Output) -> Result<Flow, Failure> {
         match node {
-            Node::Text { text, .. } => out.push(text)?,
-            Node::Output(value) => self.print(value, out)?,
+            Node::Text { text, .. } => self.write(text, out)?,
+            Node::Output(value) => {
+                let value = self.filtered(value)?;
+                self.print(value, out)?;
+            }
             Node::Assign(name, value) => {
                 let value = self.filtered(value)?;
-                self.scope.assign(name, value);
+                self.assign(name, value)?;
             }
             Node::Capture(name, body) => {
                 let (text, flow) = self.captured(body)?;
-                self.scope.assign(name, Value::text(text));
+                self.assign(name, Value::text(text))?;
                 return Ok(flow);
             }
             Node::If(branches) => return self.branch(branches, out),
@@ -124,11 +131,15 @@ impl<'r, 'a> Renderer<'r, 'a> {
             Node::For(each) => return self.each(each, out),
             Node::Table(each) => self.table(each, out)?,
             Node::Cycle(cycle) => self.cycle(cycle, out)?,
-            Node::Count { name, is_up } => out.push(&self.scope.count(name, *is_up).to_string())?,
+            Node::Count { name, is_up } => {
+                self.budget.work(name.len())?;
+                let count = self.scope.count(name, *is_up);
+                self.write(&count.to_string(), out)?;
+            }
             Node::Changed(body) => {
                 let (text, flow) = self.captured(body)?;
                 if self.scope.changes(&text) {
-                    out.push(&text)?;
+                    self.write(&text, out)?;
                 }
                 return Ok(flow);
             }
@@ -139,10 +150,21 @@ impl<'r, 'a> Renderer<'r, 'a> {
         Ok(Flow::On)
     }
 
-    fn print(&mut self, value: &Filtered, out: &mut Output) -> Result<(), Failure> {
-        let value = there(self.filtered(value)?)?;
+    fn assign(&mut self, name: &Arc<str>, value: Value) -> Result<(), Failure> {
+        self.budget.each(1, name.len())?;
+        self.scope.assign(name, value);
+        Ok(())
+    }
+
+    fn print(&self, value: Value, out: &mut Output) -> Result<(), Failure> {
         self.budget.work(value.weight())?;
-        Ok(out.push(&value.to_text())?)
+        self.write(&there(value)?.to_text(), out)
+    }
+
+    /// All output goes through here, because a `capture` holds its text while those inside it run.
+    fn write(&self, text: &str, out: &mut Output) -> Result<(), Failure> {
+        self.budget.each(1, text.len())?;
+        Ok(out.push(text)?)
     }
 
     /// What a body makes, within the bound of a value.
@@ -152,9 +174,7 @@ impl<'r, 'a> Renderer<'r, 'a> {
             Failure::TooLong => Failure::Other(too_long()),
             failure => failure,
         })?;
-        let text = text.finish();
-        self.budget.work(text.len())?;
-        Ok((text, flow))
+        Ok((text.finish(), flow))
     }
 
     fn branch(&mut self, branches: &[Branch], out: &mut Output) -> Result<Flow, Failure> {
@@ -175,6 +195,7 @@ impl<'r, 'a> Renderer<'r, 'a> {
         let subject = self.expression(subject)?;
         let mut has_fitted = false;
         for arm in arms {
+            self.budget.work(0)?;
             let mut times = usize::from(arm.values.is_none() && !has_fitted);
             for value in arm.values.iter().flatten() {
                 let value = self.expression(value)?;
@@ -194,13 +215,13 @@ impl<'r, 'a> Renderer<'r, 'a> {
 
     fn cycle(&mut self, cycle: &Cycle, out: &mut Output) -> Result<(), Failure> {
         let group = match &cycle.group {
-            Some(group) => format!("{}:", self.expression(group)?.to_text()),
+            Some(group) => format!("{}:", self.operand(group)?.to_text()),
             None => cycle.label.to_string(),
         };
         self.budget.work(group.len())?;
         let turn = self.scope.turn(group, cycle.values.len());
         let value = self.expression(&cycle.values[turn])?;
-        Ok(out.push(&there(value)?.to_text())?)
+        self.print(value, out)
     }
 
     /// Another template. It sees what every template sees, and what it is given.
@@ -215,18 +236,18 @@ impl<'r, 'a> Renderer<'r, 'a> {
         for (name, value) in arguments {
             given.push((name.clone(), self.expression(value)?));
         }
-        let items = match item {
-            Some((name, value, IsEach(is_each))) => {
-                let value = self.expression(value)?;
-                if *is_each { self.turns(name, &there(value)?)? } else { vec![vec![(name.clone(), value)]] }
-            }
-            None => vec![Vec::new()],
-        };
+        let mut each = None;
+        if let Some((name, value, IsEach(is_each))) = item {
+            let value = self.expression(value)?;
+            if *is_each { each = Some((name, self.items(&there(value)?)?)) } else { given.push((name.clone(), value)) }
+        }
+        let name_bytes = given.iter().map(|(name, _)| VALUE_BYTES + name.len()).sum::<usize>();
         self.renders += 1;
-        for names in items {
+        for index in 0..each.as_ref().map_or(1, |(_, items)| items.len()) {
             self.budget.step()?;
-            let scope = Scope::with(given.iter().cloned().chain(names));
-            let outer = std::mem::replace(&mut self.scope, scope);
+            self.budget.work(name_bytes)?;
+            let names = each.iter().flat_map(|(name, items)| items.turn(name, index));
+            let outer = std::mem::replace(&mut self.scope, Scope::with(given.iter().cloned().chain(names)));
             self.body(body, out)?;
             self.scope = outer;
         }
@@ -236,7 +257,7 @@ impl<'r, 'a> Renderer<'r, 'a> {
 
     /// Markup that a tag makes.
     fn markup(&self, markup: &str, out: &mut Output) -> Result<(), Failure> {
-        Ok(if self.is_html { out.push(&html::markup(markup)) } else { out.push(markup) }?)
+        if self.is_html { self.write(&html::markup(markup), out) } else { self.write(markup, out) }
     }
 }
 
@@ -248,5 +269,3 @@ fn there(value: Value) -> Result<Value, Failure> {
     }
 }
 
-/// Names and what they stand for.
-type Names = Vec<(Arc<str>, Value)>;

@@ -33,6 +33,7 @@ pub(crate) struct Compiled {
     pub(crate) body: Body,
     /// What is no Liquid, and renders all the same.
     tolerated: Option<Fault>,
+    source_bytes: usize,
 }
 
 impl Compiled {
@@ -44,7 +45,7 @@ impl Compiled {
         // A fault of the parser costs one template, not the call that publishes it.
         let read = || Parser::read(source, part.is_markup());
         let (body, tolerated) = catch_unwind(read).unwrap_or_else(|_| Err(Fault::new(0, "cannot be read")))?;
-        Ok(Self { part, body, tolerated })
+        Ok(Self { part, body, tolerated, source_bytes: source.len() })
     }
 
     /// What would render for nobody, in the order of the source.
@@ -54,7 +55,7 @@ impl Compiled {
         if matches!(self.part, Part::From | Part::ReplyTo | Part::Subject) {
             links::refuse(&self.body, &mut faults);
         }
-        constants::check(&self.body, self.part.is_markup(), &mut faults);
+        constants::check(&self.body, self.source_bytes, self.part.is_markup(), &mut faults);
         if self.part.is_mailbox() {
             faults.extend(check_mailbox(&self.body).err());
         }

@@ -54,7 +54,9 @@ impl Value {
         Self::Text(text.into())
     }
 
-    pub(crate) fn list(items: Vec<Self>) -> Self {
+    pub(crate) fn list(mut items: Vec<Self>) -> Self {
+        // A filter that keeps few of many items must not keep the memory of all.
+        items.shrink_to_fit();
         Self::List(Arc::new(items))
     }
 
@@ -100,9 +102,7 @@ impl Value {
             (Self::List(items), "first") => items.first().cloned(),
             (Self::List(items), "last") => items.last().cloned(),
             (Self::Text(text), "size") => Some(Self::count(text.chars().count())),
-            (Self::Range(first, last), "size") => {
-                Some(Self::Number(Number::Whole(last.saturating_sub(*first).saturating_add(1).max(0))))
-            }
+            (Self::Range(first, last), "size") => Some(Self::count(range_length(*first, *last))),
             (Self::Range(first, _), "first") => Some(Self::Number(Number::Whole(*first))),
             (Self::Range(_, last), "last") => Some(Self::Number(Number::Whole(*last))),
             _ => None,
@@ -152,15 +152,21 @@ impl Value {
         }
     }
 
-    /// Its bytes, each item counted as at least one.
+    /// Its bytes, each item counted as at least one. The numbers of a range are charged where they are generated.
     pub(crate) fn weight(&self) -> usize {
         match self {
-            Self::Text(text) => text.len(),
+            Self::Text(text) | Self::Missing(text) => text.len(),
+            Self::Number(number) => number.weight(),
             Self::List(items) => items.iter().map(|item| 1 + item.weight()).sum(),
             Self::Map(fields) => fields.iter().map(|(name, item)| 1 + name.len() + item.weight()).sum(),
             _ => 1,
         }
     }
+}
+
+/// How many numbers a range has.
+pub(crate) fn range_length(first: i64, last: i64) -> usize {
+    usize::try_from(last.saturating_sub(first).saturating_add(1).max(0)).unwrap_or(usize::MAX)
 }
 
 /// A field as a loop over an object sees it: its name, then its value.

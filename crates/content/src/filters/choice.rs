@@ -4,6 +4,7 @@ use super::{Input, Made, list};
 use crate::html::plain;
 use crate::number::{Number, Operation};
 use crate::order::is_equal;
+use crate::render::budget::VALUE_BYTES;
 use crate::value::Value;
 
 pub(super) fn filter_where(input: &Input<'_>) -> Made {
@@ -38,7 +39,7 @@ pub(super) fn has(input: &Input<'_>) -> Made {
 fn judged(input: &Input<'_>) -> Result<Option<Vec<(Value, bool)>>, String> {
     let wanted = input.argument(1);
     let mut judged = Vec::new();
-    for item in list::items(&input.value)? {
+    for item in list::keyed_items(input, 0)? {
         let Some(field) = field(&item, input.argument(0))? else { return Ok(None) };
         let fits = if wanted.is_nil() { field.is_truthy() } else { is_equal(&field, wanted) };
         judged.push((item, fits));
@@ -49,14 +50,14 @@ fn judged(input: &Input<'_>) -> Result<Option<Vec<(Value, bool)>>, String> {
 /// The field of each item.
 pub(super) fn map(input: &Input<'_>) -> Made {
     let fields =
-        list::items(&input.value)?.into_iter().map(|item| Ok(field(&item, input.argument(0))?.unwrap_or_default()));
+        list::keyed_items(input, 0)?.into_iter().map(|item| Ok(field(&item, input.argument(0))?.unwrap_or_default()));
     fields.collect::<Result<_, String>>().map(Value::list)
 }
 
 /// Of the items, or of one field of theirs.
 pub(super) fn sum(input: &Input<'_>) -> Made {
     let mut sum = Number::Whole(0);
-    for item in list::items(&input.value)? {
+    for item in list::keyed_items(input, VALUE_BYTES)? {
         let item = if input.arguments.is_empty() { item } else { field(&item, input.argument(0))?.unwrap_or_default() };
         sum = sum.compute(Operation::Plus, Number::of(&item)?)?;
     }

@@ -16,8 +16,12 @@ use crate::value::Value;
 /// Dates as people write them, besides those of ISO 8601. Those that could be read in two ways, such as `3/4/2026`, are not there.
 const DATES: [&str; 5] = ["%B %d, %Y", "%b %d, %Y", "%d %B %Y", "%d %b %Y", "%Y/%m/%d"];
 
+/// The most that one `%` directive prints, with padding. Parsing the input is charged as one more.
+const DIRECTIVE_BYTES: usize = 256;
+
 pub(super) fn date(input: &Input<'_>) -> Made {
     let format = input.argument(0).to_text();
+    input.budget.each(1 + format.matches('%').count(), DIRECTIVE_BYTES)?;
     let zone = match input.argument(1) {
         Value::Nil => TimeZone::UTC,
         name => time::zone(&name.to_text()).ok_or_else(|| format!("there is no zone `{}`", name.to_text()))?,

@@ -7,28 +7,49 @@ use super::{Input, Made, VALUE_BYTES_MAX, too_long};
 use crate::html::plain;
 use crate::number::Number;
 use crate::order::order;
-use crate::value::{Value, pair};
+use crate::render::budget::{Budget, VALUE_BYTES};
+use crate::value::{Value, pair, range_length};
 
-/// The items of a value, those of lists inside it among them.
-pub(super) fn items(value: &Value) -> Result<Vec<Value>, String> {
+/// What copying an item of an existing list costs.
+const ITEM_BYTES: usize = 8;
+
+/// What sorting an item, or looking it up among the others, costs besides its bytes.
+const ORDERING_BYTES: usize = 64;
+
+/// The items of a value, including those of lists inside it.
+pub(super) fn items(value: &Value, budget: &Budget) -> Result<Vec<Value>, String> {
     let mut items = Vec::new();
+    flatten(value, budget, &mut items)?;
+    Ok(items)
+}
+
+/// The items of a filter that reads its arguments again for each of them, and does `item_bytes` of other work.
+pub(super) fn keyed_items(input: &Input<'_>, item_bytes: usize) -> Result<Vec<Value>, String> {
+    let items = items(&input.value, input.budget)?;
+    input.budget.each(items.len(), item_bytes + input.arguments_weight() / 4)?;
+    Ok(items)
+}
+
+fn flatten(value: &Value, budget: &Budget, items: &mut Vec<Value>) -> Result<(), String> {
     match value {
         Value::List(list) => {
+            budget.each(list.len(), ITEM_BYTES)?;
             for item in list.iter() {
-                if let Value::List(_) = item { items.extend(self::items(item)?) } else { items.push(item.clone()) }
+                if let Value::List(_) = item { flatten(item, budget, items)? } else { items.push(item.clone()) }
             }
         }
         Value::Range(first, last) => {
-            let length = last.saturating_sub(*first).saturating_add(1).max(0);
-            if usize::try_from(length).is_ok_and(|length| length > VALUE_BYTES_MAX) {
+            let length = range_length(*first, *last);
+            if length > VALUE_BYTES_MAX {
                 return Err(too_long());
             }
+            budget.each(length, VALUE_BYTES)?;
             items.extend((*first..=*last).map(|number| Value::Number(Number::Whole(number))));
         }
         Value::Nil | Value::Missing(_) | Value::Empty | Value::Blank => {}
         other => items.push(other.clone()),
     }
-    Ok(items)
+    Ok(())
 }
 
 pub(super) fn as_is(input: &Input<'_>) -> Made {
@@ -37,7 +58,7 @@ pub(super) fn as_is(input: &Input<'_>) -> Made {
 
 pub(super) fn join(input: &Input<'_>) -> Made {
     let between = input.arguments.first().map_or(" ".into(), Value::to_text);
-    let items = items(&input.value)?;
+    let items = items(&input.value, input.budget)?;
     if items.len().saturating_mul(between.len()) > VALUE_BYTES_MAX {
         return Err(too_long());
     }
@@ -70,7 +91,7 @@ pub(super) fn size(input: &Input<'_>) -> Made {
 }
 
 pub(super) fn reverse(input: &Input<'_>) -> Made {
-    items(&input.value).map(|items| Value::list(items.into_iter().rev().collect()))
+    items(&input.value, input.budget).map(|items| Value::list(items.into_iter().rev().collect()))
 }
 
 pub(super) fn concat(input: &Input<'_>) -> Made {
@@ -78,21 +99,21 @@ pub(super) fn concat(input: &Input<'_>) -> Made {
     if !matches!(other, Value::List(_) | Value::Range(..)) {
         return Err(format!("`concat` takes a list, not `{}`", other.to_text()));
     }
-    let mut items = items(&input.value)?;
-    items.extend(self::items(other)?);
+    let mut items = items(&input.value, input.budget)?;
+    flatten(other, input.budget, &mut items)?;
     Ok(Value::list(items))
 }
 
 /// Without those that are nil, or whose field is.
 pub(super) fn compact(input: &Input<'_>) -> Made {
-    let mut items = items(&input.value)?;
+    let mut items = keyed_items(input, 0)?;
     items.retain(|item| !key(item, input).is_nil());
     Ok(Value::list(items))
 }
 
 /// Without those that were there before, or whose field was.
 pub(super) fn uniq(input: &Input<'_>) -> Made {
-    let (mut items, mut seen) = (items(&input.value)?, BTreeSet::new());
+    let (mut items, mut seen) = (keyed_items(input, ORDERING_BYTES)?, BTreeSet::new());
     items.retain(|item| {
         let key = key(item, input);
         let written = match &key {
@@ -106,15 +127,21 @@ pub(super) fn uniq(input: &Input<'_>) -> Made {
 
 /// Numbers before texts, and both before nil.
 pub(super) fn sort(input: &Input<'_>) -> Made {
-    let items = items(&input.value)?;
-    let mut keyed: Vec<(Value, Value)> = items.into_iter().map(|item| (key(&item, input), item)).collect();
+    let items = keyed_items(input, ORDERING_BYTES)?;
+    // Markup is removed once, not for each comparison.
+    let plain_key = |item: &Value| match key(item, input) {
+        Value::Text(text) => Value::text(plain(&text)),
+        key => key,
+    };
+    let mut keyed: Vec<(Value, Value)> = items.into_iter().map(|item| (plain_key(&item), item)).collect();
     let has_order = |(key, _): &(Value, Value)| rank(key).is_some();
     if let Some((key, _)) = keyed.iter().find(|keyed| !has_order(keyed)).filter(|_| keyed.len() > 1) {
         let advice = "name a field that is a number or a text, such as `sort: \"price\"`";
         return Err(format!("`{}` cannot be sorted: {advice}", key.to_text()));
     }
-    keyed.sort_by(|(left, _), (right, _)| {
-        rank(left).cmp(&rank(right)).then_with(|| order(left, right).unwrap_or(Ordering::Equal))
+    keyed.sort_by(|(left, _), (right, _)| match (left, right) {
+        (Value::Text(left), Value::Text(right)) => left.cmp(right),
+        _ => rank(left).cmp(&rank(right)).then_with(|| order(left, right).unwrap_or(Ordering::Equal)),
     });
     Ok(Value::list(keyed.into_iter().map(|(_, item)| item).collect()))
 }
@@ -132,7 +159,7 @@ fn rank(value: &Value) -> Option<u8> {
 
 /// Upper and lower case are alike.
 pub(super) fn sort_natural(input: &Input<'_>) -> Made {
-    let mut items = items(&input.value)?;
+    let mut items = keyed_items(input, ORDERING_BYTES)?;
     items.sort_by_cached_key(|item| {
         let key = key(item, input);
         (key.is_nil(), plain(&key.to_text()).to_lowercase())

@@ -12,9 +12,11 @@ pub(super) fn escape(input: &Input<'_>) -> Made {
 /// Leaves character references such as `&amp;` as they are.
 pub(super) fn escape_once(input: &Input<'_>) -> Made {
     escaped(input, |after| {
-        let name = after.split_once(';').map_or("", |(name, _)| name);
-        let is_number = name.strip_prefix('#').is_some_and(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()));
-        name.len() > 1 && (is_number || name.bytes().all(|byte| byte.is_ascii_alphabetic()))
+        let rest = match after.strip_prefix('#') {
+            Some(digits) => digits.trim_start_matches(|char: char| char.is_ascii_digit()),
+            None => after.trim_start_matches(|char: char| char.is_ascii_alphabetic()),
+        };
+        after.len() - rest.len() > 1 && rest.starts_with(';')
     })
 }
 

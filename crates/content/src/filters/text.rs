@@ -4,6 +4,7 @@ use unicode_segmentation::UnicodeSegmentation;
 
 use super::{Input, Made, VALUE_BYTES_MAX, list, too_long};
 use crate::number::Number;
+use crate::render::budget::VALUE_BYTES;
 use crate::value::Value;
 
 pub(super) fn append(input: &Input<'_>) -> Made {
@@ -67,11 +68,13 @@ pub(super) fn replace_last(input: &Input<'_>) -> Made {
 /// At white space for `" "`, into letters for `""`. What is empty at the end is left out, as in Liquid.
 pub(super) fn split(input: &Input<'_>) -> Made {
     let (text, at) = (input.value.to_text(), input.argument(0).to_text());
-    let mut parts: Vec<Value> = match &*at {
-        " " => text.split_whitespace().map(Value::text).collect(),
-        "" => text.chars().map(|letter| Value::text(letter.to_string())).collect(),
-        at => text.split(at).map(Value::text).collect(),
+    let part = |text: &str| input.budget.work(VALUE_BYTES).map(|()| Value::text(text));
+    let parts: Result<Vec<Value>, String> = match &*at {
+        " " => text.split_whitespace().map(part).collect(),
+        "" => text.split_inclusive(|_| true).map(part).collect(),
+        at => text.split(at).map(part).collect(),
     };
+    let mut parts = parts?;
     while parts.last().is_some_and(Value::is_empty) {
         parts.pop();
     }
@@ -113,7 +116,7 @@ pub(super) fn slice(input: &Input<'_>) -> Made {
         (usize::try_from(start).unwrap_or(0), usize::try_from(length).unwrap_or(0))
     };
     if matches!(input.value, Value::List(_) | Value::Range(..)) {
-        let items = list::items(&input.value)?;
+        let items = list::items(&input.value, input.budget)?;
         let (start, length) = window(items.len());
         return Ok(Value::list(items.into_iter().skip(start).take(length).collect()));
     }

@@ -35,9 +35,12 @@ enum Origin<'a> {
 impl<'a> Outline<'a> {
     /// Outlines that have every branch among them. They end at one that is too much work, which is left to those who render.
     pub(super) fn all<'s: 'a>(body: &'a Body, shared: &'a Shared<'s>) -> impl Iterator<Item = Self> {
+        let mut budget = Budget::default();
         (0..ways(body).min(WAYS_MAX)).map_while(move |way| {
-            let mut outline = Self::default();
-            outline.body(body, way, shared).map(|()| outline)
+            let mut outline = Self { budget: std::mem::take(&mut budget), ..Self::default() };
+            outline.body(body, way, shared)?;
+            budget = std::mem::take(&mut outline.budget);
+            Some(outline)
         })
     }
 
@@ -59,7 +62,9 @@ impl<'a> Outline<'a> {
                 Node::Text { at, text } => self.text(*at, text)?,
                 Node::Render(render) => self.other(render, shared)?,
                 node => {
-                    if let Some((branch, way)) = taken(&branches(node), way) {
+                    let branches = branches(node);
+                    self.budget.each(branches.len(), size_of::<&Body>()).ok()?;
+                    if let Some((branch, way)) = taken(&branches, way) {
                         self.body(branch, way, shared)?;
                     }
                 }

@@ -1,6 +1,6 @@
-//! How much one part may do, so that no template holds up a node.
+//! How much one part may do, so that no template holds up a node. Work is charged before it is done, and memory before it is allocated.
 
-use crate::render::Failure;
+use std::cell::Cell;
 
 /// The most steps of one part: look-ups of variables and turns of loops. Far above what a message needs (a loop over 1,000
 /// rows with 20 fields is 21,000), and over in tens of milliseconds. When it is used up, rendering fails.
@@ -9,29 +9,92 @@ pub(crate) const STEPS_MAX: u32 = 100_000;
 /// The most bytes that tags, filters and comparisons of one part may read and write.
 const WORK_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// What each tag and each value costs besides its bytes, so that many small ones are bounded, too.
-const WORK_BYTES_MIN: usize = 32;
+/// What each tag and each new value costs besides its bytes, so that many small ones are bounded, too.
+pub(crate) const VALUE_BYTES: usize = 32;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Budget {
     steps: u32,
-    work_bytes: usize,
+    /// `None` once a charge has failed.
+    work_bytes_left: Cell<Option<usize>>,
+}
+
+impl Default for Budget {
+    fn default() -> Self {
+        Self::new(WORK_BYTES_MAX)
+    }
 }
 
 impl Budget {
-    pub(crate) fn step(&mut self) -> Result<(), Failure> {
+    pub(crate) fn new(work_bytes: usize) -> Self {
+        Self { steps: 0, work_bytes_left: Cell::new(Some(work_bytes)) }
+    }
+
+    pub(crate) fn step(&mut self) -> Result<(), String> {
         self.steps += 1;
         if self.steps > STEPS_MAX {
-            return Err(Failure::Other(format!("more than {STEPS_MAX} steps: loop over fewer items")));
+            return Err(format!("more than {STEPS_MAX} steps: loop over fewer items"));
         }
         Ok(())
     }
 
-    pub(crate) fn work(&mut self, bytes: usize) -> Result<(), Failure> {
-        self.work_bytes = self.work_bytes.saturating_add(bytes).saturating_add(WORK_BYTES_MIN);
-        if self.work_bytes > WORK_BYTES_MAX {
-            return Err(Failure::Other("it works on too much: use shorter texts and lists".to_owned()));
+    /// Charges one tag or value of that size.
+    pub(crate) fn work(&self, bytes: usize) -> Result<(), String> {
+        self.each(1, bytes.saturating_add(VALUE_BYTES))
+    }
+
+    /// Charges `count` times `bytes`.
+    pub(crate) fn each(&self, count: usize, bytes: usize) -> Result<(), String> {
+        let left = self.work_bytes_left.get().and_then(|left| left.checked_sub(count.checked_mul(bytes)?));
+        self.work_bytes_left.set(left);
+        left.map(drop).ok_or_else(|| "it works on too much: use shorter texts and lists".to_owned())
+    }
+
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.work_bytes_left.get().is_none()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::output::Output;
+    use crate::render::Renderer;
+    use crate::render::scope::Roots;
+    use crate::syntax::parser::Parser;
+
+    /// Whether a tag that runs so many times exhausts 1 MiB. `big` has 10,000 bytes and `list` 1,000 items.
+    fn exhausts(turns: usize, tag: &str) -> bool {
+        let values = format!("{{% assign big = '{}' %}}{{% assign list = (1..1000) | reverse %}}", "n".repeat(10_000));
+        let source = format!("{values}{{% for i in (1..{turns}) %}}{tag}{{% endfor %}}");
+        let ((body, _), roots) = (Parser::read(&source, false).unwrap(), Roots::default());
+        let mut renderer = Renderer { budget: Budget::new(1 << 20), ..Renderer::new(&roots, &|_| None, false, None) };
+        renderer.render(&body, &mut Output::new(1 << 20)).is_err() && renderer.budget.is_exhausted()
+    }
+
+    #[test]
+    fn every_tag_and_filter_pays_for_what_it_reads_and_makes() {
+        assert!(!exhausts(200, "{% assign x = 'a' | remove: 'b' %}"));
+        let name = "n".repeat(10_000);
+        for (turns, tag) in [
+            (1, "{% assign x = (1..40000) | sum %}"),
+            (1, "{% assign x = list | uniq: big %}"),
+            (1, "{% if list contains big %}{% endif %}"),
+            (3, "{% assign x = big | split: '' %}"),
+            (20, "{% assign x = list | sort %}"),
+            (30, "{% assign x = list | reverse %}"),
+            (200, "{% assign x = 'a' | remove: big %}"),
+            (200, "{% assign x = list[big] %}"),
+            (200, "{% assign x = (1..big) %}"),
+            (200, &format!("{{% assign {name} = 1 %}}")),
+            (200, &format!("{{% increment {name} %}}")),
+            (200, &format!("{{% assign x = list.{name} %}}")),
+            (200, &format!("{{% for {name} in nil %}}{{% endfor %}}")),
+            (200, &format!("{{% assign x = gone {}%}}", "| abs ".repeat(300))),
+            (200, &format!("{{% case 1 %}}{}{{% endcase %}}", "{% else %}".repeat(300))),
+            (200, &format!("{{% assign x = 0 | date: '{}' %}}", "%d".repeat(30))),
+        ] {
+            assert!(exhausts(turns, tag), "{tag:.80}");
         }
-        Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use crate::filters::{Filter, Input};
+use crate::filters::Input;
 use crate::number::Number;
 use crate::order::{contains, is_equal, order};
 use crate::render::{Failure, Renderer};
@@ -18,7 +18,7 @@ impl Renderer<'_, '_> {
             Expression::Literal(value) => Ok(value.clone()),
             Expression::Path(path) => self.path(path),
             Expression::Range(ends) => {
-                let (first, last) = (self.expression(&ends.0)?, self.expression(&ends.1)?);
+                let (first, last) = (self.operand(&ends.0)?, self.operand(&ends.1)?);
                 match (first, last) {
                     (missing @ Value::Missing(_), _) | (_, missing @ Value::Missing(_)) => Ok(missing),
                     (first, last) => Ok(Value::Range(end(&first), end(&last))),
@@ -27,15 +27,24 @@ impl Renderer<'_, '_> {
         }
     }
 
+    /// A value that is about to be read whole.
+    pub(super) fn operand(&mut self, expression: &Expression) -> Result<Value, Failure> {
+        let value = self.expression(expression)?;
+        self.budget.each(1, value.weight())?;
+        Ok(value)
+    }
+
     fn path(&mut self, path: &Path) -> Result<Value, Failure> {
         self.budget.step()?;
         let root = match &path.root {
             Step::Name(name) => name.clone(),
-            Step::Key(key) => match self.expression(key)? {
+            Step::Key(key) => match self.operand(key)? {
                 missing @ Value::Missing(_) => return Ok(missing),
                 key => key.to_text().into(),
             },
         };
+        let name_bytes = |step: &Step| if let Step::Name(name) = step { 1 + name.len() } else { 1 };
+        self.budget.each(1, root.len() + path.steps.iter().map(name_bytes).sum::<usize>())?;
         let mut steps = &path.steps[..];
         let mut value = match (self.scope.find(&root), self.roots.values.get(&*root)) {
             (Some(value), _) => value,
@@ -54,7 +63,7 @@ impl Renderer<'_, '_> {
             }
             let found = match step {
                 Step::Name(name) => value.field(name),
-                Step::Key(key) => match self.expression(key)? {
+                Step::Key(key) => match self.operand(key)? {
                     missing @ Value::Missing(_) => return Ok(missing),
                     key => value.at(&key),
                 },
@@ -72,7 +81,7 @@ impl Renderer<'_, '_> {
             name.push('.');
             match step {
                 Step::Name(field) => name.push_str(field),
-                Step::Key(key) => name.push_str(&self.expression(key)?.to_text()),
+                Step::Key(key) => name.push_str(&self.operand(key)?.to_text()),
             }
         }
         Ok(Value::Missing(name.into()))
@@ -82,6 +91,7 @@ impl Renderer<'_, '_> {
     pub(super) fn filtered(&mut self, filtered: &Filtered) -> Result<Value, Failure> {
         let mut value = self.expression(&filtered.value)?;
         for call in &filtered.calls {
+            self.budget.work(0)?;
             value = match (&call.condition, call.filter.name) {
                 (_, "default") => self.default(call, value)?,
                 _ if matches!(value, Value::Missing(_)) => value,
@@ -101,11 +111,8 @@ impl Renderer<'_, '_> {
             }
         }
         let is_first_literal = matches!(call.arguments.first(), Some(Expression::Literal(Value::Text(_))));
-        self.budget.work(value.weight())?;
-        let input = Input { value, arguments, is_first_literal, now: self.roots.now.as_ref() };
-        let made = Filter::run(call.filter, input, self.is_html)?;
-        self.budget.work(made.weight())?;
-        Ok(made)
+        let input = Input { value, arguments, is_first_literal, now: self.roots.now.as_ref(), budget: &self.budget };
+        Ok(call.filter.run(input, self.is_html)?)
     }
 
     /// What stands for a value that is missing, nil, false or empty.
@@ -128,15 +135,14 @@ impl Renderer<'_, '_> {
 
     /// `where_exp`: the items for which a condition holds.
     fn items_where(&mut self, name: &Arc<str>, condition: &Condition, list: &Value) -> Result<Value, Failure> {
-        let mut kept = Vec::new();
-        for names in self.turns(name, list)? {
+        let (items, mut kept) = (self.items(list)?, Vec::new());
+        for index in 0..items.len() {
             self.budget.step()?;
-            let item = names[0].1.clone();
-            let depth = self.scope.enter(names);
+            let depth = self.scope.enter(items.turn(name, index));
             let holds = self.holds(condition);
             self.scope.leave(depth);
             if holds? {
-                kept.push(item);
+                kept.push(items.get(index));
             }
         }
         Ok(Value::list(kept))
@@ -160,6 +166,9 @@ impl Renderer<'_, '_> {
         let Some((operator, right)) = &comparison.right else { return Ok(left.is_truthy()) };
         let right = self.expression(right)?;
         self.budget.work(left.weight() + right.weight())?;
+        if let (Operator::Contains, Value::List(items)) = (operator, &left) {
+            self.budget.each(items.len(), right.weight() / 4)?;
+        }
         Ok(compare(*operator, &left, &right))
     }
 }

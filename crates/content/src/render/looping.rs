@@ -4,27 +4,34 @@ use std::sync::Arc;
 
 use crate::number::Number;
 use crate::output::Output;
-use crate::render::{Failure, Flow, Names, Renderer, there};
+use crate::render::budget::VALUE_BYTES;
+use crate::render::{Failure, Flow, Renderer, there};
 use crate::syntax::expression::Expression;
 use crate::syntax::node::{Loop, Offset};
 use crate::turn::Turn;
-use crate::value::{Value, pair};
+use crate::value::{Value, pair, range_length};
 
 /// What a loop goes over. Items of ranges are made when their turn comes.
-enum Items {
+pub(super) enum Items {
     List(Arc<Vec<Value>>),
     Range(i64, usize),
 }
 
 impl Items {
-    fn len(&self) -> usize {
+    /// The names of one turn of `render … for` or `where_exp`: the item, then `forloop`.
+    pub(super) fn turn(&self, name: &Arc<str>, index: usize) -> [(Arc<str>, Value); 2] {
+        let turn = Turn { index, length: self.len(), name: name.clone(), columns: None, parent: Value::Nil };
+        [(name.clone(), self.get(index)), ("forloop".into(), Value::Turn(Arc::new(turn)))]
+    }
+
+    pub(super) fn len(&self) -> usize {
         match self {
             Self::List(items) => items.len(),
             Self::Range(_, length) => *length,
         }
     }
 
-    fn get(&self, index: usize) -> Value {
+    pub(super) fn get(&self, index: usize) -> Value {
         match self {
             Self::List(items) => items[index].clone(),
             Self::Range(first, _) => {
@@ -93,17 +100,6 @@ impl Renderer<'_, '_> {
         self.markup("</tr>\n", out)
     }
 
-    /// The names of each turn over a list: the item, then `forloop`.
-    pub(super) fn turns(&mut self, name: &Arc<str>, list: &Value) -> Result<Vec<Names>, Failure> {
-        let items = self.items(list)?;
-        let length = items.len();
-        self.budget.work(length.saturating_mul(size_of::<Names>()))?;
-        let turn = |index| Turn { index, length, name: name.clone(), columns: None, parent: Value::Nil };
-        let names =
-            |index| vec![(name.clone(), items.get(index)), ("forloop".into(), Value::Turn(Arc::new(turn(index))))];
-        Ok((0..length).map(names).collect())
-    }
-
     fn enter(&mut self, each: &Loop, window: &Window, index: usize, columns: Option<usize>) -> usize {
         let name = if columns.is_some() { "tablerowloop" } else { "forloop" };
         let parent = self.scope.find("forloop").unwrap_or_default();
@@ -114,6 +110,7 @@ impl Renderer<'_, '_> {
 
     /// A list that is missing is an error that names it, unless there is an `else` for it.
     fn window(&mut self, each: &Loop) -> Result<Option<Window>, Failure> {
+        self.budget.work(each.label.len())?;
         let list = match self.expression(&each.list)? {
             Value::Missing(_) if each.otherwise.is_some() => return Ok(None),
             list => there(list)?,
@@ -132,17 +129,14 @@ impl Renderer<'_, '_> {
     }
 
     /// Of a text there is one item, of an object a name and a value for each field, of what has no items none.
-    fn items(&mut self, list: &Value) -> Result<Items, Failure> {
+    pub(super) fn items(&self, list: &Value) -> Result<Items, Failure> {
         Ok(match list {
             Value::List(items) => Items::List(items.clone()),
             Value::Map(fields) => {
-                self.budget.work(fields.len().saturating_mul(size_of::<Names>()))?;
+                self.budget.each(fields.len(), 2 * VALUE_BYTES)?;
                 Items::List(Arc::new(fields.iter().map(pair).collect()))
             }
-            Value::Range(first, last) => {
-                let length = last.saturating_sub(*first).saturating_add(1).max(0);
-                Items::Range(*first, usize::try_from(length).unwrap_or(usize::MAX))
-            }
+            Value::Range(first, last) => Items::Range(*first, range_length(*first, *last)),
             Value::Text(text) if !text.is_empty() => Items::List(Arc::new(vec![list.clone()])),
             _ => Items::List(Arc::default()),
         })
@@ -151,7 +145,7 @@ impl Renderer<'_, '_> {
     /// A count that an argument gives.
     fn number(&mut self, number: Option<&Expression>) -> Result<Option<usize>, Failure> {
         let Some(number) = number else { return Ok(None) };
-        let value = there(self.expression(number)?)?;
+        let value = there(self.operand(number)?)?;
         if value.is_nil() {
             return Ok(None);
         }

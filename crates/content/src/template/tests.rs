@@ -161,6 +161,19 @@ fn time_and_memory_are_bounded() {
 }
 
 #[test]
+fn a_filter_over_a_thousand_items_may_run_for_each_of_them() {
+    let search = "{% assign all = customer.numbers %}{% for n in all %}{% assign x = all | reverse | first %}{% endfor %}{{ x }}";
+    check(search, "999");
+}
+
+#[test]
+fn a_preview_lists_a_bounded_number_of_missing_values() {
+    let (compiled, mut holes) = (compile("{% for i in (1..500) %}{{ customer[i] }}{% endfor %}").unwrap(), Vec::new());
+    assert!(compiled.render(&roots(), &|_| None, Some(&mut holes)).unwrap().ends_with("{{ customer.500 }}"));
+    assert_eq!(holes.len(), 100);
+}
+
+#[test]
 fn what_was_published_with_an_open_tag_in_a_comment_renders() {
     let published = Compiled::new(Part::Text, "a{% comment %}{% assign b = '1'{% endcomment %}c").unwrap();
     assert_eq!(published.render(&roots(), &|_| None, None), Ok("ac".to_owned()));
