@@ -1,0 +1,10 @@
+//! Imports the input as an export of Dittofeed or PostHog, and writes the documents.
+
+#![no_main]
+
+use baton_importer::{SourceFile, import};
+
+libfuzzer_sys::fuzz_target!(|text: &str| {
+    let files = [SourceFile { name: "input.json".to_owned(), text: text.to_owned() }];
+    drop(import(&files).map(|imported| imported.to_yaml()));
+});

@@ -1,0 +1,46 @@
+//! Compiles the input as the text, HTML and MJML of a template, and previews it. The fuzzer's panic hook aborts before the renderer can
+//! catch a panic.
+
+#![no_main]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
+
+use baton_content::{TemplateSet, TemplateSource};
+use baton_journey::template::Texts;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::value::Value;
+use baton_ports::channel::{Form, RenderRequest, Variables};
+
+const CUSTOMER: &str = r#"{"id": "ada", "name": "Zoë <&>", "stars": 2700000, "since": "2025-03-30T00:30:00Z", "none": null,
+    "items": [{"name": "tea", "price": 4.5}, {"name": "cup", "price": -9223372036854775808}, [1e308, true]]}"#;
+
+static REQUEST: LazyLock<RenderRequest> = LazyLock::new(|| {
+    let Ok(Value::Map(customer)) = serde_json::from_str(CUSTOMER) else { panic!("the customer is an object") };
+    RenderRequest {
+        version: DefinitionsVersion(1),
+        template: "input".parse().expect("it is an id"),
+        form: Form::Email { from: None },
+        to: "ada@example.org".to_owned(),
+        language: None,
+        unsubscribe: None,
+        variables: Variables { customer, ..Variables::default() },
+    }
+});
+
+fn template(id: &str, source: &str) -> TemplateSource {
+    let markup = Some(source.to_owned());
+    let (html, mjml) = if source.starts_with("<mj") { (None, markup) } else { (markup, None) };
+    TemplateSource {
+        id: id.parse().expect("it is an id"),
+        texts: Texts { subject: Some("s".to_owned()), text: source.to_owned(), html, mjml, ..Texts::default() },
+        languages: BTreeMap::new(),
+        variables: BTreeSet::new(),
+        written: BTreeSet::new(),
+    }
+}
+
+libfuzzer_sys::fuzz_target!(|source: &str| {
+    let set = TemplateSet::compile([template("input", source), template("row", "{{ row }}{{ forloop.index }}")]);
+    drop(set.preview(&REQUEST));
+});
