@@ -64,3 +64,39 @@ async fn who_never_entered_learns_why() {
     );
     check(explain(&node, "eve", segment("abroad")).await, "customer `eve` does not exist");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_ignored_event_is_explained_by_the_filter_of_its_time() {
+    let node = Node::start().await;
+    let documents = |least: u32| {
+        DOCUMENTS.replace(
+            "{event: Cart Updated}",
+            &format!("{{event: Cart Updated, where: event.properties.total > {least}}}"),
+        )
+    };
+    let cart = |id: &str, total: u32| vec![track("ana", id, "Cart Updated", &json!({"total": total}))];
+    apply(&node, DOCUMENTS.replace("id: cart", "id: other").as_str()).await;
+    accepted(node.connection(), cart("before-the-journey", 1)).await;
+    apply(&node, &documents(20)).await;
+    accepted(node.connection(), cart("small", 10)).await;
+    apply(&node, &documents(5)).await;
+    accepted(node.connection(), cart("smaller", 2)).await;
+
+    let explained = explain(&node, "ana", Subject::Journey("cart".to_owned())).await.unwrap();
+    let refusal = |record: &pb::DecisionRecord| {
+        format!(
+            "{} {} {}: {}",
+            record.number,
+            record.verdict,
+            record.cause,
+            record.checks[0].explain.as_ref().unwrap().rule
+        )
+    };
+    assert_eq!(
+        explained.records.iter().map(refusal).collect::<Vec<_>>(),
+        [
+            "0 entry_refused event small: expr: event.properties.total > 20",
+            "0 entry_refused event smaller: expr: event.properties.total > 5"
+        ]
+    );
+}

@@ -69,7 +69,7 @@ pub enum Documents {
     Instead(Arc<Definitions>),
 }
 
-/// What is decided when all of that happens again, in order, until `until`.
+/// What is decided when all of that happens again, in order, until `until`. It includes the refusals that are not stored.
 pub fn replay(
     recorded: Recorded,
     documents: Documents,
@@ -289,9 +289,13 @@ impl<'s> Replay<'s> {
                 };
             }
         }
+        let first = self.records.len();
         self.records.extend(decision.records);
-        // What is too much for one decision is asked for again and again.
-        if decision.answer == Answer::DecisionBudget { Err(TooMuch) } else { Ok(decision.answer) }
+        for row in &decision.history {
+            self.records.extend(self.customer.explain_ignored(row, None, &environment));
+        }
+        self.records[first..].sort_by_key(|record| record.input);
+        Ok(decision.answer)
     }
 }
 

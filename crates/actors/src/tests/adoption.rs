@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::replica::Leadership;
 use baton_storage::records;
 
-use super::world::{DOCUMENTS, World};
+use super::world::{DOCUMENTS, World, named};
 
 const EVERYBODY: &str = "
 ---
@@ -89,4 +90,53 @@ fn documents_that_are_taken_back_are_looked_at_all_the_same() {
     world.publish(DOCUMENTS, DefinitionsVersion(3));
     until_everybody_has_looked(&world, 3);
     assert_eq!(size(&world), 0, "nobody stays in a segment that is gone");
+}
+
+/// Two segments with 60 members together, and then a schedule for both. Returns how many decisions were made before it.
+fn schedule_for_members(world: &World) -> usize {
+    let segments = format!(
+        "{DOCUMENTS}---\n{{kind: Segment, id: a, rule: {{did: {{event: A}}}}}}\n---\n{{kind: Segment, id: b, rule: {{did: {{event: B}}}}}}\n"
+    );
+    world.publish(&segments, DefinitionsVersion(2));
+    until_everybody_has_looked(world, 2);
+    for (name, step) in [("Other", 1), ("A", 15), ("B", 20)] {
+        world.ingest_all((0..CUSTOMERS).step_by(step).map(|number| named(&format!("c{number}"), name, name)).collect());
+    }
+    let decided = world.observer.decided_count();
+    let news = "{kind: Journey, id: news, category: transactional, steps: [{id: done, exit: done}],
+        entry: {schedule: {cron: '0 12 * * *', audience: {any: [{segment: a}, {segment: b}]}}}}";
+    world.publish(&format!("{segments}---\n{news}"), DefinitionsVersion(3));
+    decided
+}
+
+fn invited(world: &World) -> usize {
+    let timers = records::timers(&world.replica.rows()).map(Result::unwrap);
+    timers.filter(|(.., timer)| *timer == baton_customer::TimerKey::Invitations).count()
+}
+
+#[test]
+fn a_schedule_for_segments_reaches_only_their_members() {
+    let world = World::new();
+    let before = schedule_for_members(&world);
+    until_everybody_has_looked(&world, 3);
+    assert_eq!((invited(&world), world.observer.decided_count() - before), (60, 60));
+}
+
+#[test]
+fn the_next_leader_reaches_the_remaining_members() {
+    let world = World::new();
+    schedule_for_members(&world);
+    world.until("some are invited", || invited(&world) > 0);
+    world.change_leader();
+    until_everybody_has_looked(&world, 3);
+    assert_eq!(invited(&world), 60);
+}
+
+#[test]
+fn a_schedule_reaches_all_customers_while_an_older_node_may_lead() {
+    let world = World::new();
+    world.set_format(Format(7));
+    schedule_for_members(&world);
+    until_everybody_has_looked(&world, 3);
+    assert_eq!(invited(&world), CUSTOMERS);
 }

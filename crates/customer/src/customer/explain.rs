@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use baton_governance::{cap_uses, expires_at};
+use baton_journey::journey::Trigger;
 use baton_model::cap_use::CapUse;
-use baton_model::decision::Check;
+use baton_model::decision::{Check, DecisionRecord};
 use baton_model::ids::SendId;
 use baton_model::send::Send;
 use baton_model::text_id::{JourneyId, SegmentId};
@@ -14,10 +15,10 @@ use jiff::tz::TimeZone;
 use super::Customer;
 use crate::Plan;
 use crate::commands::permit;
-use crate::phases::entries;
+use crate::phases::entries::{self, ignored};
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
-use crate::{Environment, Permitted};
+use crate::{Environment, HistoryRow, Permitted};
 
 impl Customer {
     /// What the rule of a published segment says; `None` if there is no such segment. All events must be in memory.
@@ -33,6 +34,25 @@ impl Customer {
         let mut turn = self.turn_for_now(environment);
         let journey = turn.current.journeys.get(journey).cloned()?;
         Some(entries::outlook(&mut turn, &journey))
+    }
+
+    /// The refusals that were not stored for an input, because journeys ignored its event: of one journey, or of all.
+    pub fn explain_ignored(
+        &mut self,
+        row: &HistoryRow,
+        journey: Option<&JourneyId>,
+        environment: &Environment<'_>,
+    ) -> Vec<DecisionRecord> {
+        let Some(event) = ignored::event_of(row) else { return Vec::new() };
+        let library = environment.library;
+        // An earlier version may have to be loaded, which an unchanged journey does not need.
+        let is_unchanged = journey.is_some_and(|id| library.since(id, library.current().version) <= row.version);
+        let Some(then) = (if is_unchanged { Some(library.current()) } else { library.version(row.version) }) else {
+            return Vec::new();
+        };
+        let triggered = then.entered_by(&Trigger::Event(event.name.clone())).iter();
+        let asked = triggered.filter(|one| journey.is_none_or(|id| *id == one.id));
+        asked.filter_map(|journey| ignored::refusal(&mut self.turn_for_now(environment), journey, row)).collect()
     }
 
     /// When a message has waited for too long; `None` if it does not wait.

@@ -1,5 +1,6 @@
 //! What scenarios cannot say: commands that nobody writes in a script, and decisions that are given up.
 
+mod expensive_rules;
 mod explained;
 mod failed_timers;
 mod order;
@@ -7,6 +8,7 @@ mod retention;
 mod sampled;
 mod statements;
 mod support;
+mod unaffected;
 mod unsigned;
 
 use std::sync::Arc;
@@ -320,33 +322,6 @@ fn a_parked_customer_decides_nothing_until_somebody_resumes() {
     assert_eq!(bench.customer.parked(DefinitionsVersion(1)).unwrap().dead_letter, "m3");
     assert_eq!(bench.apply(resume()).answer, Answer::Done);
     assert_eq!(bench.apply(sign_up("m4")).answer, Answer::Ingest(IngestAnswer::Accepted));
-}
-
-#[test]
-fn a_decision_beyond_its_budget_changes_nothing() {
-    let mut bench = Bench::new();
-    bench.library = Library::new();
-    for number in 0..5_000 {
-        bench.apply(Command::Ingest(Box::new(event(&format!("m{number}"), EventKind::Track, "Seen"))));
-    }
-    let heavy = |number: usize| {
-        format!(
-            "kind: Journey\nid: heavy-{number}\ncategory: transactional\n\
-             entry: {{event: Seen, where: {{aggregate: {{event: Seen, property: total, fn: sum, is: {{gt: 1}}}}}}}}\n\
-             steps: [{{id: done, exit: done}}]\n"
-        )
-    };
-    let documents: Vec<String> = (0..60).map(heavy).collect();
-    bench.library.insert(Arc::new(publish(&documents.join("---\n"), 2)));
-    let before = bench.customer.clone();
-    let one_more = || Command::Ingest(Box::new(event("one-more", EventKind::Track, "Seen")));
-    let decision = bench.apply(one_more());
-    assert_eq!(decision.answer, Answer::DecisionBudget);
-    assert_nothing_written(&decision);
-    assert_eq!(bench.customer.history(), before.history());
-    assert_eq!(bench.customer.sections().head, before.sections().head);
-    bench.apply(Command::SetAside { failed: Box::new(one_more()), dead_letter: "letter-1".to_owned() });
-    assert_eq!(bench.apply(one_more()).answer, Answer::Ingest(IngestAnswer::Duplicate));
 }
 
 #[test]

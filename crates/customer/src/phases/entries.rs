@@ -1,5 +1,6 @@
-//! Entries: an event lets the customer into journeys. Each entry and each refusal is recorded.
+//! Entries: an event lets the customer into journeys. Each entry is recorded, and each refusal of an event that is not [`ignored`].
 
+pub(crate) mod ignored;
 mod outlook;
 mod refusal;
 
@@ -28,7 +29,11 @@ use refusal::Admitted;
 /// Lets the customer into the journeys that the event opens, highest priority first.
 pub(crate) fn react(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {
     let current = Arc::clone(&turn.current);
-    let_in(turn, current.entered_by(&Trigger::Event(event.name.clone())), event);
+    for journey in current.index.triggered_by(event) {
+        if !ignored::is_ignored(turn, journey, event) {
+            let_in(turn, std::slice::from_ref(journey), event);
+        }
+    }
     if let Some(journey) = started(&event.name, &event.properties) {
         let_in(turn, current.entered_by(&Trigger::Started(journey)), event);
     }
@@ -58,9 +63,6 @@ pub(super) fn invite(turn: &mut Turn<'_>, journey: &Arc<Journey>, event: Event) 
 
 fn let_in(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEvent>) {
     for journey in journeys {
-        if turn.budget.is_exhausted() {
-            return;
-        }
         let mut checks = Vec::new();
         match refusal::admit(turn, journey, event, &mut checks) {
             Ok(admitted) => enter(turn, journey, event, admitted, checks),

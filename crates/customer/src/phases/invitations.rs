@@ -3,6 +3,9 @@
 //! Each date and time that a calendar names lets the customer in once. Up to where that was done is kept as their clock shows it, so
 //! whoever goes to another zone neither comes in again at an hour that was served, nor misses one that the way there left out. The same holds
 //! of a date that is known of the customer; it is looked at again when what it is computed from changes.
+//!
+//! Only the [candidates](baton_journey::schedule::Candidates) of a schedule hold an invitation, and so a timer. A customer gets one in the
+//! decision that makes them a candidate, and loses it when it is due and they no longer are.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,14 +14,17 @@ use baton_journey::definitions::Definitions;
 use baton_journey::due_date::DueDate;
 use baton_journey::journey::{Journey, Trigger};
 use baton_journey::schedule::Calendar;
+use baton_model::format::Format;
 use baton_model::text_id::JourneyId;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
 use super::entries;
 use super::pass::touched::Touched;
+use crate::TimerKey;
 use crate::calendar::random;
 use crate::steps::emit;
+use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
 
@@ -46,11 +52,11 @@ impl Invitations {
     fn anew(&mut self, turn: &mut Turn<'_>, journey: &Journey, noted: Option<Timestamp>, at: Timestamp) {
         let missed = noted.filter(|noted| *noted <= at && comes_at(turn, journey, *noted));
         let now = served_until(turn, journey, missed.map_or(at, just_before));
-        let due = missed.or_else(|| next(turn, journey, now, at));
-        // Of many customers no such date is known, and nothing has to be kept.
-        let is_known = due.is_some() || turn.state.enrolments.served.contains_key(&journey.id);
-        if is_known || journey.entry.own_date().is_none() {
-            self.next(journey, now, due);
+        let due = missed.or_else(|| next_as_candidate(turn, journey, now, at));
+        // Most customers are no candidate, or have no such date, and nothing new has to be stored.
+        let known = turn.state.enrolments.served.get(&journey.id).copied();
+        if let Some(served) = due.map(|_| now).or(known) {
+            self.next(journey, served, due);
         }
     }
 
@@ -113,23 +119,67 @@ pub(crate) fn follow_zone(turn: &mut Turn<'_>) {
     invitations.keep(turn);
 }
 
-/// Looks again at the dates of the customer that may be others now.
-pub(crate) fn follow_dates(turn: &mut Turn<'_>, touched: &Touched) {
+/// Looks again at the schedules whose date may be another now, or whose candidate the customer may have become.
+pub(crate) fn follow_facts(turn: &mut Turn<'_>, touched: &Touched, stimulus: &Stimulus) {
     let (current, known, due) = (Arc::clone(&turn.current), Arc::clone(&turn.state.enrolments), turn.due);
-    let may_differ = |journey: &&Arc<Journey>| {
-        let reads = journey.entry.own_date().and_then(DueDate::reads);
-        reads.is_some_and(|reads| touched.has_changed(reads))
-    };
-    let mut journeys = current.by_own_date.iter().filter(may_differ).peekable();
-    if journeys.peek().is_none() {
-        return;
+    let copy = || Invitations { due: known.invitations.clone(), served: known.served.clone() };
+    let mut changed = None;
+    // Other timers fire before the invitations of their instant, and events come after them.
+    let is_in_time = matches!(stimulus, Stimulus::Timer(timer) if *timer < TimerKey::Invitations);
+    let from = if is_in_time { just_before(due) } else { due };
+    for position in touched.readers(&current.index.schedules) {
+        let journey = &current.index.scheduled[position];
+        let Some(schedule) = &journey.entry.schedule else { continue };
+        let noted = known.invitations.get(&journey.id).copied();
+        let candidates = &schedule.candidates;
+        let is_behind = touched.all && !turn.adopted && !candidates.conditions.is_empty();
+        if journey.entry.own_date().and_then(DueDate::reads).is_some_and(|reads| touched.has_changed(reads)) {
+            let invitations = changed.get_or_insert_with(copy);
+            invitations.due.remove(&journey.id);
+            invitations.anew(turn, journey, noted, due);
+        } else if noted.is_none() && (is_behind || touched.has_changed(&candidates.reads)) {
+            let served = served_until(turn, journey, from);
+            if let Some(next) = next_as_candidate(turn, journey, served, from) {
+                changed.get_or_insert_with(copy).next(journey, served, Some(next));
+            }
+        }
     }
-    let mut invitations = Invitations { due: known.invitations.clone(), served: known.served.clone() };
-    for journey in journeys {
-        let noted = invitations.due.remove(&journey.id);
-        invitations.anew(turn, journey, noted, due);
+    if let Some(invitations) = changed {
+        invitations.keep(turn);
     }
-    invitations.keep(turn);
+}
+
+/// The next time of the schedule for this customer, whether or not they are a candidate.
+pub(super) fn upcoming(turn: &mut Turn<'_>, journey: &Journey) -> Option<Timestamp> {
+    let noted = turn.state.enrolments.invitations.get(&journey.id).copied();
+    noted.or_else(|| next(turn, journey, served_until(turn, journey, turn.at), turn.at))
+}
+
+/// The next time of the calendar, if the customer is a candidate.
+fn next_as_candidate(turn: &mut Turn<'_>, journey: &Journey, served: DateTime, after: Timestamp) -> Option<Timestamp> {
+    // The test that fails more cheaply comes first: most single dates have passed, and a recurrence is expensive to compute.
+    if journey.entry.own_date().is_some() {
+        next(turn, journey, served, after).filter(|_| is_candidate(turn, journey))
+    } else {
+        is_candidate(turn, journey).then(|| next(turn, journey, served, after)).flatten()
+    }
+}
+
+/// Whether the schedule may admit the customer without another input. Nodes of earlier releases do not notice that a customer becomes a
+/// candidate, so everybody is one while they may lead.
+fn is_candidate(turn: &mut Turn<'_>, journey: &Journey) -> bool {
+    if turn.environment.settings.format < Format::SEGMENT_INDEX {
+        return true;
+    }
+    let view = View { journey: Some(journey), ..View::default() };
+    let mut conditions = journey.entry.schedule.iter().flat_map(|schedule| &schedule.candidates.conditions);
+    !journey.valid.has_ended(turn.due, &turn.zone_for(journey))
+        && conditions.all(|condition| {
+            let failures = turn.budget.failures();
+            let outcome = turn.evaluate(condition, view);
+            // A rule that has no value now may have one at the scheduled time.
+            outcome.value || outcome.next_flip.is_some() || turn.budget.failures() != failures
+        })
 }
 
 /// Lets the customer into the journeys whose time has come.
@@ -137,10 +187,11 @@ pub(crate) fn accept(turn: &mut Turn<'_>) {
     let mut due = take_due(turn);
     due.sort_by_key(|journey| (std::cmp::Reverse(journey.priority), journey.id.clone()));
     for journey in due {
-        if turn.budget.is_exhausted() {
-            return;
+        if is_candidate(turn, &journey) {
+            invite(turn, &journey);
+        } else if turn.state.enrolments.invitations.contains_key(&journey.id) {
+            Arc::make_mut(&mut turn.state.enrolments).invitations.remove(&journey.id);
         }
-        invite(turn, &journey);
     }
 }
 

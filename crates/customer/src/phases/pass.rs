@@ -79,9 +79,6 @@ fn follow(turn: &mut Turn<'_>) {
 
 /// The next inner input: a transition that waits, or facts that the last pass changed.
 fn next_inner(turn: &mut Turn<'_>) -> Option<Stimulus> {
-    if turn.budget.is_exhausted() {
-        return None;
-    }
     segments::update(turn);
     match turn.inner.pop_front() {
         Some(Inner::Segment { segment, entered }) => Some(Stimulus::Segment { segment, entered }),
@@ -101,8 +98,8 @@ fn pass(turn: &mut Turn<'_>, stimulus: Stimulus) {
     if touched.concerns_clocks() {
         invitations::follow_zone(turn);
     }
-    if !turn.current.by_own_date.is_empty() {
-        invitations::follow_dates(turn, &touched);
+    if !turn.current.index.scheduled.is_empty() {
+        invitations::follow_facts(turn, &touched, &stimulus);
     }
     enrolments::react(turn, &stimulus, &touched);
     match &stimulus {

@@ -15,10 +15,18 @@ use crate::turn::evaluate::View;
 /// Evaluates the segments that the facts changed since the last time, or that change by themselves by now.
 pub(crate) fn update(turn: &mut Turn<'_>) {
     let current = Arc::clone(&turn.current);
-    for segment in &current.segments {
-        let due = turn.state.segments.flips.get(&segment.id).is_some_and(|flip| *flip <= turn.due);
+    let readers = &current.index.segments;
+    let any_due = turn.state.segments.flips.values().any(|flip| *flip <= turn.due);
+    let mut pending = if any_due { (0..readers.count).collect() } else { turn.touched.readers(readers) };
+    while let Some(position) = pending.pop_first() {
+        let segment = &current.segments[position];
+        let due = any_due && turn.state.segments.flips.get(&segment.id).is_some_and(|flip| *flip <= turn.due);
         if due || turn.touched.concerns(segment.rule.reads()) {
             follow(turn, segment, true);
+        }
+        if turn.touched.segments.contains(&segment.id) {
+            // These come later in the order.
+            pending.extend(readers.of_segment.get(&segment.id).into_iter().flatten());
         }
     }
 }
@@ -32,8 +40,12 @@ pub(crate) fn adopt(turn: &mut Turn<'_>, before: Option<&Arc<Definitions>>) {
     for segment in gone {
         let segments = Arc::make_mut(&mut turn.state.segments);
         segments.members.remove(&segment);
-        segments.flips.remove(&segment);
         turn.output.memberships.push(Membership { segment, entered: false });
+    }
+    if !turn.state.segments.undecided.iter().chain(turn.state.segments.flips.keys()).all(known) {
+        let segments = Arc::make_mut(&mut turn.state.segments);
+        segments.undecided.retain(known);
+        segments.flips.retain(|id, _| known(id));
     }
     for segment in &current.segments {
         let is_known = before.is_some_and(|before| before.segments.iter().any(|known| known.digest == segment.digest));
@@ -55,10 +67,17 @@ fn follow(turn: &mut Turn<'_>, segment: &Segment, announced: bool) {
 }
 
 fn look(turn: &mut Turn<'_>, segment: &Segment, announced: bool) {
-    let outcome = turn.evaluate(&segment.rule, View::default());
-    if turn.budget.is_exhausted() {
-        return;
+    let failures = turn.budget.failures();
+    let outcome = turn.evaluate(&segment.rule, View::of_segment(&segment.id));
+    let has_value = turn.budget.failures() == failures;
+    let had_value = !turn.state.segments.undecided.contains(&segment.id);
+    if has_value != had_value {
+        let undecided = &mut Arc::make_mut(&mut turn.state.segments).undecided;
+        undecided.retain(|id| *id != segment.id);
+        undecided.extend((!has_value).then(|| segment.id.clone()));
+        turn.touched.segments.insert(segment.id.clone());
     }
+
     // A flip that is not in the future would fire without end.
     let flip = outcome.next_flip.filter(|flip| *flip > turn.due);
     if turn.state.segments.flips.get(&segment.id).copied() != flip {
@@ -68,8 +87,9 @@ fn look(turn: &mut Turn<'_>, segment: &Segment, announced: bool) {
             None => flips.remove(&segment.id),
         };
     }
-    if turn.state.segments.members.contains_key(&segment.id) != outcome.value {
-        change(turn, segment, outcome.value, announced);
+    if has_value && turn.state.segments.members.contains_key(&segment.id) != outcome.value {
+        // After a time without a value it is unknown when the membership changed, so the change triggers nothing.
+        change(turn, segment, outcome.value, announced && had_value);
     }
 }
 
@@ -83,7 +103,7 @@ fn change(turn: &mut Turn<'_>, segment: &Segment, entered: bool, announced: bool
     }
     turn.touched.segments.insert(segment.id.clone());
     turn.output.memberships.push(Membership { segment: segment.id.clone(), entered });
-    let check = turn.check_rule("segment", &segment.rule, View::default());
+    let check = turn.check_rule("segment", &segment.rule, View::of_segment(&segment.id));
     turn.record(Verdict::Segment { segment: segment.id.clone(), entered }, vec![check], None);
     if announced {
         turn.inner.push_back(Inner::Segment { segment: segment.id.clone(), entered });

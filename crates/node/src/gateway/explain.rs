@@ -1,6 +1,6 @@
 //! Why something about a customer is as it is: the decisions about it, and what rules say now.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_customer::{Customer, Environment};
@@ -12,11 +12,14 @@ use baton_model::send::Send;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId};
 use baton_ports::gateway::{Aged, AskError, ExplainSubject, Explanation, ReadLevel, Stay};
 use baton_ports::record_store::Records;
-use baton_storage::records::{ReadError, attempts, decision_records};
+use baton_storage::records::{ReadError, attempts, decision_records, inputs};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::Gateway;
+
+/// The most ignored events that an explanation shows, the newest.
+const IGNORED_MAX: usize = 20;
 
 impl Gateway {
     /// Why something is as it is.
@@ -34,6 +37,7 @@ impl Gateway {
         // Whichever is older.
         let staleness = staleness.max(known.staleness);
         let known = known.answer;
+        self.add_ignored(known.clone(), &subject, Timestamp::MAX, level, &mut records).await?;
         let sections = known.sections();
         let mut answer = Explanation { records, ..Explanation::default() };
         match &subject {
@@ -62,6 +66,37 @@ impl Gateway {
         let looked = self.look(known, subject, answer.send.clone(), !answer.records.is_empty()).await?;
         let Looked { checks, expires, zone, at } = looked;
         Ok(Aged { answer: Explanation { checks, expires, zone: Some(zone), at, ..answer }, staleness })
+    }
+
+    /// Adds the newest refusals up to `until` that were not stored, because the journey ignored the event.
+    async fn add_ignored(
+        &self,
+        mut customer: Customer,
+        subject: &ExplainSubject,
+        until: Timestamp,
+        level: ReadLevel,
+        records: &mut Vec<DecisionRecord>,
+    ) -> Result<(), AskError> {
+        let ExplainSubject::Journey(journey) = subject.clone() else { return Ok(()) };
+        let (id, key) = (customer.id().clone(), customer.id().clone());
+        let read = move |rows: &dyn Records| inputs(rows, &key, u64::MAX, usize::MAX);
+        let rows = self.read_at(level, &id, read).await?.answer;
+        // Earlier releases stored these refusals.
+        let is_entry =
+            |record: &&DecisionRecord| matches!(record.verdict, Verdict::Entered(_) | Verdict::EntryRefused { .. });
+        let decided: BTreeSet<_> = records.iter().filter(is_entry).map(|record| record.input).collect();
+        let library = self.definitions.newest();
+        let (settings, cluster, at) = (self.decision_settings(), self.cluster, self.clock.now());
+        let derive = move || {
+            let environment = Environment { library: &library, cluster, settings: &settings, epoch: Epoch(0), at };
+            let rows = rows.iter().filter(|row| row.at <= until && !decided.contains(&row.number));
+            let refusals = rows.flat_map(|row| customer.explain_ignored(row, Some(&journey), &environment));
+            refusals.take(IGNORED_MAX).collect::<Vec<_>>()
+        };
+        let ignored = tokio::task::spawn_blocking(derive).await;
+        records.extend(ignored.map_err(|error| AskError::Internal { detail: error.to_string() })?);
+        records.sort_by_key(|record| record.input);
+        Ok(())
     }
 
     /// What can be said of the customer now beside the decisions: what the rule of a segment says, or the entry of a journey about which
@@ -123,6 +158,7 @@ impl Gateway {
         let member = segment_of(subject).map(|_| member_since.is_some());
         let stay = stay(&records);
         let known = self.customer(customer).await?;
+        self.add_ignored(known.clone(), subject, until, ReadLevel::Linearizable, &mut records).await?;
         let Looked { zone, .. } = self.look(known, subject.clone(), None, true).await?;
         let answer = Explanation { member, member_since, records, begins_late, stay, ..Explanation::default() };
         Ok(Explanation { at: until, zone: Some(zone), ..answer })

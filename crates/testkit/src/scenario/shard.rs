@@ -165,6 +165,9 @@ impl Shard {
             decision = self.customer.apply(command, &environment);
         }
         self.books.take(&counted_from, &self.customer, &decision, &self.library);
+        // Scenarios also expect the refusals that are not stored, as `explain` shows them.
+        let ignored = decision.history.iter().flat_map(|row| self.customer.explain_ignored(row, None, &environment));
+        self.happenings.extend(ignored.map(|record| of_record(&record, |_| None)));
         self.follow(&decision)?;
         self.check_sections(&before, decision.sections)?;
         Ok(decision.answer)
@@ -211,8 +214,9 @@ impl Shard {
         let recorded = Recorded { customer: self.customer.id().clone(), inputs: self.history.clone() };
         let documents = Documents::OfThen(Arc::new(self.library.clone()));
         let until = self.history.last().map_or(self.now, |newest| newest.at);
-        let again =
+        let mut again =
             replay(recorded, documents, ClusterId(1), &self.settings, until).map_err(|error| error.to_string())?;
+        again.retain(|record| record.number != 0);
         let differs = self.records.iter().zip(&again).find(|(then, now)| then != now);
         match differs {
             Some((then, now)) => Err(format!("lived again, another decision is made:\n{then:?}\n{now:?}")),
@@ -296,7 +300,12 @@ impl Shard {
     }
 
     fn stored(&self) -> Stored {
-        Stored { sections: sections(&self.customer), events: self.events().collect(), seen: self.seen.clone() }
+        Stored {
+            sections: sections(&self.customer),
+            events: self.events().collect(),
+            seen: self.seen.clone(),
+            ..Stored::default()
+        }
     }
 
     /// The events that are kept.

@@ -28,6 +28,12 @@ id: called
 category: transactional
 entry: {api: true}
 steps: [{id: wait, delay: {for: 1d}}]
+---
+kind: Journey
+id: news
+category: transactional
+entry: {schedule: {cron: '0 12 * * *', audience: customer.traits.plan == 'pro'}}
+steps: [{id: wait, delay: {for: 1d}}]
 ";
 
 /// A customer of whom hardly anything is known, under these documents.
@@ -39,7 +45,7 @@ fn bench() -> Bench {
 }
 
 impl Bench {
-    fn environment(&self) -> Environment<'_> {
+    pub(super) fn environment(&self) -> Environment<'_> {
         let Self { library, settings, now, .. } = self;
         Environment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: *now }
     }
@@ -91,6 +97,7 @@ fn an_entry_says_what_keeps_the_customer_out() {
     let plan = "audience false customer.traits.plan is missing";
     check(&bench, "cart", &["entry false no event `Cart Updated` came", plan]);
     check(&bench, "called", &["entry false nobody started `called` for the customer"]);
+    check(&bench, "news", &[plan, "entry false by its schedule not before 2024-01-08T12:00:00Z"]);
     let outside = "entry false the customer is not in segment `abroad`customer.traits.country is missing";
     check(&bench, "travel", &[outside]);
     bench.cart("m-2", &[("id", Value::Int(1)), ("total", Value::from("90"))]);

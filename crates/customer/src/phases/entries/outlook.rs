@@ -11,7 +11,7 @@ use jiff::Timestamp;
 
 use super::refusal::{Admitted, admit, again, concurrency};
 use super::started;
-use crate::phases::exits;
+use crate::phases::{exits, invitations};
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
 use crate::turn::record::check;
@@ -29,13 +29,7 @@ pub(crate) fn outlook(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check> {
             let event = name.ok().and_then(|name| newest(turn, &name, |event| starts(event, journey)));
             event.ok_or_else(|| format!("nobody started `{id}` for the customer"))
         }
-        Trigger::Scheduled => {
-            let next = turn.state.enrolments.invitations.get(&journey.id);
-            Err(next.map_or_else(
-                || "its schedule names no time".to_owned(),
-                |next| format!("by its schedule not before {next}"),
-            ))
-        }
+        Trigger::Scheduled => return of_schedule(turn, journey),
         Trigger::Segment { segment, entered } => {
             let check = of_segment(turn, segment, *entered);
             return [check].into_iter().chain(audience(turn, journey)).collect();
@@ -94,6 +88,27 @@ fn as_if_now(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Vec
         Err(reason) => checks.push(check(reason.code.as_str(), false, reason.detail)),
         Ok(_) => {}
     }
+    checks
+}
+
+/// The next scheduled time, and the rules on who enters then. Those that keep the customer out come first.
+fn of_schedule(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check> {
+    if journey.valid.has_ended(turn.at, &turn.zone_for(journey)) {
+        return vec![check(ReasonCode::NotValid.as_str(), false, "")];
+    }
+    let scheduled = journey.entry.schedule.as_ref().and_then(|schedule| schedule.audience.as_ref());
+    let rules = [
+        ("audience", scheduled),
+        ("entry.where", journey.entry.filter.as_ref()),
+        ("audience", journey.audience.as_ref()),
+    ];
+    let view = View { journey: Some(journey), ..View::default() };
+    let rules = rules.into_iter().filter_map(|(name, rule)| Some((name, rule.filter(|rule| !rule.reads().event)?)));
+    let mut checks: Vec<_> = rules.map(|(name, rule)| turn.check_rule(name, rule, view)).collect();
+    let detail = invitations::upcoming(turn, journey)
+        .map_or_else(|| "its schedule names no time".to_owned(), |next| format!("by its schedule not before {next}"));
+    checks.push(check(ENTRY, false, detail));
+    checks.sort_by_key(|check| check.passed);
     checks
 }
 

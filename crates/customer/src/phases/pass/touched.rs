@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use baton_journey::index::Readers;
 use baton_model::profile::Profile;
 use baton_model::text_id::{EventName, JourneyId, SegmentId};
 use baton_rules::Reads;
@@ -108,6 +109,28 @@ impl Touched {
             || self.events.iter().any(|event| reads.all_events || reads.events.contains(event))
             || self.segments.iter().any(|segment| reads.segments.contains(segment))
             || self.journeys.iter().any(|journey| reads.journeys.contains(journey))
+    }
+
+    /// The positions of all readers for which [`Touched::concerns`] may be true, found without visiting the others.
+    pub fn readers(&self, readers: &Readers) -> BTreeSet<usize> {
+        if self.all || self.exhaustive {
+            return (0..readers.count).collect();
+        }
+        let mut found = BTreeSet::new();
+        if readers.count == 0 || self.is_empty() {
+            return found;
+        }
+        found.extend(&readers.of_all);
+        found.extend(self.events.iter().filter_map(|event| readers.of_event.get(event)).flatten());
+        found.extend(self.segments.iter().filter_map(|segment| readers.of_segment.get(segment)).flatten());
+        found.extend(self.journeys.iter().filter_map(|journey| readers.of_journey.get(journey)).flatten());
+        if self.traits || self.consents || self.subscriptions || self.addresses || self.tickets || self.zone {
+            found.extend(&readers.of_profile);
+        }
+        if self.sends {
+            found.extend(&readers.of_sends);
+        }
+        found
     }
 
     /// Whether enrolments may have to go on because of their messages.
