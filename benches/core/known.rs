@@ -66,6 +66,7 @@ impl Known {
             history: &self.history,
             sends: &self.sends,
             segments: &self.segments,
+            undecided: &[],
             live_journeys: &self.journeys,
             catalogue: &self.catalogue,
             zone: &self.zone,

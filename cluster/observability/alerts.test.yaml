@@ -180,3 +180,14 @@ tests:
         exp_samples:
           - {labels: '{alertname="BatonSourceFails", source="orders"}', value: 1}
           - {labels: '{alertname="BatonSourceLostRecords", source="clicks"}', value: 1}
+
+  - name: a rule that is too expensive on two nodes
+    interval: 1m
+    input_series:
+      - {series: 'baton_rule_failing{instance="a", document="segment buyers"}', values: "1x2"}
+      - {series: 'baton_rule_failing{instance="b", document="segment buyers"}', values: "1x2"}
+    promql_expr_test:
+      - expr: count by (alertname, document) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="BatonRuleFails", document="segment buyers"}', value: 1}

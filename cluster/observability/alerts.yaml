@@ -188,6 +188,12 @@ groups:
         annotations:
           summary: "The channel {{ $labels.channel }} is held for its bounces or complaints: `baton cluster kill-switch` says which"
           read: "docs/operations.md#a-channel-has-paused"
+      - alert: BatonRuleFails
+        expr: max by (job, cluster, document) (baton_rule_failing) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A rule of {{ $labels.document }} is too expensive, so messages that depend on it are withheld"
+          read: "docs/operations.md#a-rule-is-too-expensive"
       - alert: BatonSourceFails
         expr: max by (job, cluster, source) (baton_source_failing) > 0
         for: 5m

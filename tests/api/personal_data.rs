@@ -89,23 +89,12 @@ async fn send_bad_events(node: &Node) {
     assert!(matches!(answers[1], Answer::Rejected(_)), "{answers:?}");
 }
 
-/// Many journeys look through a long history, so that three decisions exceed their budget. Gives the line of the log that tells of it.
+/// Makes three decisions panic. Gives the line of the log that tells of it.
 async fn park(node: &Node) -> String {
     let visit = |number: usize| track(CUSTOMER, &format!("{NAME}-{number}"), "Visited", &json!({}));
-    for first in (0..4_000).step_by(50) {
-        accepted(node.connection(), (first..first + 50).map(visit).collect()).await;
-    }
-    let rule = "{aggregate: {event: Visited, property: total, fn: sum, is: {gt: 1}}}";
-    let journey = |number: usize| {
-        format!(
-            "kind: Journey\nid: heavy-{number}\ncategory: transactional\n\
-             entry: {{event: Visited, where: {rule}}}\nsteps: [{{id: done, exit: done}}]\n"
-        )
-    };
-    let documents: Vec<String> = (0..60).map(journey).chain([DOCUMENTS.to_owned()]).collect();
-    apply(node, &documents.join("---\n")).await;
+    apply(node, &format!("{}---\n{DOCUMENTS}", tests::troubles::panicking_journey("Visited"))).await;
     // More than three: one may find the customer busy.
-    for number in 4_000..4_010 {
+    for number in 0..10 {
         result(node.connection(), visit(number)).await;
     }
     logged(node, "too many decisions failed").await

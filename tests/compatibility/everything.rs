@@ -377,7 +377,11 @@ pub fn everything(format: Format) -> (Customer, Decision) {
     let sections = StoredSections {
         head,
         profile: profile(format),
-        segments: Segments { members: [(id("vip"), at(53))].into(), flips: [(id("vip"), at(54))].into() },
+        segments: Segments {
+            members: [(id("vip"), at(53))].into(),
+            flips: [(id("vip"), at(54))].into(),
+            undecided: Vec::new(),
+        },
         enrolments: enrolments(),
         ledger: ledger(format),
         marks: Marks { marks: [Mark { at: at(55), input: InputNumber(1), record: 2 }].into() },
@@ -388,7 +392,7 @@ pub fn everything(format: Format) -> (Customer, Decision) {
         },
     };
     let events = history.iter().filter_map(EventAtRest::of_input).collect();
-    let customer = Customer::restore(id("ana é"), Stored { sections, events, seen: Vec::new() });
+    let customer = Customer::restore(id("ana é"), Stored { sections, events, ..Stored::default() });
     let all = [
         SectionSet::PROFILE,
         SectionSet::SEGMENTS,
@@ -414,6 +418,7 @@ pub fn everything(format: Format) -> (Customer, Decision) {
         approvals: vec![ApprovalChange { enrolment: ENROLMENT, waits: true }],
         timers: timers().into_iter().map(|(timer, due)| TimerChange::Arm { due, timer }).collect(),
         outbox: vec![OutboxChange::Release(RELEASED)],
+        too_expensive: Vec::new(),
         wake_violations: Vec::new(),
         work: 0,
     };

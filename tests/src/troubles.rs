@@ -69,6 +69,13 @@ steps:
   - {id: tea, exit: tea}
 "#;
 
+/// A journey that makes every decision about that event panic in a debug build. Three such events park a customer.
+pub fn panicking_journey(event: &str) -> String {
+    format!(
+        "{{kind: Journey, id: inject-panic, category: service, entry: {{event: {event}}}, steps: [{{id: a, exit: a}}]}}\n"
+    )
+}
+
 /// The cluster. `ada` and `ben` have a dead letter and an approval each, `cleo` is parked, and a gift is to be chosen for `dan`.
 pub struct Troubles {
     /// With three shards.
@@ -108,12 +115,7 @@ impl Troubles {
         config.every_node.settings = settings.parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();
         let admin = Caller::admin(&cluster, 1);
-        // Each of these looks through a whole history, which together is more than a decision may do.
-        let rule = "{aggregate: {event: Visited, property: total, fn: sum, is: {gt: 1}}}";
-        let rest = format!("category: service, entry: {{event: Asked, where: {rule}}}, steps: [{{id: a, exit: a}}]");
-        let heavy: Vec<_> =
-            (0..200).map(|number| format!("---\n{{kind: Journey, id: slow-{number}, {rest}}}\n")).collect();
-        admin.applies(&(DOCUMENTS.to_owned() + &heavy.concat())).await;
+        admin.applies(&format!("{DOCUMENTS}---\n{}", panicking_journey("Asked"))).await;
 
         let (client, [id, name, note]) = (admin.client(), ODD);
         let mut events = vec![
@@ -136,7 +138,7 @@ impl Troubles {
             events.extend(["Paid", "Shipped"].map(|name| track(customer, name, name, &json!({}))));
             events.push(track(customer, "returned", "Returned", &json!({"amount": 640, "note": note})));
         }
-        events.extend((0..1_100).map(|number| track("cleo", &number.to_string(), "Visited", &json!({}))));
+        events.push(track("cleo", "visited", "Visited", &json!({})));
         assert!(client.ingest(events).await.iter().all(|answer| matches!(answer, Answer::Accepted(_))));
         client
             .ingest((0..3).map(|number| track("cleo", &format!("asked-{number}"), "Asked", &json!({}))).collect())

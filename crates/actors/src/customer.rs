@@ -102,8 +102,7 @@ impl CustomerActor {
         }
     }
 
-    /// Decides, and turns the decision into rows. A panic of the core is caught: the state it left is not used again. One
-    /// that took too much work wrote nothing; it is set aside like a panic.
+    /// Decides, and turns the decision into rows. A panic of the core is caught: the state it left is not used again.
     fn decide(
         context: &ShardContext,
         customer: &mut Customer,
@@ -114,7 +113,7 @@ impl CustomerActor {
         let decide = || {
             context.decide(at, |environment| {
                 let before = context.counts.get().then(|| customer.before());
-                let decision = customer.apply(command, environment);
+                let decision = customer.apply_in_slices(command, environment);
                 let mut written = Written::of(customer, &decision, environment.settings.format);
                 written.writes.extend(render_inputs(context, customer.id(), &decision, environment));
                 if context.keeps_index.get() {
@@ -128,14 +127,12 @@ impl CustomerActor {
         };
         let outcome = catch_unwind(AssertUnwindSafe(decide));
         context.ports.observer.decided(context.machine_now().since(started));
-        match outcome {
-            Ok((decision, _)) if decision.answer == Answer::DecisionBudget => {
-                context.ports.observer.refused(Bound::DecisionBudget);
-                Err(format!("the decision took more than its budget: {} steps", decision.work))
-            }
-            Ok(decided) => Ok(decided),
-            Err(panic) => Err(panic_text(panic.as_ref())),
+        let (decision, written) = outcome.map_err(|panic| panic_text(panic.as_ref()))?;
+        for document in &decision.too_expensive {
+            context.ports.observer.refused(Bound::DecisionBudget);
+            context.ports.observer.rule_failed(document, customer.id());
         }
+        Ok((decision, written))
     }
 }
 
@@ -174,6 +171,11 @@ impl Handler<Decide> for CustomerActor {
         match Self::decide(&self.context, customer, command, at) {
             Ok((decision, _)) if decision.answer == Answer::EventsNeeded => {
                 self.read_events(Decide { number, command: kept, at, alone: false }, ctx);
+            }
+            Ok((decision, _)) if decision.answer == Answer::Unfinished => {
+                // Other customers of this thread get their turn. Other commands of this one wait in the mailbox.
+                let again = Decide { number, command: kept, at, alone: false };
+                ctx.wait(tokio::task::yield_now().into_actor(self).map(|(), actor, ctx| actor.handle(again, ctx)));
             }
             Ok((decision, mut written)) => {
                 written.writes.extend(provider_ids::row(&self.context, &self.id, &kept));
@@ -247,7 +249,9 @@ impl CustomerActor {
             }
             match Self::decide(&self.context, customer, Command::Permit { send, epoch: self.context.epoch }, None) {
                 // The shard asks again, and then they are read.
-                Ok((decision, _)) if decision.answer == Answer::EventsNeeded => self.context.give_up_attempt(send),
+                Ok((decision, _)) if matches!(decision.answer, Answer::EventsNeeded | Answer::Unfinished) => {
+                    self.context.give_up_attempt(send);
+                }
                 Ok((decision, written)) => decided.permit(send, decision, written),
                 Err(reason) => {
                     // The send stays released: the shard asks again, and sets that command aside if it fails again.

@@ -8,7 +8,7 @@ use baton_journey::library::Library;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
-use baton_model::text_id::ChannelId;
+use baton_model::text_id::{ChannelId, CustomerId};
 use baton_ports::attempts::OtherReplicas;
 use baton_ports::channel::Renderer;
 use baton_ports::clock::Clock;
@@ -65,7 +65,7 @@ pub enum Bound {
     Enrolments,
     /// Pending sends of one customer.
     PendingSends,
-    /// Steps of one decision.
+    /// Steps of one rule.
     DecisionBudget,
 }
 
@@ -120,6 +120,8 @@ pub trait Observer: Send + Sync {
     fn refused(&self, bound: Bound);
     /// An attempt on a channel ended so, after that long.
     fn attempted(&self, channel: &ChannelId, outcome: &'static str, took: Duration);
+    /// A rule of a document, such as `segment buyers`, was too expensive in a decision about that customer.
+    fn rule_failed(&self, document: &str, customer: &CustomerId);
     /// An enrolment without a wake source was found.
     fn wake_violation(&self);
 }

@@ -38,9 +38,9 @@ pub enum Answer {
     Parked,
     /// The command was about something the customer does not know (any more); nothing was written.
     Unknown,
-    /// The decision took more than its budget of work. Nothing was changed: record the command with
-    /// [`Command::SetAside`](crate::Command::SetAside).
-    DecisionBudget,
+    /// New rules need more than one slice of work to read the history. Nothing was changed, but that work is kept: let other customers
+    /// have their turn, and ask again.
+    Unfinished,
     /// The decision looks at events that are only on disk. Nothing was changed: hand those over with
     /// [`Customer::take_events`](crate::Customer::take_events), and ask again.
     EventsNeeded,

@@ -14,7 +14,7 @@ use baton_model::format::Format;
 use baton_model::history::{History, Past as _};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::CustomerId;
-use baton_rules::Budget;
+use baton_rules::{RuleState, StoredRules};
 use jiff::Timestamp;
 
 use crate::event_log::EventLog;
@@ -55,7 +55,8 @@ impl Customer {
 
     /// A customer as stored.
     pub fn restore(id: CustomerId, stored: Stored) -> Self {
-        let log = EventLog::of_rows(stored.events, stored.seen);
+        let rules = RuleState::restore(stored.rules, stored.sections.head.first_input);
+        let log = EventLog::of_rows(stored.on_disk, stored.events, stored.seen, rules);
         Self { id, log, state: State::of_sections(stored.sections) }
     }
 
@@ -99,6 +100,11 @@ impl Customer {
         self.log.evict_older();
     }
 
+    /// The incremental state of rules, for encoding.
+    pub fn rule_state(&self) -> StoredRules {
+        self.log.rules.stored()
+    }
+
     /// The state, by section, for encoding and for reading.
     pub fn sections(&self) -> Sections<'_> {
         self.state.sections()
@@ -126,6 +132,15 @@ impl Customer {
     /// Decides about one command. Total: a refusal is part of the decision. All or nothing: a decision that changes no section
     /// has changed nothing.
     pub fn apply(&mut self, command: Command, environment: &Environment<'_>) -> Decision {
+        self.decide(command, environment, false)
+    }
+
+    /// The same for a caller that must not block for long: it may answer [`Answer::Unfinished`].
+    pub fn apply_in_slices(&mut self, command: Command, environment: &Environment<'_>) -> Decision {
+        self.decide(command, environment, true)
+    }
+
+    fn decide(&mut self, command: Command, environment: &Environment<'_>, is_sliced: bool) -> Decision {
         let is_catch_up = matches!(command, Command::CatchUp { .. });
         let (command, at) = catch_up::resolve(self, command, environment);
         let is_last_step = matches!(command, Command::CatchUp { .. });
@@ -133,18 +148,25 @@ impl Customer {
         let environment = &Environment { at, settings: then.as_ref().unwrap_or(environment.settings), ..*environment };
         let first_new = self.state.head.next_input;
         let mut turn = self.turn(environment);
+        if is_sliced {
+            turn.log.rules.slice();
+        }
         let decided = commands::run(&mut turn, command).and_then(|answer| Ok((answer, finish(&mut turn)?)));
+        let decided = if turn.log.rules.is_unfinished() { Err(GivenUp::Unfinished) } else { decided };
         let decided = if turn.log.take_missed() { Err(GivenUp::EventsNeeded) } else { decided };
         match decided {
             Ok((answer, finished)) => {
                 let Turn { state, output, budget, at, .. } = turn;
+                let (work, format) = (budget.spent(), environment.settings.format);
                 if self.only_looked(&state, &output, &finished) {
-                    return nothing(at, answer, work(&budget));
+                    // The next decision should not have to read the history again.
+                    let sections = self.log.save_rules((&self.state.head, &self.state.head), false, format);
+                    return Decision { sections, ..nothing(at, answer, work) };
                 }
-                self.take(state, output, Written { answer, finished, at, budget })
+                self.take(state, output, Written { answer, finished, at, work, format })
             }
             Err(given_up) => {
-                let (at, work) = (turn.at, work(&turn.budget));
+                let (at, work) = (turn.at, turn.budget.spent());
                 self.log.take_back(first_new);
                 // A catch-up ends even if its last step changes nothing.
                 let given_up =
@@ -158,6 +180,10 @@ impl Customer {
         let at = baton_model::time::to_millis(environment.at).max(self.state.head.at);
         let current = Arc::clone(environment.library.current());
         let state = self.state_at(at, environment.settings.format);
+        let pinned = state.enrolments.live.values();
+        let pinned = pinned.filter_map(|it| Some((&*environment.library.version(it.version)?.selectors, &it.journey)));
+        let is_short = self.log.is_short();
+        self.log.rules.begin(&current.selectors, pinned, is_short);
         Turn {
             id: &self.id,
             environment,
@@ -169,7 +195,7 @@ impl Customer {
             input: state.head.next_input,
             state,
             log: &mut self.log,
-            budget: Budget::default(),
+            budget: baton_rules::DecisionBudget::default(),
             adopted: false,
             new_segments: BTreeSet::new(),
             touched: Touched::at_first(self.state.enrolments.is_behind, environment.settings.asks_everybody),
@@ -211,9 +237,13 @@ impl Customer {
 
     /// Takes on the new state.
     fn take(&mut self, state: State, output: Output, written: Written) -> Decision {
-        let Written { answer, finished, at, budget } = written;
-        let Finished { removed, timers, wake_violations } = finished;
-        let sections = state.changed_since(&self.state);
+        let Written { answer, finished, at, work, format } = written;
+        let Finished { removed, timers, wake_violations, too_expensive } = finished;
+        if !removed.history.is_empty() {
+            self.log.rules.remove_before(state.head.first_input);
+        }
+        let rules = self.log.save_rules((&self.state.head, &state.head), removed.forgets, format);
+        let sections = state.changed_since(&self.state).with(rules);
         let approvals = state.enrolments.approvals_since(&self.state.enrolments);
         let addresses = if sections.contains(SectionSet::PROFILE) {
             AddressChange::between(&self.state.profile.traits, &state.profile.traits)
@@ -243,7 +273,8 @@ impl Customer {
             timers,
             outbox: output.outbox,
             wake_violations,
-            work: work(&budget),
+            too_expensive,
+            work,
         }
     }
 }
@@ -253,7 +284,8 @@ struct Written {
     answer: Answer,
     finished: Finished,
     at: Timestamp,
-    budget: Budget,
+    work: u64,
+    format: Format,
 }
 
 /// A decision that changes nothing.
@@ -275,6 +307,7 @@ fn nothing(at: Timestamp, answer: Answer, work: u64) -> Decision {
         timers: Vec::new(),
         outbox: Vec::new(),
         wake_violations: Vec::new(),
+        too_expensive: Vec::new(),
         work,
     }
 }
@@ -286,14 +319,10 @@ fn answer(given_up: GivenUp) -> Answer {
         GivenUp::Refused(why) => Answer::Refused(why),
         GivenUp::Unknown => Answer::Unknown,
         GivenUp::Nothing => Answer::Done,
-        GivenUp::Budget => Answer::DecisionBudget,
+        GivenUp::Unfinished => Answer::Unfinished,
         GivenUp::Parked => Answer::Parked,
         GivenUp::EventsNeeded => Answer::EventsNeeded,
     }
-}
-
-fn work(budget: &Budget) -> u64 {
-    Budget::STEPS_MAX - budget.left()
 }
 
 #[cfg(test)]

@@ -47,6 +47,8 @@ pub struct Decision {
     pub outbox: Vec<OutboxChange>,
     /// Enrolments that nothing would ever wake. Always empty, unless there is a fault in Baton; counted and alarmed.
     pub wake_violations: Vec<WakeViolation>,
+    /// The documents with a rule that was too expensive, such as `segment buyers`.
+    pub too_expensive: Vec<String>,
     /// Steps of work it took.
     pub work: u64,
 }
@@ -114,7 +116,7 @@ pub struct WakeViolation {
 
 /// A set of sections of a customer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct SectionSet(u8);
+pub struct SectionSet(u16);
 
 impl SectionSet {
     /// Counters; changed by every decision that writes.
@@ -133,8 +135,12 @@ impl SectionSet {
     pub const TIMERS: Self = Self(1 << 6);
     /// Decisions that failed.
     pub const FAILURES: Self = Self(1 << 7);
+    /// The incremental state of rules.
+    pub const RULES: Self = Self(1 << 8);
+    /// The newest event that this state accounts for.
+    pub const RULES_POSITION: Self = Self(1 << 9);
     /// Every section.
-    pub const ALL: Self = Self(u8::MAX);
+    pub const ALL: Self = Self(u16::MAX);
 
     /// The sections of both.
     #[must_use]

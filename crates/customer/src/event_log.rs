@@ -15,6 +15,7 @@ pub(crate) mod on_disk;
 mod retention;
 pub(crate) mod seen;
 mod summary;
+pub(crate) mod tracked;
 
 use std::cell::{Cell, OnceCell};
 use std::ops::Range;
@@ -23,6 +24,7 @@ use std::sync::{Arc, LazyLock};
 use baton_model::event::Event;
 use baton_model::history::{History, InputNumber, Past, StoredEvent};
 use baton_model::text_id::{EventName, MessageId};
+use baton_rules::{RuleState, Tracked as _};
 use jiff::Timestamp;
 
 use crate::Settings;
@@ -41,8 +43,10 @@ pub(crate) struct EventLog {
     history: OnceCell<History>,
     /// Somebody looked for an event that is on disk.
     missed: Cell<bool>,
-    /// Events had to be read from disk since the customer came: whoever asked may ask again.
-    fetched: bool,
+    /// Something other than the state of rules has needed older events, and may need them again.
+    is_pinned: Cell<bool>,
+    /// What rules keep of the events.
+    pub rules: RuleState,
     /// Ids of events that were removed.
     pub seen: SeenIds,
 }
@@ -58,14 +62,19 @@ const IN_MEMORY_MAX: usize = 2 * NEWEST;
 
 impl Past for EventLog {
     fn events(&self) -> &History {
-        if let Some(history) = self.history.get() {
-            return history;
-        }
-        if self.missed.get() || !self.on_disk.is_empty() {
+        self.is_pinned.set(true);
+        self.history().unwrap_or(&NOTHING)
+    }
+}
+
+impl EventLog {
+    /// All events that rules see; `None` if some are on disk.
+    fn history(&self) -> Option<&History> {
+        if self.history.get().is_none() && (self.missed.get() || !self.on_disk.is_empty()) {
             self.missed.set(true);
-            return &NOTHING;
+            return None;
         }
-        self.history.get_or_init(|| {
+        Some(self.history.get_or_init(|| {
             let mut history = History::default();
             // Also those that do not count: once all were read, nobody looks for rows to forget.
             for (summary, event) in self.in_memory.iter() {
@@ -75,14 +84,18 @@ impl Past for EventLog {
                 }
             }
             history
-        })
+        }))
     }
-}
 
-impl EventLog {
+    /// Notes that an event on disk is needed.
+    fn miss(&self) {
+        self.missed.set(true);
+        self.is_pinned.set(true);
+    }
+
     /// The log that rows tell of, in their order.
-    pub fn of_rows(events: Vec<EventAtRest>, seen: Vec<Seen>) -> Self {
-        let mut log = Self::default();
+    pub fn of_rows(on_disk: EventsOnDisk, events: Vec<EventAtRest>, seen: Vec<Seen>, rules: RuleState) -> Self {
+        let mut log = Self { on_disk, rules, ..Self::default() };
         for seen in seen {
             log.seen.insert(seen);
         }
@@ -110,7 +123,6 @@ impl EventLog {
 
     /// Takes the rows of all events on disk into memory, in their order.
     pub fn take_rows(&mut self, events: Vec<EventAtRest>) -> Result<(), MissingEvent> {
-        self.fetched = true;
         let mut events = events.into_iter();
         let mut all = EventsInMemory::with_capacity(self.on_disk.len() + self.in_memory.len());
         for known in self.on_disk.iter() {
@@ -128,9 +140,14 @@ impl EventLog {
     /// Evicts older events from memory; all must be on disk by now. Once a decision has looked back they stay: the next one may look as
     /// well.
     pub fn evict_older(&mut self) {
-        if self.fetched || self.history.get().is_some() || self.in_memory.len() <= IN_MEMORY_MAX {
+        if self.is_pinned.get() || self.in_memory.len() <= IN_MEMORY_MAX {
             return;
         }
+        if self.rules.has_seen(self.on_disk.newest()) && !self.rules.has_seen(self.newest()) {
+            // The customer was just loaded, and the state of rules still needs these events.
+            return;
+        }
+        self.history.take();
         self.evict(self.in_memory.len() - NEWEST);
     }
 
@@ -149,7 +166,7 @@ impl EventLog {
     /// What the events take in memory, roughly.
     pub fn memory(&self) -> usize {
         // Whoever made the history has read all events.
-        self.in_memory.memory(self.history.get().is_some()) + self.on_disk.memory()
+        self.in_memory.memory(self.history.get().is_some()) + self.on_disk.memory() + self.rules.memory()
     }
 
     /// Adds an event.
@@ -199,13 +216,14 @@ impl EventLog {
         }
         let all = self.in_memory.iter().next().is_none_or(|(oldest, _)| came_later(oldest));
         if all && self.on_disk.newest_received_at().is_some_and(|received_at| received_at > instant) {
-            self.missed.set(true);
+            self.miss();
         }
         false
     }
 
     /// Takes back the events from `number` on, which have just come.
     pub fn take_back(&mut self, number: InputNumber) {
+        self.rules.take_back(number);
         while let Some((summary, event)) = self.in_memory.pop_newest_if(|newest| newest.number >= number) {
             self.forget(summary, &event);
         }
@@ -233,7 +251,7 @@ impl EventLog {
         }
         let hash = EventAtRest::hash(id.as_str());
         if self.on_disk.has(hash) {
-            self.missed.set(true);
+            self.miss();
             return false;
         }
         let mut known = self.in_memory.with_hash(hash).filter(|known| known.message_id == *id);

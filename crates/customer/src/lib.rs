@@ -37,6 +37,7 @@ mod warnings;
 
 pub use answer::{Answer, HttpCall, IngestAnswer, PermitAnswer, Permitted, Plan, Rejection};
 pub use baton_governance::{Asked, Attempt, AttemptOutcome, Carried, OutboxChange, was_attempted};
+pub use baton_rules::{EventFields, Match, StoredRules, Track};
 pub use command::{Choice, Command};
 pub use customer::Customer;
 pub use customer::facts::Before;
@@ -47,6 +48,7 @@ pub use environment::{Environment, Settings};
 pub use event_log::at_rest::{EventAtRest, EventRow, EventSource, MissingEvent};
 pub use event_log::on_disk::EventsOnDisk;
 pub use event_log::seen::Seen;
+pub use event_log::tracked::CHECKPOINT_INPUTS;
 pub use failures::{Failure, Failures, Parked};
 pub use history_row::{HistoryRow, Input};
 pub use profile::device::{REMOVED as DEVICE_REMOVED, registered_device};

@@ -21,9 +21,10 @@ use std::sync::Arc;
 use baton_governance::Ledger;
 use baton_model::profile::Profile;
 use baton_model::text_id::JourneyId;
+use baton_rules::StoredRules;
 use own_zone::OwnZone;
 
-use crate::{Enrolments, EventAtRest, Failures, Head, Marks, SectionSet, Seen, Segments, Timers};
+use crate::{Enrolments, EventAtRest, EventsOnDisk, Failures, Head, Marks, SectionSet, Seen, Segments, Timers};
 
 /// The sections of a customer, for encoding.
 #[derive(Debug, Clone, Copy)]
@@ -51,10 +52,14 @@ pub struct Sections<'a> {
 pub struct Stored {
     /// The sections.
     pub sections: StoredSections,
-    /// The events that are kept, in order.
+    /// The older events that are kept, without their contents.
+    pub on_disk: EventsOnDisk,
+    /// The others, in order.
     pub events: Vec<EventAtRest>,
     /// Message ids whose events were removed, in order.
     pub seen: Vec<Seen>,
+    /// The incremental state of rules.
+    pub rules: StoredRules,
 }
 
 /// The sections of a customer, decoded. One that was never written is its default.

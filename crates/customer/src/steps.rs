@@ -72,6 +72,7 @@ pub(crate) fn run(turn: &mut Turn<'_>, id: EnrolmentId) {
         return park(turn, id, "its step is not in its version of the documents");
     };
     let visiting = Visiting { id, journey: &journey, step, position: &position };
+    let failures = turn.budget.failures();
     let outcome = match &step.kind {
         StepKind::Message(message) => message::enter(turn, visiting, message),
         StepKind::Delay(delay) => delay::enter(turn, visiting, delay),
@@ -92,7 +93,8 @@ pub(crate) fn run(turn: &mut Turn<'_>, id: EnrolmentId) {
         StepKind::Goto(target) => Outcome::Go(Way::to(*target, "goto", position.base)),
         StepKind::Exit(end) => Outcome::Complete(Ending::natural(end.reason.as_str(), end.goal)),
     };
-    follow(turn, visiting, outcome);
+    let has_failed = turn.budget.failures() > failures;
+    follow(turn, visiting, if has_failed { Outcome::Exit(Ending::without_value()) } else { outcome });
 }
 
 /// Does what a step came to.

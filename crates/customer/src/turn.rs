@@ -17,7 +17,7 @@ use baton_model::history::InputNumber;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::Reason;
 use baton_model::text_id::{CustomerId, SegmentId};
-use baton_rules::Budget;
+use baton_rules::DecisionBudget;
 use jiff::Timestamp;
 
 use crate::event_log::EventLog;
@@ -47,8 +47,8 @@ pub(crate) struct Turn<'a> {
     pub state: State,
     /// The events; those added in this turn are removed again if it is given up.
     pub log: &'a mut EventLog,
-    /// Work left.
-    pub budget: Budget,
+    /// The work of rules, and which of them had no value.
+    pub budget: DecisionBudget,
     /// The current input.
     pub input: InputNumber,
     /// What the current input is.
@@ -93,8 +93,8 @@ pub(crate) enum GivenUp {
     Unknown,
     /// There is nothing to do.
     Nothing,
-    /// It took more work than one decision may.
-    Budget,
+    /// Building the state of new rules needs another slice of work.
+    Unfinished,
     /// The customer is parked.
     Parked,
     /// It looked at events that are only on disk.

@@ -32,7 +32,7 @@ use baton_model::explain::Explain;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, Send};
 use baton_model::text_id::PolicyId;
-use baton_rules::Budget;
+use baton_rules::DecisionBudget;
 use jiff::Timestamp;
 
 use crate::ledger::Ledger;
@@ -130,7 +130,7 @@ impl Refusal {
 pub(crate) fn first_refusal(
     rows: &[Row],
     subject: &Subject<'_>,
-    budget: &mut Budget,
+    budget: &mut DecisionBudget,
     checks: &mut Vec<Check>,
 ) -> Option<(Row, Refusal)> {
     let Subject { send, ledger, .. } = subject;

@@ -30,6 +30,7 @@ use std::collections::BTreeMap;
 
 use baton_model::send::Send;
 use baton_model::text_id::PolicyId;
+use baton_rules::Rule;
 use jiff::Timestamp;
 
 pub(crate) use channel_role::ChannelRole;
@@ -56,6 +57,16 @@ pub struct Policy {
     pub applies_to_all: bool,
     /// What it checks.
     pub(crate) checks: Vec<PolicyCheck>,
+}
+
+impl Policy {
+    /// The rules of its checks.
+    pub fn rules(&self) -> impl Iterator<Item = &Rule> {
+        self.checks.iter().filter_map(|check| match check {
+            PolicyCheck::SuppressWhile(check) => Some(&check.when),
+            _ => None,
+        })
+    }
 }
 
 /// One check of a policy.

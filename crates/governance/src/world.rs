@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::catalogue::{Catalogue, Unkeyed};
-use baton_model::history::Past;
+
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::profile::{Pause, Profile};
 use baton_model::send::Send;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId};
-use baton_rules::Facts;
+use baton_rules::{Facts, Recall};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -24,9 +24,11 @@ pub struct World<'a> {
     /// Traits, consents, subscriptions, tickets, addresses, and the customer's own pause.
     pub profile: &'a Profile,
     /// The events.
-    pub history: &'a dyn Past,
+    pub history: &'a dyn Recall,
     /// The segments the customer is in, and since when.
     pub segments: &'a BTreeMap<SegmentId, Timestamp>,
+    /// The segments whose rules have no value.
+    pub undecided: &'a [SegmentId],
     /// The journeys the customer is in.
     pub live_journeys: &'a BTreeSet<JourneyId>,
     /// The topics, purposes and channels of the current version.
@@ -76,6 +78,7 @@ impl<'a> World<'a> {
             history: self.history,
             sends: ledger.sends(),
             segments: self.segments,
+            undecided: self.undecided,
             live_journeys: self.live_journeys,
             catalogue: self.catalogue,
             zone: self.zone,

@@ -27,6 +27,7 @@ pub mod parse;
 pub mod publish;
 pub mod schedule;
 pub mod segment;
+mod selectors;
 pub mod source;
 pub mod step;
 pub mod template;

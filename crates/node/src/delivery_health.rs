@@ -43,7 +43,7 @@ impl ProviderHealth {
                 "provider {provider} has refused {count} messages in a row and accepted none; the last answer: {answer}"
             )
         });
-        unconfirmed.into_iter().chain(late(&self.waiting.all())).chain(refusing).collect()
+        unconfirmed.into_iter().chain(late(&self.waiting.all())).chain(refusing).chain(self.rules.problems()).collect()
     }
 
     /// What deserves a look although messages go out.

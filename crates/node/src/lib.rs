@@ -35,6 +35,7 @@ mod providers;
 mod readiness;
 mod reputation;
 mod routing;
+mod rule_health;
 mod settings;
 mod shards;
 mod sickness;

@@ -7,17 +7,19 @@ use baton_actors::Observer;
 use baton_consensus::group::Group;
 use baton_consensus::observer::{ApplyDone, Observer as GroupObserver};
 use baton_model::ids::ShardId;
-use baton_model::text_id::ChannelId;
+use baton_model::text_id::{ChannelId, CustomerId};
 use baton_ports::clock::Clock;
 use baton_telemetry::{Bound, EventResult, Metrics};
 
 use crate::provider_health::WaitingSends;
+use crate::rule_health::FailingRules;
 
 /// The actors of one shard.
 pub(crate) struct ShardObserver {
     pub(crate) shard: ShardId,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) waiting: Arc<WaitingSends>,
+    pub(crate) rules: Arc<FailingRules>,
     pub(crate) group: Group,
 }
 
@@ -75,6 +77,10 @@ impl Observer for ShardObserver {
         self.metrics.delivered(channel, outcome);
         self.metrics.accepted.1.inc_by(u64::from(outcome == "accepted"));
         self.metrics.delivery.observe(took.as_secs_f64());
+    }
+
+    fn rule_failed(&self, document: &str, customer: &CustomerId) {
+        self.rules.note(document, customer);
     }
 
     fn wake_violation(&self) {

@@ -19,6 +19,7 @@ use tokio::time::sleep;
 use crate::delivery_health::NationalNumbers;
 use crate::providers::RecipeAccount;
 use crate::reputation::Reputation;
+use crate::rule_health::FailingRules;
 use crate::suppression::SuppressionList;
 
 /// Between two looks at the providers.
@@ -65,6 +66,7 @@ pub(crate) struct ProviderHealth {
     pub(crate) unkeyed: Unkeyed,
     pub(crate) reputation: Reputation,
     pub(crate) waiting: Arc<WaitingSends>,
+    pub(crate) rules: Arc<FailingRules>,
     pub(crate) national_numbers: NationalNumbers,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Arc<Metrics>,
@@ -103,6 +105,7 @@ impl ProviderHealth {
             let failing = self.failing();
             self.measure(&failing);
             self.measure_delays(&list);
+            self.rules.expire();
             for line in told.lines(&failing, self.clock.machine_now()) {
                 match line {
                     Line::Fails(FailingProvider { provider, since, answer, waiting, .. }) => {

@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::observer::{ShardObserver, apply_lag};
 use crate::provider_health::WaitingSends;
+use crate::rule_health::FailingRules;
 use crate::start_error::StartError;
 use crate::suppression::LIST_GROUP;
 use crate::system::SystemGroup;
@@ -58,6 +59,7 @@ pub(crate) struct Shards {
     world: Box<dyn Fn(ShardReplica) -> ShardPorts + Send + Sync>,
     metrics: Arc<Metrics>,
     waiting: Arc<WaitingSends>,
+    rules: Arc<FailingRules>,
     served: RwLock<BTreeMap<ShardId, Arc<ServedShard>>>,
 }
 
@@ -92,14 +94,15 @@ pub(crate) struct ShardsConfig {
     pub(crate) config: ActorsConfig,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) waiting: Arc<WaitingSends>,
+    pub(crate) rules: Arc<FailingRules>,
     pub(crate) world: Box<dyn Fn(ShardReplica) -> ShardPorts + Send + Sync>,
 }
 
 impl Shards {
     pub(crate) fn new(config: ShardsConfig) -> Arc<Self> {
-        let ShardsConfig { node, groups, records, arbiters, config, metrics, waiting, world } = config;
+        let ShardsConfig { node, groups, records, arbiters, config, metrics, waiting, rules, world } = config;
         let served = RwLock::default();
-        Arc::new(Self { node, groups, records, arbiters, config, world, metrics, waiting, served })
+        Arc::new(Self { node, groups, records, arbiters, config, world, metrics, waiting, rules, served })
     }
 
     /// A shard that has a replica here.
@@ -207,7 +210,7 @@ impl Shards {
         let group = self.groups.create_group(GroupSpec { group, replica, beginning, standing, records }).await?;
         let replica: Arc<dyn Replica> = Arc::new(group.clone());
         let (metrics, waiting) = (Arc::clone(&self.metrics), Arc::clone(&self.waiting));
-        let observer = ShardObserver { shard, metrics, waiting, group: group.clone() };
+        let observer = ShardObserver { shard, metrics, waiting, rules: Arc::clone(&self.rules), group: group.clone() };
         let ports = (self.world)(ShardReplica { shard, replica: Arc::clone(&replica), observer: Arc::new(observer) });
         let handle = ShardHandle::start(shard, &self.arbiters.next(), self.config.clone(), ports);
         let served = Arc::new(ServedShard { shard, handle, group, replica });

@@ -1,30 +1,41 @@
-//! The work that one decision may do, counted in steps, so that no document and no customer can hold up a shard.
+//! The work that one evaluation may do, counted in steps, so that no document and no customer can hold up a shard.
 
-/// Steps left for one decision. A step is a node of a rule or expression, an element of a list, a row of the history, 64
+/// Steps left for one evaluation. A step is a node of a rule or expression, an element of a list, an event of the history, 64
 /// bytes of text that are made or searched, or 256 bytes of packed fields that are passed over.
 ///
-/// Once a step could not be paid, the budget stays exhausted: what was being evaluated is false, and the caller gives the
-/// decision up as `decision_budget` instead of acting on it.
+/// Once a step could not be paid, the budget stays exhausted. What was being evaluated then has no value, and is returned as false.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Budget {
+    granted: u64,
     left: u64,
-    exhausted: bool,
+    lack: Option<Lack>,
+}
+
+/// Why an evaluation has no value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lack {
+    /// It is too expensive.
+    Steps,
+    /// Its state is not built yet.
+    State,
+    /// It reads a segment that has no value.
+    Segment,
 }
 
 impl Budget {
-    /// The steps of one decision: about 50 ms, the longest that the other customers of a shard may wait.
+    /// The steps of one evaluation: at most about 50 ms.
     pub const STEPS_MAX: u64 = 200_000;
 
     /// A budget of that many steps.
     pub fn new(steps: u64) -> Self {
-        Self { left: steps, exhausted: false }
+        Self { granted: steps, left: steps, lack: None }
     }
 
     /// Takes `steps`, to be called before they are made; `false`, and exhausted from then on, if fewer are left.
     #[must_use]
     pub fn charge(&mut self, steps: u64) -> bool {
-        if self.exhausted || steps > self.left {
-            self.exhausted = true;
+        if self.is_exhausted() || steps > self.left {
+            self.fail(Lack::Steps);
             return false;
         }
         self.left -= steps;
@@ -33,12 +44,25 @@ impl Budget {
 
     /// Whether some step could not be paid: the values computed with this budget must not be acted on.
     pub fn is_exhausted(&self) -> bool {
-        self.exhausted
+        self.lack.is_some()
     }
 
     /// The steps left.
     pub fn left(&self) -> u64 {
         self.left
+    }
+
+    pub(crate) fn spent(&self) -> u64 {
+        self.granted - self.left
+    }
+
+    /// Exhausts it, unless it is exhausted already.
+    pub(crate) fn fail(&mut self, lack: Lack) {
+        self.lack.get_or_insert(lack);
+    }
+
+    pub(crate) fn lack(&self) -> Option<Lack> {
+        self.lack
     }
 }
 

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::catalogue::Catalogue;
-use baton_model::history::{Past, StoredEvent};
+use baton_model::history::StoredEvent;
 use baton_model::profile::Profile;
 use baton_model::sends::Sends;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId};
 use baton_model::value::Packed;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+
+use crate::rule::state::Recall;
 
 /// What is known of one customer.
 #[derive(Debug, Clone, Copy)]
@@ -19,11 +21,13 @@ pub struct Facts<'a> {
     /// Traits, consents, subscriptions, tickets, addresses.
     pub profile: &'a Profile,
     /// The events.
-    pub history: &'a dyn Past,
+    pub history: &'a dyn Recall,
     /// The messages.
     pub sends: &'a Sends,
     /// The segments the customer is in, and since when.
     pub segments: &'a BTreeMap<SegmentId, Timestamp>,
+    /// The segments whose rules have no value. A rule that reads one has no value either.
+    pub undecided: &'a [SegmentId],
     /// The journeys the customer is in.
     pub live_journeys: &'a BTreeSet<JourneyId>,
     /// The topics, purposes and channels there are.

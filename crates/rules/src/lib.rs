@@ -11,9 +11,11 @@
 //! * Total: a missing field or a type that does not fit makes an `expr` false; nothing here fails or panics.
 //! * Exact about time: `next_flip` is never later than the first instant at which the value can change without new input.
 //! * Bounded: every step is charged to a [`Budget`] before it is made.
+//! * Incremental: with a [`RuleState`], each filter is evaluated once per event, and rules do not read the history.
 //! * Deterministic: no clock, no randomness, no machine's zone files.
 
 mod budget;
+mod decision_budget;
 mod document;
 mod error;
 mod expression;
@@ -31,6 +33,7 @@ mod trace;
 mod window;
 
 pub use budget::Budget;
+pub use decision_budget::{DecisionBudget, Document};
 pub use document::{
     AggregateDocument, Bounds, DidDocument, Function, MessageDocument, OneOrMany, RandomDocument, RuleDocument,
     SequenceDocument, SequenceStepDocument, TicketDocument, Times,
@@ -45,3 +48,6 @@ pub use outcome::Outcome;
 pub use place::{NowUse, RulePlace};
 pub use reads::Reads;
 pub use rule::Rule;
+pub use rule::selector::Selectors;
+pub use rule::state::{Recall, RuleState, Save, StoredRules, Tracked};
+pub use rule::track::{EventFields, Match, Place, Track};

@@ -10,8 +10,11 @@ mod message;
 mod occurrences;
 mod permission;
 mod reachable;
+pub(crate) mod selector;
 mod sequence;
+pub(crate) mod state;
 mod ticket;
+pub(crate) mod track;
 
 use baton_model::explain::Explain;
 

@@ -61,6 +61,7 @@ impl Customer {
             history: &self.history,
             sends: &self.sends,
             segments: &self.segments,
+            undecided: &[],
             live_journeys: &self.live_journeys,
             catalogue: &self.catalogue,
             zone: &self.zone,

@@ -2,7 +2,7 @@
 //! nobody asks about is [`Silent`] and costs nothing.
 
 use baton_model::explain::{Explain, Misfit, Operand};
-use baton_model::history::StoredEvent;
+use baton_model::text_id::MessageId;
 use baton_model::value::Value;
 
 use crate::outcome::Outcome;
@@ -19,7 +19,7 @@ pub(crate) trait Trace {
     fn misfit(&mut self, name: &str, value: impl FnOnce() -> Value, misfit: Misfit);
 
     /// An event that contributed. Called from the newest to the oldest.
-    fn event(&mut self, event: &StoredEvent);
+    fn event(&mut self, id: &MessageId);
 
     /// A part of the rule, evaluated by `evaluate` under a name.
     fn part(&mut self, name: impl FnOnce() -> String, evaluate: impl FnOnce(&mut Self) -> Outcome) -> Outcome;
@@ -35,7 +35,7 @@ impl Trace for Silent {
 
     fn misfit(&mut self, _name: &str, _value: impl FnOnce() -> Value, _misfit: Misfit) {}
 
-    fn event(&mut self, _event: &StoredEvent) {}
+    fn event(&mut self, _id: &MessageId) {}
 
     fn part(&mut self, _name: impl FnOnce() -> String, evaluate: impl FnOnce(&mut Self) -> Outcome) -> Outcome {
         evaluate(self)
@@ -99,9 +99,9 @@ impl Trace for Recording {
         }
     }
 
-    fn event(&mut self, event: &StoredEvent) {
+    fn event(&mut self, id: &MessageId) {
         if self.node.events.len() < Explain::EVENTS_MAX {
-            self.node.events.push(event.message_id.clone());
+            self.node.events.push(id.clone());
         }
     }
 

@@ -93,6 +93,7 @@ mod profile;
 mod provider_ids;
 mod render_inputs;
 pub mod resharding;
+mod rules;
 mod search;
 mod seen;
 mod segments;
@@ -121,7 +122,7 @@ pub use customer::{decision_writes, each_customer, inputs, load_customer, load_c
 pub use customer_rows::CustomerRows;
 pub use decision::decision_records;
 pub use documents::{
-    JOURNEY_EXIT, PublishedDocument, document_names, document_write, documents, documents_at, revision_at, revisions,
+    JOURNEY_EXIT, PublishedDocument, document_names, document_write, documents_at, revision_at, revisions,
 };
 pub use figures::{
     Counting, Figures, Fold, JournalPlace, Recount, Whose, counting, counting_write, fold, journal_place,

@@ -23,6 +23,7 @@ mod node_state;
 #[cfg(target_os = "linux")]
 mod process;
 mod providers;
+mod rules;
 mod sources;
 
 pub use access::AccessMetrics;
@@ -54,6 +55,8 @@ pub struct Metrics {
     pub access: AccessMetrics,
     /// Sources of events.
     pub sources: SourceMetrics,
+    /// Rules that fail.
+    pub rules: rules::RuleMetrics,
     /// Those of providers with a recipe.
     pub recipes: RecipeMetrics,
     /// What delays messages.
@@ -113,6 +116,7 @@ impl Metrics {
             node: NodeCollector::default(),
             access: AccessMetrics::default(),
             sources: SourceMetrics::default(),
+            rules: rules::RuleMetrics::default(),
             recipes: RecipeMetrics::default(),
             delays: DelayMetrics::default(),
             calls: Family::default(),
@@ -250,6 +254,7 @@ impl Metrics {
         r.register_collector(Box::new(self.node.clone()));
         self.access.register(r);
         self.sources.register(r);
+        self.rules.register(r);
         self.recipes.register(r);
         self.delays.register(r);
         r.register("calls", "Calls of clients answered, by method and gRPC code", self.calls.clone());

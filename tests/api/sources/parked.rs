@@ -7,13 +7,7 @@ use tests::curl::public_address;
 
 use crate::harness::{Shop, eventually, track};
 
-/// Journeys that each look through the whole history when that event comes.
-pub(crate) fn journeys(event: &str) -> String {
-    let rule = "{aggregate: {event: Visited, property: total, fn: sum, is: {gt: 1}}}";
-    let rest =
-        format!("category: transactional, entry: {{event: {event}, where: {rule}}}, steps: [{{id: a, exit: a}}]");
-    (0..200).map(|number| format!("{{kind: Journey, id: heavy-{number}, {rest}}}\n")).collect::<Vec<_>>().join("---\n")
-}
+pub(crate) use tests::troubles::panicking_journey as journeys;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn their_events_are_taken_and_decided_in_order_after_the_mend() {
@@ -21,7 +15,7 @@ async fn their_events_are_taken_and_decided_in_order_after_the_mend() {
     let client = Caller::to(shop.cluster.node(1).endpoint()).client();
     let events =
         |name: &str, count| (0..count).map(|n| track("ada", &format!("{name}{n}"), name, &json!({}))).collect();
-    client.ingest(events("Visited", 1_100)).await;
+    client.ingest(events("Visited", 1)).await;
     let source =
         "{kind: Source, id: shop, webhook: {}, events: [{customer: item.user, event: Seen, properties: item}]}";
     shop.operator.applies(&format!("{}---\n{source}", journeys("Asked"))).await;

@@ -484,6 +484,7 @@ impl Observer for Counts {
         *self.refused.lock().unwrap().entry(bound).or_default() += 1;
     }
     fn attempted(&self, _: &ChannelId, _: &'static str, _: Duration) {}
+    fn rule_failed(&self, _: &str, _: &CustomerId) {}
     fn wake_violation(&self) {
         panic!("an enrolment without a wake source");
     }

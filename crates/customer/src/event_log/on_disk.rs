@@ -95,6 +95,46 @@ impl EventsOnDisk {
         self.weight += EventSummary::from(event).weight();
     }
 
+    /// Writes them as they lie in memory, so that [`EventsOnDisk::append`] need not decode each. None may have been removed.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        debug_assert_eq!(self.removed, 0);
+        put_u64(self.weight as u64, out);
+        self.newest.put(out);
+        put_u64(self.chunks.len() as u64, out);
+        for chunk in &self.chunks {
+            chunk.before.put(out);
+            out.extend([chunk.len, chunk.deltas_len]);
+            out.extend(chunk.hashes().iter().flat_map(|hash| hash.to_le_bytes()));
+            out.extend_from_slice(&chunk.deltas[..usize::from(chunk.deltas_len)]);
+        }
+    }
+
+    /// Adds the events that [`EventsOnDisk::put`] wrote, which are newer than all.
+    ///
+    /// # Errors
+    ///
+    /// If the bytes are malformed.
+    pub fn append(&mut self, input: &mut Input<'_>) -> Result<(), Malformed> {
+        let weight = usize::try_from(input.u64()?).map_err(|_| Malformed::NumberTooLong)?;
+        let newest = Place::take(input)?;
+        for _ in 0..input.count()? {
+            let mut chunk = Box::new(Chunk::behind(Place::take(input)?));
+            [chunk.len, chunk.deltas_len] = input.array()?;
+            let hashes = chunk.hashes.get_mut(..usize::from(chunk.len)).ok_or(Malformed::NumberTooLong)?;
+            let (bytes, _) = input.bytes(size_of_val(hashes))?.as_chunks();
+            for (hash, bytes) in hashes.iter_mut().zip(bytes) {
+                *hash = u64::from_le_bytes(*bytes);
+            }
+            let deltas = chunk.deltas.get_mut(..usize::from(chunk.deltas_len)).ok_or(Malformed::NumberTooLong)?;
+            deltas.copy_from_slice(input.bytes(deltas.len())?);
+            self.len += usize::from(chunk.len);
+            self.newest = newest;
+            self.chunks.push_back(chunk);
+        }
+        self.weight = self.weight.saturating_add(weight);
+        Ok(())
+    }
+
     /// All of them, the oldest first.
     pub fn iter(&self) -> impl Iterator<Item = EventAtRest> {
         self.chunks.iter().flat_map(|chunk| chunk.iter()).skip(self.removed)
@@ -129,6 +169,15 @@ impl EventsOnDisk {
 }
 
 impl Place {
+    fn put(self, out: &mut Vec<u8>) {
+        put_u64(self.number, out);
+        put_i64(self.received_at, out);
+    }
+
+    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        Ok(Self { number: input.u64()?, received_at: input.i64()? })
+    }
+
     fn of(event: &EventAtRest) -> Self {
         Self { number: event.number.0, received_at: event.received_at.as_millisecond() }
     }
@@ -222,6 +271,14 @@ mod tests {
                 expected.push(event);
             }
             assert_eq!(known(&on_disk.iter().collect::<Vec<_>>()), known(&expected));
+            on_disk = EventsOnDisk::default();
+            for events in expected.chunks(32).chain([&[][..]]) {
+                let (mut page, mut bytes) = (EventsOnDisk::default(), Vec::new());
+                events.iter().for_each(|event| page.push(event));
+                page.put(&mut bytes);
+                on_disk.append(&mut Input::new(&bytes)).unwrap();
+            }
+            assert_eq!(on_disk.newest().0, number);
             let until = expected.get(until).map_or(InputNumber(u64::MAX), |event| event.number);
             expected.retain(|event| event.number >= until);
             on_disk.remove_before(until);

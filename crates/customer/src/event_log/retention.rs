@@ -39,7 +39,9 @@ impl EventLog {
         let outliving = removed.filter(|(_, event)| event.received_at() >= since);
         let event = |place: usize| {
             let event = place.checked_sub(self.on_disk.len()).and_then(|place| self.in_memory.get(place));
-            self.missed.set(self.missed.get() || event.is_none());
+            if event.is_none() {
+                self.miss();
+            }
             event
         };
         outliving.filter_map(|(place, _)| event(place)).map(|event| Seen::from(event.as_ref())).collect()

@@ -13,12 +13,13 @@ use crate::turn::Turn;
 /// Lets every live enrolment react.
 pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, touched: &Touched) {
     for id in in_order(turn) {
-        if turn.budget.is_exhausted() {
-            return;
-        }
         goals::reach(turn, id, stimulus);
         if exits::check(turn, id, stimulus, touched).is_continue() {
+            let failures = turn.budget.failures();
             waits::check(turn, id, stimulus, touched);
+            if turn.budget.failures() > failures {
+                exits::exit(turn, id, exits::Ending::without_value());
+            }
         }
     }
     if let Some(event) = stimulus.event() {

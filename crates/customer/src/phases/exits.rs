@@ -40,6 +40,11 @@ impl Ending {
         Self { reason: Reason::new(ReasonCode::Completed, name.as_str()), name, goal, checks: Vec::new() }
     }
 
+    /// The end of an enrolment whose rule or expression has no value. Every other way could lead to a message that it would have prevented.
+    pub fn without_value() -> Self {
+        Self::of(ReasonCode::StepBudget, "a rule has no value because it, or a segment that it reads, is too expensive")
+    }
+
     /// An end by one of Baton's own words.
     pub fn of(code: ReasonCode, detail: impl Into<String>) -> Self {
         let detail = detail.into();
@@ -64,6 +69,7 @@ pub(crate) fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, t
     let due = flipped || stimulus.is_timer(TimerKey::ExitFlip(id));
     let key = enrolment.key.clone();
     let mut flips = Flips { due, next: None, all_seen: true };
+    let failures = turn.budget.failures();
     for rule in &journey.exits {
         let open = match &rule.trigger {
             ExitTrigger::Event(pattern) => stimulus
@@ -84,6 +90,10 @@ pub(crate) fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, t
             exit(turn, id, ending);
             return ControlFlow::Break(());
         }
+    }
+    if turn.budget.failures() > failures {
+        exit(turn, id, Ending::without_value());
+        return ControlFlow::Break(());
     }
     flips.keep(turn, id);
     ControlFlow::Continue(())
@@ -124,7 +134,11 @@ pub(crate) fn standing(turn: &mut Turn<'_>, journey: &Journey, view: View<'_>) -
         let ExitTrigger::When(when) = &rule.trigger else {
             continue;
         };
+        let failures = turn.budget.failures();
         let outcome = turn.evaluate(when, view);
+        if turn.budget.failures() > failures {
+            return Err(Ending::without_value());
+        }
         if outcome.value {
             let check = turn.check_rule(&format!("exit {}", rule.reason), when, view);
             let reason = Reason::new(ReasonCode::ExitHolds, rule.reason.as_str());

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use baton_model::format::Format;
+use baton_model::reason::{Reason, ReasonCode};
+
 use super::retention::Removed;
 use super::{arm, retention, wake_sources};
 use crate::turn::{GivenUp, Output, Turn};
@@ -16,15 +19,28 @@ pub(crate) struct Finished {
     pub timers: Vec<TimerChange>,
     /// Enrolments that nothing would wake.
     pub wake_violations: Vec<WakeViolation>,
+    /// The documents with a rule that was too expensive.
+    pub too_expensive: Vec<String>,
 }
 
-/// Ends a turn; gives it up if it took too much work, or if somebody was asked who waited for nothing.
+/// Ends a turn; gives it up if somebody was asked who waited for nothing.
 pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<Finished, GivenUp> {
-    if turn.budget.is_exhausted() {
-        return Err(GivenUp::Budget);
+    // A failure is recorded without adopting the documents, because their filters may have caused it.
+    if turn.state.head.version == turn.current.version {
+        turn.update_rule_state();
+    }
+    let too_expensive: Vec<_> = turn.budget.too_expensive().map(|it| format!("{} {}", it.kind, it.id)).collect();
+    for document in &too_expensive {
+        turn.record_bound(Reason::new(
+            ReasonCode::StepBudget,
+            format!("{document}: a rule is too expensive and has no value"),
+        ));
     }
     let removed = retention::apply(turn);
-    let is_behind = !turn.touched.is_empty();
+    // Earlier formats do not store which segments have no value, so the next decision finds that out again.
+    let is_unstored =
+        !turn.state.segments.undecided.is_empty() && turn.environment.settings.format < Format::RULE_STATE;
+    let is_behind = is_unstored || !turn.touched.is_empty();
     if turn.state.enrolments.is_behind != is_behind {
         Arc::make_mut(&mut turn.state.enrolments).is_behind = is_behind;
     }
@@ -35,5 +51,5 @@ pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<Finished, GivenUp> {
         return Err(GivenUp::Nothing);
     }
     let wake_violations = wake_sources::violations(turn);
-    Ok(Finished { removed, timers, wake_violations })
+    Ok(Finished { removed, timers, wake_violations, too_expensive })
 }

@@ -25,7 +25,7 @@ pub(crate) fn due(turn: &mut Turn<'_>) -> bool {
     turn.due = waiting.first().map_or(turn.due, |(first, _)| turn.due.min(*first));
     let mut fired = 0;
     while let Some((due, timer)) = waiting.pop_first() {
-        if fired == FIRED_MAX || turn.budget.is_exhausted() {
+        if fired == FIRED_MAX {
             break;
         }
         if !still_armed(turn, timer, due) {

@@ -18,9 +18,7 @@ pub(crate) fn run(turn: &mut Turn<'_>, touched: &Touched) {
     loop {
         let ran = run_steps(turn);
         sends_changed |= govern(turn);
-        if turn.budget.is_exhausted() {
-            return;
-        }
+
         let advanced = sends_changed && steps::message::advance_all(turn);
         sends_changed = false;
         if !ran && !advanced {
@@ -33,7 +31,7 @@ pub(crate) fn run(turn: &mut Turn<'_>, touched: &Touched) {
 fn run_steps(turn: &mut Turn<'_>) -> bool {
     let mut ran = false;
     for id in in_order(turn) {
-        while is_runnable(turn, id) && !turn.budget.is_exhausted() {
+        while is_runnable(turn, id) {
             steps::run(turn, id);
             ran = true;
         }

@@ -12,6 +12,8 @@ pub struct Segments {
     pub members: BTreeMap<SegmentId, Timestamp>,
     /// When a segment's rule can change by itself; segments that cannot are not here.
     pub flips: BTreeMap<SegmentId, Timestamp>,
+    /// The segments whose rules have no value. Their memberships stay as they were, and no rule may rely on them.
+    pub undecided: Vec<SegmentId>,
 }
 
 /// A change of one membership, for the index of members.

@@ -40,9 +40,7 @@ pub(crate) fn follow(turn: &mut Turn<'_>, visiting: Visiting<'_>, delay: &Delay,
         return None;
     }
     let deadline = deadline(turn, visiting, delay, from);
-    if turn.budget.is_exhausted()
-        || deadline.is_some_and(|deadline| visiting.position.waiting == Waiting::Until { deadline })
-    {
+    if deadline.is_some_and(|deadline| visiting.position.waiting == Waiting::Until { deadline }) {
         return None;
     }
     Some(match deadline {

@@ -7,8 +7,9 @@ use baton_model::explain::Explain;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::profile::Profile;
+use baton_model::text_id::SegmentId;
 use baton_model::value::{Packed, Value};
-use baton_rules::{Expression, Facts, Outcome, Rule, Scope};
+use baton_rules::{Document, Expression, Facts, Outcome, Rule, Scope};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -21,6 +22,8 @@ use crate::state::State;
 pub(crate) struct View<'v> {
     /// The journey, for its fallback zone.
     pub journey: Option<&'v Journey>,
+    /// The segment whose rule it is.
+    pub segment: Option<&'v SegmentId>,
     /// The enrolment, for its context.
     pub enrolment: Option<EnrolmentId>,
     /// The current event.
@@ -37,20 +40,32 @@ impl<'v> View<'v> {
         Self { journey: Some(journey), enrolment: Some(enrolment), ..Self::default() }
     }
 
+    /// For the rule of a segment.
+    pub fn of_segment(segment: &'v SegmentId) -> Self {
+        Self { segment: Some(segment), ..Self::default() }
+    }
+
     /// With a current event.
     pub fn with_event(self, event: &'v StoredEvent) -> Self {
         Self { event: Some(event), ..self }
     }
+
+    fn document(self) -> Document<'v> {
+        match self.journey {
+            Some(journey) => Document { kind: "journey", id: journey.id.as_str() },
+            None => Document { kind: "segment", id: self.segment.map_or("", SegmentId::as_str) },
+        }
+    }
 }
 
 impl Turn<'_> {
-    /// What a rule comes to.
+    /// What a rule comes to. Without a value it is false, and [`Turn::budget`] counts a failure.
     pub fn evaluate(&mut self, rule: &Rule, view: View<'_>) -> Outcome {
+        let mut budget = std::mem::take(&mut self.budget);
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
         let facts = self.facts(zone);
         let scope = self.scope(view, self.instant_of(rule));
-        let mut budget = self.budget.clone();
-        let outcome = rule.evaluate(&facts, &scope, &mut budget);
+        let outcome = budget.evaluate(view.document(), rule, &facts, &scope);
         self.budget = budget;
         outcome
     }
@@ -63,22 +78,22 @@ impl Turn<'_> {
 
     /// Why a rule comes to what it comes to.
     pub fn explain(&mut self, rule: &Rule, view: View<'_>) -> Explain {
+        let mut budget = std::mem::take(&mut self.budget);
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
         let facts = self.facts(zone);
         let scope = self.scope(view, self.instant_of(rule));
-        let mut budget = self.budget.clone();
-        let explain = rule.explain(&facts, &scope, &mut budget);
+        let explain = budget.explain(view.document(), rule, &facts, &scope);
         self.budget = budget;
         explain
     }
 
     /// The value of an expression.
     pub fn value(&mut self, expression: &Expression, view: View<'_>) -> Option<Value> {
+        let mut budget = std::mem::take(&mut self.budget);
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
         let facts = Facts { profile: view.profile.unwrap_or(&self.state.profile), ..self.facts(zone) };
         let scope = self.scope(view, self.at);
-        let mut budget = self.budget.clone();
-        let value = expression.evaluate(&facts, &scope, &mut budget);
+        let value = budget.value(view.document(), expression, &facts, &scope);
         self.budget = budget;
         value
     }
@@ -94,6 +109,11 @@ impl Turn<'_> {
         }
     }
 
+    /// Adds the events of this decision to the state of rules.
+    pub fn update_rule_state(&self) {
+        self.log.rules.finish(&self.facts(&self.environment.settings.fallback_zone), &*self.log);
+    }
+
     /// The zone whose clock an enrolment of `journey` follows.
     pub fn zone_for(&self, journey: &Journey) -> TimeZone {
         zone(&self.state, Some(journey), &self.environment.settings.fallback_zone).clone()
@@ -106,6 +126,7 @@ impl Turn<'_> {
             history: &*self.log,
             sends: self.state.ledger.sends(),
             segments: &self.state.segments.members,
+            undecided: &self.state.segments.undecided,
             live_journeys: &self.state.live_journeys,
             catalogue: &self.current.catalogue,
             zone,

@@ -8,7 +8,7 @@ use baton_model::format::Format;
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::reason::Reason;
 use baton_model::text_id::StepId;
-use baton_rules::Budget;
+use baton_rules::DecisionBudget;
 
 use super::Turn;
 use crate::state::State;
@@ -16,7 +16,7 @@ use crate::state::State;
 impl Turn<'_> {
     /// Lets governance look at the ledger in the world of this decision. Facts are those of before: the ledger it changes is
     /// the only thing that changes.
-    pub fn govern<T>(&mut self, ask: impl FnOnce(&mut Arc<Ledger>, &World<'_>, &mut Budget) -> T) -> T {
+    pub fn govern<T>(&mut self, ask: impl FnOnce(&mut Arc<Ledger>, &World<'_>, &mut DecisionBudget) -> T) -> T {
         let State { ledger, profile, segments, live_journeys, zone, .. } = &mut self.state;
         let settings = self.environment.settings;
         let before = Arc::clone(ledger);
@@ -25,6 +25,7 @@ impl Turn<'_> {
             profile,
             history: &*self.log,
             segments: &segments.members,
+            undecided: &segments.undecided,
             live_journeys,
             catalogue: &self.current.catalogue,
             policies: &self.current.policies,

@@ -20,7 +20,7 @@ use baton_model::decision::{Check, Enrolled, Verdict};
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, Send, SendState};
-use baton_rules::Budget;
+use baton_rules::DecisionBudget;
 
 use queue::Queue;
 
@@ -34,8 +34,13 @@ use crate::pipeline::suppression;
 use crate::world::World;
 
 /// Re-checks every pending send and runs the pipeline for new intents and deferred sends together. Only what changed is
-/// returned. Nothing decided with an exhausted budget may be acted on.
-pub fn decide(intents: &[Intent], ledger: &mut Arc<Ledger>, world: &World<'_>, budget: &mut Budget) -> Vec<Decided> {
+/// returned.
+pub fn decide(
+    intents: &[Intent],
+    ledger: &mut Arc<Ledger>,
+    world: &World<'_>,
+    budget: &mut DecisionBudget,
+) -> Vec<Decided> {
     suppression::watch(ledger, world, budget);
     let mut round = Round {
         world,
@@ -65,7 +70,7 @@ pub fn decide(intents: &[Intent], ledger: &mut Arc<Ledger>, world: &World<'_>, b
 /// One run through everything that is pending.
 struct Round<'r, 'w> {
     world: &'r World<'w>,
-    budget: &'r mut Budget,
+    budget: &'r mut DecisionBudget,
     ledger: &'r mut Arc<Ledger>,
     /// What waits for its turn.
     queue: Queue,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use baton_model::decision::Check;
 use baton_model::ids::SendId;
 use baton_model::send::{Send, SendState};
-use baton_rules::Budget;
+use baton_rules::DecisionBudget;
 
 use super::permit::{PermitAnswer, permit};
 use super::transition::transition;
@@ -24,7 +24,7 @@ pub fn overdue(
     carried: Option<Carried>,
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
-    budget: &mut Budget,
+    budget: &mut DecisionBudget,
 ) -> Option<Decided> {
     let send = ledger.get(id)?;
     let mut checked = Arc::clone(ledger);

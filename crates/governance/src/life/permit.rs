@@ -7,7 +7,7 @@ use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Hold, Send, SendState};
 use baton_model::value::Packed;
-use baton_rules::{Budget, Rule, Scope};
+use baton_rules::{DecisionBudget, Document, Rule, Scope};
 use jiff::Timestamp;
 
 use super::attempt::Attempt;
@@ -57,7 +57,7 @@ pub fn permit(
     context: Option<&Packed>,
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
-    budget: &mut Budget,
+    budget: &mut DecisionBudget,
 ) -> Permit {
     let in_outbox = |send: &Send| matches!(send.state, SendState::Released { .. } | SendState::Attempting { .. });
     let Some(send) = ledger.get(id).filter(in_outbox) else {
@@ -103,7 +103,7 @@ fn judge(
     context: Option<&Packed>,
     ledger: &Ledger,
     world: &World<'_>,
-    budget: &mut Budget,
+    budget: &mut DecisionBudget,
     checks: &mut Vec<Check>,
 ) -> Option<No> {
     let Some(message) = world.message(send) else {
@@ -131,11 +131,12 @@ fn guard_holds(
     guard: &Rule,
     context: Option<&Packed>,
     subject: &Subject<'_>,
-    budget: &mut Budget,
+    budget: &mut DecisionBudget,
     checks: &mut Vec<Check>,
 ) -> bool {
     let scope = Scope { event: None, context, at: subject.world.at };
-    let explain = guard.explain(&subject.world.facts(subject.ledger), &scope, budget);
+    let document = Document { kind: "journey", id: subject.send.kind.journey.as_str() };
+    let explain = budget.explain(document, guard, &subject.world.facts(subject.ledger), &scope);
     let passed = explain.value;
     checks.push(Check { name: "guard".into(), passed, detail: String::new(), explain: Some(explain) });
     passed

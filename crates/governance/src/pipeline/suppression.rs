@@ -5,7 +5,7 @@ use std::sync::Arc;
 use baton_model::decision::Check;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::PolicyId;
-use baton_rules::{Budget, Scope};
+use baton_rules::{DecisionBudget, Document, Scope};
 
 use super::{Refusal, Subject, named, passed, ruled};
 use crate::ledger::{Cooldown, Ledger};
@@ -13,7 +13,7 @@ use crate::policy::{PolicyCheck, SuppressWhile, applicable};
 use crate::world::World;
 
 /// Refuses while a policy's rule holds; the row can pass at the rule's next flip, plus the cool-down.
-pub(super) fn check(subject: &Subject<'_>, budget: &mut Budget, checks: &mut Vec<Check>) -> Option<Refusal> {
+pub(super) fn check(subject: &Subject<'_>, budget: &mut DecisionBudget, checks: &mut Vec<Check>) -> Option<Refusal> {
     let mut refusal = None;
     for (id, policy) in applicable(subject.world.policies, subject.message).flat_map(|policy| {
         policy.checks.iter().filter_map(|check| match check {
@@ -37,13 +37,15 @@ fn ask(
     subject: &Subject<'_>,
     id: &PolicyId,
     policy: &SuppressWhile,
-    budget: &mut Budget,
+    budget: &mut DecisionBudget,
     checks: &mut Vec<Check>,
 ) -> Option<Refusal> {
     let world = subject.world;
     let name = policy.silence.name();
-    let explain = policy.when.explain(&world.facts(subject.ledger), &Scope::at(world.at), budget);
-    let (holds, next_flip) = (explain.value, explain.next_flip);
+    let failures = budget.failures();
+    let explain = budget.explain(document(id), &policy.when, &world.facts(subject.ledger), &Scope::at(world.at));
+    // A rule without a value withholds the message.
+    let (holds, next_flip) = (explain.value || budget.failures() > failures, explain.next_flip);
     let cooled = |instant| policy.resume.map_or(instant, |resume| resume.after(instant, world.zone));
     let cools_until = match subject.ledger.cooldowns().get(id) {
         Some(Cooldown::Since(since)) => Some(cooled(*since)).filter(|until| world.at < *until),
@@ -66,7 +68,7 @@ fn ask(
 }
 
 /// Notes for each policy with a cool-down whether its rule holds, or since when it does not.
-pub(crate) fn watch(ledger: &mut Arc<Ledger>, world: &World<'_>, budget: &mut Budget) {
+pub(crate) fn watch(ledger: &mut Arc<Ledger>, world: &World<'_>, budget: &mut DecisionBudget) {
     let gone: Vec<_> = ledger.cooldowns().keys().filter(|id| !world.policies.contains_key(*id)).cloned().collect();
     for id in gone {
         Arc::make_mut(ledger).set_cooldown(&id, None);
@@ -82,11 +84,18 @@ pub(crate) fn watch(ledger: &mut Arc<Ledger>, world: &World<'_>, budget: &mut Bu
     }
 }
 
-fn watch_one(ledger: &mut Arc<Ledger>, world: &World<'_>, id: &PolicyId, policy: &SuppressWhile, budget: &mut Budget) {
-    let outcome = policy.when.evaluate(&world.facts(ledger), &Scope::at(world.at), budget);
+fn watch_one(
+    ledger: &mut Arc<Ledger>,
+    world: &World<'_>,
+    id: &PolicyId,
+    policy: &SuppressWhile,
+    budget: &mut DecisionBudget,
+) {
+    let failures = budget.failures();
+    let outcome = budget.evaluate(document(id), &policy.when, &world.facts(ledger), &Scope::at(world.at));
     let before = ledger.cooldowns().get(id).copied();
     let over = |since| policy.resume.is_none_or(|resume| resume.after(since, world.zone) <= world.at);
-    let now = match (outcome.value, before) {
+    let now = match (outcome.value || budget.failures() > failures, before) {
         (true, _) => Some(Cooldown::Holding { next_flip: outcome.next_flip }),
         (false, Some(Cooldown::Holding { .. })) => Some(Cooldown::Since(world.at)),
         (false, Some(Cooldown::Since(since))) => Some(Cooldown::Since(since)).filter(|_| !over(since)),
@@ -95,4 +104,8 @@ fn watch_one(ledger: &mut Arc<Ledger>, world: &World<'_>, id: &PolicyId, policy:
     if now != before {
         Arc::make_mut(ledger).set_cooldown(id, now);
     }
+}
+
+fn document(id: &PolicyId) -> Document<'_> {
+    Document { kind: "policy", id: id.as_str() }
 }

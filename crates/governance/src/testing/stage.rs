@@ -13,7 +13,7 @@ use baton_model::text_id::{
     ChannelId, CustomerId, EventName, JourneyId, MessageId, Owner, PurposeId, SegmentId, StepId, TicketId, TopicId,
 };
 use baton_model::value::{Packed, Value};
-use baton_rules::{Budget, Names, RuleError};
+use baton_rules::{DecisionBudget, Names, RuleError};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -185,11 +185,12 @@ impl Stage {
     }
 
     /// Calls `act` with the ledger in the world as it is now.
-    pub fn with_world<T>(&mut self, act: impl FnOnce(&mut Arc<Ledger>, &World<'_>, &mut Budget) -> T) -> T {
+    pub fn with_world<T>(&mut self, act: impl FnOnce(&mut Arc<Ledger>, &World<'_>, &mut DecisionBudget) -> T) -> T {
         let world = World {
             customer: &self.customer,
             profile: &self.profile,
             history: &self.history,
+            undecided: &[],
             segments: &self.segments,
             live_journeys: &self.live_journeys,
             catalogue: &self.catalogue,
@@ -208,7 +209,7 @@ impl Stage {
             epoch: self.epoch,
             at: self.at,
         };
-        act(&mut self.ledger, &world, &mut Budget::default())
+        act(&mut self.ledger, &world, &mut DecisionBudget::default())
     }
 
     /// One input, and the `decide` that ends it.

@@ -138,10 +138,15 @@ impl Lowering<'_> {
         let cel::common::ast::LiteralValue::String(pattern) = literal else {
             return self.fault("`matches` takes a pattern in quotes: write `x.matches('^[a-z]+$')`");
         };
-        let compiled =
-            RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).dfa_size_limit(PATTERN_BYTES_MAX * 8).build();
-        match compiled {
-            Ok(compiled) => Some(Node::Matches { text: Box::new(text?), pattern: Pattern(compiled) }),
+        let compile = |size| {
+            let regex = RegexBuilder::new(pattern).size_limit(size).dfa_size_limit(PATTERN_BYTES_MAX * 8).build();
+            regex.map(|regex| Pattern { regex, size })
+        };
+        match compile(PATTERN_BYTES_MAX / 16)
+            .or_else(|_| compile(PATTERN_BYTES_MAX / 4))
+            .or_else(|_| compile(PATTERN_BYTES_MAX))
+        {
+            Ok(pattern) => Some(Node::Matches { text: Box::new(text?), pattern }),
             Err(error) => self.fault(format!("`{}` is no pattern (RE2 syntax): {error}", &**pattern)),
         }
     }

@@ -114,9 +114,21 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// The steps it costs to copy or compare it.
+    /// The steps it costs to read or compare it.
     pub(crate) fn steps(&self) -> u64 {
         self.value().map_or(1, |value| steps(value.weight()))
+    }
+
+    /// The steps it costs to copy it into a list or an object: at least one for each value, which takes memory however little it weighs.
+    pub(crate) fn copy_steps(&self) -> u64 {
+        fn count(value: &Value) -> u64 {
+            1 + match value {
+                Value::List(items) => items.iter().map(count).sum(),
+                Value::Map(fields) => fields.values().map(count).sum(),
+                _ => 0,
+            }
+        }
+        self.steps().max(self.value().map_or(1, count))
     }
 }
 

@@ -13,8 +13,8 @@ use crate::budget::Budget;
 use crate::facts::{Facts, Scope};
 use crate::trace::Trace;
 
-/// The steps of searching one byte for a pattern: a pattern of the largest size may look at some hundred states per byte.
-const PATTERN_STEPS_PER_BYTE: u64 = 4;
+/// Searching one byte takes a step for this many bytes of the compiled pattern, all of whose states may be active at once.
+const PATTERN_BYTES_PER_STEP: u64 = 8 * 1024;
 
 /// One evaluation of one expression.
 pub(super) struct Evaluation<'a, 'b, T> {
@@ -149,14 +149,14 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
         let Some(text) = datum.text() else {
             return Err(Fault::Unfit(format!("matches does not take {}", datum.kind())));
         };
-        self.charge(text.len() as u64 * PATTERN_STEPS_PER_BYTE)?;
-        Ok(Datum::owned(pattern.0.is_match(text)))
+        self.charge(text.len() as u64 * pattern.size as u64 / PATTERN_BYTES_PER_STEP)?;
+        Ok(Datum::owned(pattern.regex.is_match(text)))
     }
 
     fn list(&mut self, nodes: &'a [Node]) -> Evaluated<'a> {
         let mut items = Vec::with_capacity(nodes.len());
         for datum in self.nodes(nodes)? {
-            self.charge(datum.steps())?;
+            self.charge(datum.copy_steps())?;
             items.push(datum.into_value());
         }
         Ok(Datum::owned(Value::List(items)))
@@ -167,7 +167,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
         for (name, value) in entries {
             let name = self.node(name)?;
             let value = self.node(value)?;
-            self.charge(name.steps() + value.steps())?;
+            self.charge(name.steps() + value.copy_steps())?;
             let Some(name) = name.text() else {
                 return Err(Fault::Unfit(format!("the name of a field is {}, not a text", name.kind())));
             };
@@ -233,7 +233,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
         };
         if taken {
             let datum = self.node(&each.body)?;
-            self.charge(datum.steps())?;
+            self.charge(datum.copy_steps())?;
             kept.push(datum.into_value());
         }
         Ok(taken)

@@ -118,6 +118,6 @@ struct Nobody {
 impl Nobody {
     fn facts(&self) -> Facts<'_> {
         let Self { id, profile, history, sends, segments, live_journeys, catalogue, zone } = self;
-        Facts { customer: id, profile, history, sends, segments, live_journeys, catalogue, zone }
+        Facts { customer: id, profile, history, sends, segments, undecided: &[], live_journeys, catalogue, zone }
     }
 }

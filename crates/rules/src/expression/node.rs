@@ -4,10 +4,11 @@ use baton_model::value::Value;
 use jiff::{SignedDuration, Timestamp};
 use regex::Regex;
 
+use super::Expression;
 use super::function::Function;
 use super::now::NowComparison;
 use super::operator::Operator;
-use super::path::Path;
+use super::path::{Path, Root};
 
 /// One node. Everything is resolved: names, functions, constant instants and patterns.
 #[derive(Debug, Clone, PartialEq)]
@@ -84,10 +85,45 @@ pub(crate) enum LoopKind {
 
 /// A constant regular expression.
 #[derive(Debug, Clone)]
-pub(crate) struct Pattern(pub(crate) Regex);
+pub(crate) struct Pattern {
+    pub(crate) regex: Regex,
+    /// The most bytes that it takes compiled. The worst cost of a search is proportional to it.
+    pub(crate) size: usize,
+}
 
 impl PartialEq for Pattern {
     fn eq(&self, other: &Self) -> bool {
-        self.0.as_str() == other.0.as_str()
+        self.regex.as_str() == other.regex.as_str()
+    }
+}
+
+impl Expression {
+    /// Calls `each` for every path below `event.context` (true) or `event.properties` (false), with its first field if it has one.
+    pub(crate) fn event_fields(&self, each: &mut dyn FnMut(bool, Option<&str>)) {
+        let mut nodes = vec![&self.node];
+        while let Some(node) = nodes.pop() {
+            match node {
+                Node::Literal(_) | Node::Instant(_) | Node::Duration(_) => {}
+                Node::Path(path) | Node::Has(path) => {
+                    if matches!(path.root, Root::EventProperties | Root::EventContext) {
+                        each(path.root == Root::EventContext, path.fields.first().map(String::as_str));
+                    }
+                }
+                Node::Field { operand, .. }
+                | Node::HasField { operand, .. }
+                | Node::Not(operand)
+                | Node::Negate(operand)
+                | Node::Matches { text: operand, .. } => nodes.push(operand),
+                Node::Index { operand: left, index: right }
+                | Node::And(left, right)
+                | Node::Or(left, right)
+                | Node::Binary { left, right, .. } => nodes.extend([&**left, right]),
+                Node::Conditional { condition, then, otherwise } => nodes.extend([&**condition, then, otherwise]),
+                Node::Now(comparison) => nodes.extend(comparison.offset.iter().chain([&comparison.bound])),
+                Node::Call { arguments: items, .. } | Node::List(items) => nodes.extend(items),
+                Node::Map(entries) => nodes.extend(entries.iter().flat_map(|(name, value)| [name, value])),
+                Node::Each(turns) => nodes.extend(turns.filter.iter().chain([&turns.range, &turns.body])),
+            }
+        }
     }
 }

@@ -18,6 +18,7 @@ use baton_model::value::{Fields, Packed, Value};
 
 use super::datum::{Datum, Evaluated, Fault};
 use super::evaluate::Evaluation;
+use crate::budget::Lack;
 use crate::place::RulePlace;
 use crate::reads::Reads;
 use crate::trace::Trace;
@@ -166,6 +167,9 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
             Root::Context => self.unpack(self.scope.context, path)?,
             Root::Consents => self.consents(path)?,
             Root::Segments => {
+                if !self.facts.undecided.is_empty() {
+                    self.budget.fail(Lack::Segment);
+                }
                 self.charge(self.facts.segments.len() as u64)?;
                 let ids = self.facts.segments.keys().map(|id| Value::from(id.as_str())).collect();
                 Some(Datum::owned(Value::List(ids)))

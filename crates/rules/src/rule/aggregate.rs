@@ -3,14 +3,16 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 
-use baton_model::explain::Misfit;
-use baton_model::history::StoredEvent;
-use baton_model::value::{Kind, Packed, Value};
+use baton_model::explain::{Explain, Misfit};
+
+use baton_model::value::{Kind, Value};
 use jiff::Timestamp;
 
 use super::condition::Evaluation;
-use super::occurrences::Selection;
+use super::occurrences::{Occurrence, READ_PER_STEP, Selection};
+use super::track::Track;
 use crate::document::{Bounds, Function};
 use crate::expression::{equal_values, passing};
 use crate::number::Number;
@@ -22,79 +24,122 @@ use crate::trace::Trace;
 pub(super) struct Aggregate {
     pub(super) selection: Selection,
     pub(super) function: Function,
-    /// The path of the property; empty: only `count` does without.
-    pub(super) property: Vec<String>,
     pub(super) bounds: Bounds,
 }
 
 impl Evaluation<'_, '_> {
     /// Whether the value is within its bounds; of nothing that has none, it is not.
     pub(super) fn aggregate<T: Trace>(&mut self, aggregate: &Aggregate, trace: &mut T) -> Outcome {
-        let Some(occurrences) = self.occurrences(&aggregate.selection) else {
+        let track = self.track(&aggregate.selection);
+        if let Some(outcome) = track.as_deref().and_then(|track| self.over_numbers(aggregate, track, trace)) {
+            return outcome;
+        }
+        let Some(occurrences) = self.occurrences(&aggregate.selection, track.as_deref()) else {
             return Outcome::steady(false);
         };
-        let mut times: Vec<Timestamp> = Vec::new();
-        let mut values: Vec<Value> = Vec::new();
-        let mut events = Vec::new();
-        let mut passed_over = Vec::new();
-        for event in &occurrences.events {
-            if !self.budget.charge(passing(&event.properties)) {
+        let mut times: Vec<Timestamp> = Vec::with_capacity(occurrences.events.len());
+        let mut values: Vec<Value> = Vec::with_capacity(occurrences.events.len());
+        let (mut events, mut passed_over) = (Vec::new(), Vec::new());
+        for (event, at) in occurrences.events.iter().zip(&occurrences.times) {
+            let steps = match event {
+                Occurrence::Event(event) => passing(&event.properties),
+                Occurrence::Match(known, _) => known.value.as_ref().map_or(0, |value| value.weight() as u64 / 64),
+            };
+            if !self.budget.charge(steps) {
                 return Outcome::steady(false);
             }
-            if let Some(value) = aggregate.operand(&event.properties) {
-                times.push(event.occurred_at);
+            if let Some(value) = aggregate.operand(*event) {
+                times.push(*at);
                 values.push(value);
-                events.push(*event);
+                if T::KEEPS {
+                    events.push(*event);
+                }
             } else if T::KEEPS {
                 passed_over.push(*event);
             }
         }
+        let (outcome, members) = self.over(aggregate, &times, &values, trace);
+        if T::KEEPS {
+            events[members.clone()].iter().rev().for_each(|event| event.note(trace));
+            aggregate.note_passed_over(&passed_over, members.is_empty(), trace);
+            self.note_refused(&aggregate.selection, track.as_deref(), &occurrences, trace);
+        }
+        Outcome { next_flip: earlier(outcome.next_flip, occurrences.filter_flip), ..outcome }
+    }
+
+    /// The same from the columns of a track, if it has some matches in reach and all are numbers.
+    fn over_numbers<T: Trace>(&mut self, aggregate: &Aggregate, track: &Track, trace: &mut T) -> Option<Outcome> {
+        let numbers = (!aggregate.selection.selector.is_dynamic).then(|| track.numbers())??;
+        let reach = self.reach(&aggregate.selection);
+        let positions = Some(track.positions(reach.after, reach.until)).filter(|positions| !positions.is_empty())?;
+        let (times, values) = (&numbers.times[positions.clone()], &numbers.values[positions.clone()]);
+        let (outcome, members) = self.over(aggregate, times, values, trace);
+        for member in members.rev().take(if T::KEEPS { Explain::EVENTS_MAX } else { 0 }) {
+            Occurrence::of(track, positions.start + member).note(trace);
+        }
+        Some(outcome)
+    }
+
+    /// The outcome over these operands, oldest first, and which of them are in the window.
+    fn over<T: Trace>(
+        &mut self,
+        aggregate: &Aggregate,
+        times: &[Timestamp],
+        values: &[Value],
+        trace: &mut T,
+    ) -> (Outcome, Range<usize>) {
         let window = &aggregate.selection.window;
-        let members = window.members(&times, self.scope.at, self.facts.zone);
+        let members = window.members(times, self.scope.at, self.facts.zone);
         if !self.budget.charge(aggregate.steps(&values[members.clone()])) {
-            return Outcome::steady(false);
+            return (Outcome::steady(false), members);
         }
         let result = aggregate.compute(&values[members.clone()]);
         let value = aggregate.bounds.hold(result.as_ref());
         trace.operand("events", || i64::try_from(members.len()).unwrap_or(i64::MAX).into());
         trace.operand(aggregate.function.name(), || result.clone().unwrap_or_default());
-        for event in events[members.clone()].iter().rev() {
-            trace.event(event);
-        }
         if T::KEEPS {
             aggregate.note_result(result.as_ref(), trace);
-            aggregate.note_passed_over(&passed_over, members.is_empty(), trace);
-            self.note_refused(&aggregate.selection, &occurrences, trace);
         }
-        let flip = self.next_flip(window, &times, members, |budget, members| {
+        let next_flip = self.next_flip(window, times, members.clone(), |budget, members| {
             let values = &values[members];
             !budget.charge(aggregate.steps(values))
                 || aggregate.bounds.hold(aggregate.compute(values).as_ref()) != value
         });
-        Outcome { value, next_flip: earlier(flip, occurrences.filter_flip) }
+        (Outcome { value, next_flip }, members)
     }
 }
 
 impl Aggregate {
+    /// The path of the property; empty only for `count`.
+    fn path(&self) -> &[String] {
+        &self.selection.selector.property
+    }
+
+    fn property(&self, event: Occurrence<'_>) -> Option<Value> {
+        match event {
+            Occurrence::Event(event) => event.properties.at(self.path().iter().map(String::as_str)),
+            Occurrence::Match(known, _) => known.value.clone(),
+        }
+    }
+
     /// What the function looks at in an event; `None` if the event is passed over.
-    fn operand(&self, properties: &Packed) -> Option<Value> {
-        if self.property.is_empty() {
+    fn operand(&self, event: Occurrence<'_>) -> Option<Value> {
+        if self.path().is_empty() {
             // The event itself counts.
             return Some(Value::Null);
         }
-        let value = properties.at(self.property.iter().map(String::as_str))?;
+        let value = self.property(event)?;
         let numbers = matches!(self.function, Function::Sum | Function::Avg | Function::Min | Function::Max);
         if numbers && value.as_number().is_none() { None } else { Some(value) }
     }
 
     /// Notes the newest property that is no number, or if no event has a value that there is none.
-    fn note_passed_over<T: Trace>(&self, events: &[&StoredEvent], are_all: bool, trace: &mut T) {
+    fn note_passed_over<T: Trace>(&self, events: &[Occurrence<'_>], are_all: bool, trace: &mut T) {
         if events.is_empty() {
             return;
         }
-        let property = |event: &&StoredEvent| event.properties.at(self.property.iter().map(String::as_str));
-        let name = format!("event.properties.{}", self.property.join("."));
-        match events.iter().rev().find_map(property) {
+        let name = format!("event.properties.{}", self.path().join("."));
+        match events.iter().rev().find_map(|event| self.property(*event)) {
             Some(value) => {
                 let misfit = Misfit::Kind { is: value.kind(), meant: Kind::Number };
                 trace.misfit(&name, || value, misfit);
@@ -118,7 +163,7 @@ impl Aggregate {
         if self.function == Function::Distinct {
             return values.iter().map(|value| 4 + value.weight() as u64 / 64).sum();
         }
-        values.len() as u64
+        values.len().div_ceil(READ_PER_STEP) as u64
     }
 
     /// The value over these operands, oldest first.
@@ -183,8 +228,8 @@ impl Bounds {
 
 impl fmt::Display for Aggregate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} of {}", self.function.name(), self.selection.event)?;
-        for field in &self.property {
+        write!(f, "{} of {}", self.function.name(), self.selection.event())?;
+        for field in self.path() {
             write!(f, ".{field}")?;
         }
         write!(f, "{}", self.selection.window)?;

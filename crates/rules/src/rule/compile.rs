@@ -1,6 +1,7 @@
 //! From documents to conditions: checks names, windows and bounds, and gathers what is read.
 
 use std::fmt::Display;
+use std::sync::Arc;
 
 use baton_model::send::MessageStatus;
 use baton_model::text_id::EventName;
@@ -10,6 +11,7 @@ use super::condition::{Condition, Share};
 use super::did::Did;
 use super::message::Message;
 use super::occurrences::Selection;
+use super::selector::Selector;
 use super::sequence::Sequence;
 use super::ticket::Ticket;
 use crate::document::{
@@ -137,10 +139,11 @@ impl<'c, 'n> Compiler<'c, 'n> {
         let filter = self.filter(did.filter.as_deref());
         let times = self.at("times", |compiler| compiler.times(did.times));
         let times = times?;
-        let (filter, filter_moves) = filter?;
+        let filter = filter?;
+        let filter_moves = filter.as_ref().is_some_and(|(_, reads)| reads.now);
         // Whether there are at least n is decided by the n newest, unless older ones pass the filter later.
         let newest = if *times.end() == usize::MAX && !filter_moves { *times.start() } else { usize::MAX };
-        let selection = self.selection(&did.event, filter, window?, newest);
+        let selection = self.selection(Some(&did.event), filter, Vec::new(), window?, newest);
         Some(Did { selection, times })
     }
 
@@ -160,10 +163,11 @@ impl<'c, 'n> Compiler<'c, 'n> {
         // Every fault is listed.
         let filters: Vec<_> = steps.iter().enumerate().map(filter).collect();
         let (window, filters) = (window?, filters.into_iter().collect::<Option<Vec<_>>>()?);
-        self.reads.all_events |= strict;
+        let everything = strict.then(|| self.selection(None, None, Vec::new(), window.clone(), usize::MAX));
         let steps = steps.iter().zip(filters);
-        let steps = steps.map(|(step, (filter, _))| self.selection(&step.event, filter, window.clone(), usize::MAX));
-        Some(Sequence { steps: steps.collect(), window, strict: *strict })
+        let steps = steps
+            .map(|(step, filter)| self.selection(Some(&step.event), filter, Vec::new(), window.clone(), usize::MAX));
+        Some(Sequence { steps: steps.collect(), window, everything })
     }
 
     fn times(&mut self, times: Option<Times>) -> Option<std::ops::RangeInclusive<usize>> {
@@ -198,8 +202,8 @@ impl<'c, 'n> Compiler<'c, 'n> {
             return self
                 .fault("`property` is the name of a field of `event.properties`, such as `total` or `cart.total`");
         }
-        let selection = self.selection(&aggregate.event, filter?.0, window?, usize::MAX);
-        Some(Aggregate { selection, function: aggregate.function, property, bounds: bounds? })
+        let selection = self.selection(Some(&aggregate.event), filter?, property, window?, usize::MAX);
+        Some(Aggregate { selection, function: aggregate.function, bounds: bounds? })
     }
 
     fn bounds(&mut self, function: Function, bounds: &Bounds) -> Option<Bounds> {
@@ -240,10 +244,11 @@ impl<'c, 'n> Compiler<'c, 'n> {
         Some(Message { journey, step, channel, statuses, window })
     }
 
-    /// The compiled `where`, if there is one, and whether time alone changes what it says.
-    fn filter(&mut self, filter: Option<&RuleDocument>) -> Option<(Option<Box<Condition>>, bool)> {
+    /// The compiled `where`, if there is one; `None` after a fault was noted.
+    #[expect(clippy::option_option, reason = "the outer one is that of every compilation here")]
+    fn filter(&mut self, filter: Option<&RuleDocument>) -> Option<Option<(Condition, Reads)>> {
         let Some(filter) = filter else {
-            return Some((None, false));
+            return Some(None);
         };
         let mut reads = Reads::default();
         let condition = self.faults.at("where", |faults| {
@@ -255,19 +260,22 @@ impl<'c, 'n> Compiler<'c, 'n> {
         // The `event` of a filter is each event of the history in turn, not the one at hand.
         reads.event = false;
         self.reads.merge(&reads);
-        condition.map(|condition| (Some(Box::new(condition)), reads.now))
+        condition.map(|condition| Some((condition, reads)))
     }
 
+    /// Without `event` it selects all events.
     fn selection(
         &mut self,
-        event: &EventName,
-        filter: Option<Box<Condition>>,
+        event: Option<&EventName>,
+        filter: Option<(Condition, Reads)>,
+        property: Vec<String>,
         window: Window,
         newest: usize,
     ) -> Selection {
-        self.reads.events.insert(event.clone());
+        self.reads.events.extend(event.cloned());
+        self.reads.all_events |= event.is_none();
         self.reads.zone |= window.reads_zone();
-        Selection { event: event.clone(), filter, window, newest }
+        Selection { selector: Arc::new(Selector::new(event.cloned(), filter, property)), window, newest }
     }
 
     /// Notes a fault unless `id` is one of those there are.

@@ -18,7 +18,8 @@ pub(super) struct Did {
 impl Evaluation<'_, '_> {
     /// Whether the events are as many as they must be.
     pub(super) fn did<T: Trace>(&mut self, did: &Did, trace: &mut T) -> Outcome {
-        let Some(occurrences) = self.occurrences(&did.selection) else {
+        let track = self.track(&did.selection);
+        let Some(occurrences) = self.occurrences(&did.selection, track.as_deref()) else {
             return Outcome::steady(false);
         };
         let (times, window) = (&occurrences.times, &did.selection.window);
@@ -29,10 +30,10 @@ impl Evaluation<'_, '_> {
             times => i64::try_from(times).unwrap_or(i64::MAX).into(),
         });
         for event in occurrences.events[members.clone()].iter().rev() {
-            trace.event(event);
+            event.note(trace);
         }
         if T::KEEPS {
-            self.note_refused(&did.selection, &occurrences, trace);
+            self.note_refused(&did.selection, track.as_deref(), &occurrences, trace);
         }
         let flip = self.next_flip(window, times, members, |_, members| did.times.contains(&members.len()) != value);
         Outcome { value, next_flip: earlier(flip, occurrences.filter_flip) }
@@ -41,7 +42,7 @@ impl Evaluation<'_, '_> {
 
 impl fmt::Display for Did {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.selection.event.as_str())?;
+        f.write_str(self.selection.event())?;
         match (*self.times.start(), *self.times.end()) {
             (1, usize::MAX) => {}
             (least, usize::MAX) => write!(f, " at least {least} times")?,

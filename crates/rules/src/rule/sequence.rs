@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
-use baton_model::history::{InputNumber, StoredEvent};
-use baton_model::time::saturating_add;
-use jiff::{SignedDuration, Timestamp};
+use baton_model::history::InputNumber;
+use jiff::Timestamp;
 
 use super::condition::Evaluation;
-use super::occurrences::Selection;
+use super::occurrences::{Occurrence, Selection};
+use super::track::Track;
 use crate::outcome::{Outcome, earlier};
 use crate::trace::Trace;
 use crate::window::Window;
@@ -19,14 +20,14 @@ pub(super) struct Sequence {
     /// Which events are of each step. All have the window of the whole.
     pub(super) steps: Vec<Selection>,
     pub(super) window: Window,
-    /// Nothing else came in between.
-    pub(super) strict: bool,
+    /// All events of the window, if the sequence is strict: nothing else may come in between.
+    pub(super) everything: Option<Selection>,
 }
 
 /// Events that matter for a sequence, oldest first, with when they happened and of which steps they may be: bit *n* for step *n*.
 #[derive(Default)]
 struct Seen<'f> {
-    events: Vec<&'f StoredEvent>,
+    events: Vec<Occurrence<'f>>,
     times: Vec<Timestamp>,
     steps: Vec<u32>,
     /// When a filter changes by itself what it says of one of them.
@@ -41,7 +42,7 @@ impl Sequence {
     fn find(&self, steps: &[u32]) -> Option<Vec<usize>> {
         let count = self.steps.len();
         let is_of = |place: usize, step: usize| steps[place] & (1 << step) != 0;
-        if self.strict {
+        if self.everything.is_some() {
             let whole = |end: &usize| (0..count).all(|step| is_of(end + 1 - count + step, step));
             let end = (count - 1..steps.len()).rev().find(whole)?;
             return Some((end + 1 - count..=end).rev().collect());
@@ -62,11 +63,12 @@ impl Sequence {
 impl<'f> Evaluation<'_, 'f> {
     /// Whether the events came in their order.
     pub(super) fn sequence<T: Trace>(&mut self, sequence: &Sequence, trace: &mut T) -> Outcome {
-        let Some(seen) = self.seen(sequence) else { return Outcome::steady(false) };
+        let tracks: Vec<_> = sequence.steps.iter().chain(&sequence.everything).map(|step| self.track(step)).collect();
+        let Some(seen) = self.seen(sequence, &tracks) else { return Outcome::steady(false) };
         let members = sequence.window.members(&seen.times, self.scope.at, self.facts.zone);
         let found = sequence.find(&seen.steps[members.clone()]);
         for place in found.iter().flatten() {
-            trace.event(seen.events[members.start + place]);
+            seen.events[members.start + place].note(trace);
         }
         let value = found.is_some();
         let flip = self.next_flip(&sequence.window, &seen.times, members, |budget, members| {
@@ -75,29 +77,24 @@ impl<'f> Evaluation<'_, 'f> {
         Outcome { value, next_flip: earlier(flip, seen.filter_flip) }
     }
 
-    /// `None` if the budget does not suffice.
-    fn seen(&mut self, sequence: &Sequence) -> Option<Seen<'f>> {
-        let (mut all, mut filter_flip) = (BTreeMap::<(Timestamp, InputNumber), (&StoredEvent, u32)>::new(), None);
-        for (step, selection) in sequence.steps.iter().enumerate() {
-            let occurrences = self.occurrences(selection)?;
-            filter_flip = earlier(filter_flip, occurrences.filter_flip);
-            for event in occurrences.events {
-                all.entry((event.occurred_at, event.number)).or_insert((event, 0)).1 |= 1 << step;
+    /// `None` if the budget does not suffice. `tracks` are those of the steps, and then that of all events.
+    fn seen<'e>(&mut self, sequence: &Sequence, tracks: &'e [Option<Arc<Track>>]) -> Option<Seen<'e>>
+    where
+        'f: 'e,
+    {
+        let (mut all, mut filter_flip) = (BTreeMap::<(Timestamp, InputNumber), (Occurrence<'e>, u32)>::new(), None);
+        for (step, (selection, track)) in sequence.steps.iter().chain(&sequence.everything).zip(tracks).enumerate() {
+            let (is_step, first) = (step < sequence.steps.len(), all.keys().next().copied());
+            if !is_step && first.is_none() {
+                break;
             }
-        }
-        if sequence.strict
-            && let Some((first, _)) = all.first_key_value()
-        {
-            let first = *first;
-            let after = saturating_add(first.0, SignedDuration::from_millis(-1));
-            let until = if self.awaited { Timestamp::MAX } else { self.scope.at };
-            for event in self.facts.history.events().within(Some(after), until) {
-                if !self.budget.charge(1) {
-                    return None;
-                }
-                let place = (event.occurred_at, event.number);
-                if place > first {
-                    all.entry(place).or_insert((event, 0));
+            let occurrences = self.occurrences(selection, track.as_deref())?;
+            self.budget.charge(occurrences.events.len() as u64).then_some(())?;
+            filter_flip = earlier(filter_flip, occurrences.filter_flip);
+            for (event, at) in occurrences.events.into_iter().zip(occurrences.times) {
+                let place = (at, event.number());
+                if is_step || Some(place) > first {
+                    all.entry(place).or_insert((event, 0)).1 |= u32::from(is_step) << step;
                 }
             }
         }
@@ -113,9 +110,9 @@ impl<'f> Evaluation<'_, 'f> {
 
 impl fmt::Display for Sequence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let then = if self.strict { ", next " } else { ", then " };
+        let then = if self.everything.is_some() { ", next " } else { ", then " };
         for (place, step) in self.steps.iter().enumerate() {
-            write!(f, "{}{}", if place == 0 { "" } else { then }, step.event)?;
+            write!(f, "{}{}", if place == 0 { "" } else { then }, step.event())?;
         }
         write!(f, "{}", self.window)
     }

@@ -10,7 +10,8 @@
 use std::ops::{Bound, ControlFlow, Range};
 
 use baton_customer::{
-    Customer, Decision, EventAtRest, Head, HistoryRow, SectionSet, Seen, Stored, StoredSections, TimerChange,
+    Customer, Decision, EventAtRest, EventsOnDisk, Head, HistoryRow, SectionSet, Seen, Stored, StoredRules,
+    StoredSections, TimerChange,
 };
 use baton_governance::OutboxChange;
 use baton_model::format::Format;
@@ -22,12 +23,11 @@ use baton_shard::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::event_pages::{EventPage, KnownEvent};
 use super::history::LookedOver;
 use super::key::{self, CustomerPart, Kind};
 use super::layout::{Malformed, read_row, row};
 use super::{
-    ReadError, decision, enrolments, event_pages, failures, head, history, ledger, marks, outbox, profile, seen,
+    ReadError, decision, enrolments, event_pages, failures, head, history, ledger, marks, outbox, profile, rules, seen,
     segments, timers,
 };
 
@@ -41,7 +41,7 @@ pub fn decision_writes(customer: &Customer, decision: &Decision, format: Format)
     each_section(customer, decision.sections.without(head), format, |section, value| {
         writes.push(put(key::section(id, section), value));
     });
-    writes.extend(pages.map(|page| put(key::event_page(id, page), event_page(customer, page))));
+    writes.extend(pages.map(|page| put(key::event_page(id, page), event_page(customer, page, format))));
     writes.extend(pages_outdated(decision).map(|page| delete(key::event_page(id, page))));
     writes.extend(decision.history_removed.clone().map(|number| delete(key::input(id, number))));
     writes.extend(decision.records_removed.clone().map(|number| delete(key::decision(id, number))));
@@ -94,10 +94,9 @@ fn pages_outdated(decision: &Decision) -> Range<u64> {
     start / event_pages::INPUTS..end / event_pages::INPUTS
 }
 
-fn event_page(customer: &Customer, page: u64) -> Bytes {
+fn event_page(customer: &Customer, page: u64, format: Format) -> Bytes {
     let first = page * event_pages::INPUTS;
-    let events = customer.events_at_rest(first..first + event_pages::INPUTS).map(KnownEvent::from).collect();
-    row(event_pages::VERSION, &EventPage { events })
+    event_pages::write(customer.events_at_rest(first..first + event_pages::INPUTS), format)
 }
 
 /// Whether whoever reads the head as it was before the decision, and then the newest input, knows the head.
@@ -124,12 +123,14 @@ pub(super) fn each_section(customer: &Customer, which: SectionSet, format: Forma
     };
     put_section(SectionSet::HEAD, head::SECTION, &|| row(head::VERSION, sections.head));
     put_section(SectionSet::PROFILE, profile::SECTION, &|| profile::write(sections.profile, format));
-    put_section(SectionSet::SEGMENTS, segments::SECTION, &|| row(segments::VERSION, sections.segments));
+    put_section(SectionSet::SEGMENTS, segments::SECTION, &|| segments::write(sections.segments, format));
     put_section(SectionSet::ENROLMENTS, enrolments::SECTION, &|| enrolments::write(sections.enrolments, format));
     put_section(SectionSet::LEDGER, ledger::SECTION, &|| ledger::write(sections.ledger, format));
     put_section(SectionSet::MARKS, marks::SECTION, &|| row(marks::VERSION, sections.marks));
     put_section(SectionSet::TIMERS, timers::SECTION, &|| row(timers::VERSION, sections.timers));
     put_section(SectionSet::FAILURES, failures::SECTION, &|| row(failures::VERSION, sections.failures));
+    put_section(SectionSet::RULES, rules::SECTION, &|| rules::write(&customer.rule_state()));
+    put_section(SectionSet::RULES_POSITION, rules::POSITION_SECTION, &|| rules::write_position(&customer.rule_state()));
 }
 
 fn put(key: Bytes, value: Bytes) -> RowWrite {
@@ -254,8 +255,11 @@ pub fn each_customer(
 #[derive(Default)]
 pub(super) struct Reading {
     sections: StoredSections,
+    /// The events of which pages tell.
+    pub(super) on_disk: EventsOnDisk,
     events: Vec<EventAtRest>,
     seen: Vec<Seen>,
+    rules: StoredRules,
     /// Pages tell of events as far as there are any; else the inputs do.
     by_pages: bool,
     /// The first input of which no page has told.
@@ -289,18 +293,10 @@ impl Reading {
         let first = self.sections.head.first_input;
         // A page with a hole before it tells too little: then the inputs do.
         if self.by_pages && page * event_pages::INPUTS <= self.told_below.max(first.0) {
-            let EventPage { events } = read_row(event_pages::VERSION, value)?;
-            self.events.extend(events.into_iter().map(EventAtRest::from).filter(|event| event.number >= first));
+            event_pages::read(value, &mut self.on_disk)?;
             self.told_below = (page + 1) * event_pages::INPUTS;
         }
         Ok(())
-    }
-
-    /// Takes an event of which pages and inputs have told before.
-    pub(super) fn take_known(&mut self, event: EventAtRest) {
-        if event.number >= self.sections.head.first_input {
-            self.events.push(event);
-        }
     }
 
     pub(super) fn take_input(&mut self, input: LookedOver) {
@@ -316,20 +312,23 @@ impl Reading {
         match section {
             head::SECTION => sections.head = read_row(head::VERSION, value)?,
             profile::SECTION => sections.profile = profile::read(value)?,
-            segments::SECTION => sections.segments = read_row(segments::VERSION, value)?,
+            segments::SECTION => sections.segments = segments::read(value)?,
             enrolments::SECTION => sections.enrolments = enrolments::read(value)?,
             ledger::SECTION => sections.ledger = ledger::read(value)?,
             marks::SECTION => sections.marks = read_row(marks::VERSION, value)?,
             timers::SECTION => sections.timers = read_row(timers::VERSION, value)?,
             failures::SECTION => sections.failures = read_row(failures::VERSION, value)?,
+            rules::SECTION => self.rules = rules::read(value)?,
+            rules::POSITION_SECTION => rules::read_position(value, &mut self.rules)?,
             tag => return Err(Malformed::UnknownTag { kind: "section", tag }),
         }
         Ok(())
     }
 
     pub(super) fn finish(self, id: CustomerId) -> Customer {
-        let Self { sections, events, seen, .. } = self;
-        Customer::restore(id, Stored { sections, events, seen })
+        let Self { sections, mut on_disk, events, seen, rules, .. } = self;
+        on_disk.remove_before(sections.head.first_input);
+        Customer::restore(id, Stored { sections, on_disk, events, seen, rules })
     }
 }
 

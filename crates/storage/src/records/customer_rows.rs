@@ -11,7 +11,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 
 use super::customer::{Reading, each_row_at_rest, each_section};
-use super::event_pages::EventPage;
+
 use super::history::{self, LookedOver};
 use super::key::CustomerPart;
 use super::layout::{Malformed, read_row, row};
@@ -91,9 +91,12 @@ impl CustomerRows {
         let first = head.map_or(Ok(Head::default()), |row| read_row(head::VERSION, row))?.first_input;
         // As whoever reads it believes it.
         if page * event_pages::INPUTS <= self.told_below.max(first.0) {
-            let EventPage { events } = read_row(event_pages::VERSION, value)?;
-            for event in events {
-                self.take_event(&event.into());
+            if self.events.is_empty() || self.events.newest().0 < page * event_pages::INPUTS {
+                event_pages::read(value, &mut self.events)?;
+            } else {
+                let mut events = EventsOnDisk::default();
+                event_pages::read(value, &mut events)?;
+                events.iter().for_each(|event| self.take_event(&event));
             }
             self.told_below = self.told_below.max((page + 1) * event_pages::INPUTS);
         }
@@ -147,7 +150,7 @@ impl CustomerRows {
     pub fn into_customer(self, id: CustomerId) -> Result<Customer, Malformed> {
         let mut reading = Reading::default();
         self.rows.iter().try_for_each(|(part, value)| reading.take(*part, value))?;
-        self.events.iter().for_each(|event| reading.take_known(event));
+        reading.on_disk = self.events;
         if let Some(newest) = self.newest {
             reading.take_input(*newest);
         }

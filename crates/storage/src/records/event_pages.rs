@@ -2,21 +2,50 @@
 //! without their past.
 //!
 //! Key: customer rows, 0x7F and the number of the page, big endian. A page is written once, with the decision that takes the last
-//! of its [`INPUTS`]. Layout version 1.
+//! of its [`INPUTS`]. Layout version 1 lists the events. Version 2, from format 8, has them as they lie in memory, and loads several times faster.
 
-use baton_customer::{EventAtRest, EventSource};
+use baton_customer::{EventAtRest, EventSource, EventsOnDisk};
+use baton_model::format::Format;
 use baton_model::history::InputNumber;
+use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::layout::layout_struct;
+use super::layout::{Malformed, layout_struct, read_row, read_row_by, row, row_by};
 
-/// The layout this version writes.
-pub(crate) const VERSION: u8 = 1;
+const FIRST_VERSION: u8 = 1;
+const VERSION: u8 = 2;
 
 /// The inputs that a page is about: as many as are read one by one, at most, of whoever becomes active again.
 pub(crate) const INPUTS: u64 = 32;
 
-/// The events among the inputs of a page.
+// The state of rules must account for every event that a page has.
+const _: () = assert!(INPUTS == baton_customer::CHECKPOINT_INPUTS);
+
+/// The page of these events, for nodes that read that format.
+pub(crate) fn write(events: impl Iterator<Item = EventAtRest>, format: Format) -> Bytes {
+    let mut events = events.peekable();
+    // An empty page is shorter in version 1.
+    if format < Format::RULE_STATE || events.peek().is_none() {
+        return row(FIRST_VERSION, &EventPage { events: events.map(KnownEvent::from).collect() });
+    }
+    let mut page = EventsOnDisk::default();
+    events.for_each(|event| page.push(&event));
+    row_by(VERSION, |out| page.put(out))
+}
+
+/// Adds the events of a page to older ones.
+pub(crate) fn read(bytes: &[u8], older: &mut EventsOnDisk) -> Result<(), Malformed> {
+    if bytes.first() != Some(&FIRST_VERSION) {
+        return read_row_by(VERSION, bytes, |input| older.append(input));
+    }
+    let EventPage { events } = read_row(FIRST_VERSION, bytes)?;
+    for event in events {
+        older.push(&event.into());
+    }
+    Ok(())
+}
+
+/// The events among the inputs of a page, in version 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EventPage {
     pub(crate) events: Vec<KnownEvent>,

@@ -1,14 +1,35 @@
 //! The segments section.
 //!
-//! Key: customer rows, section 3. At most one per customer. Layout version 1.
+//! Key: customer rows, section 3. At most one per customer. Layout version 1; from format 8, version 2 if a segment has no value.
 
 use baton_customer::Segments;
+use baton_model::format::Format;
+use bytes::Bytes;
 
-use super::layout::layout_struct;
+use super::layout::{Layout, Malformed, layout_struct, read_row, row, row_by};
 
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 3;
-/// The layout this version writes.
-pub(crate) const VERSION: u8 = 1;
 
-layout_struct!(Segments { members, flips });
+const FIRST_VERSION: u8 = 1;
+const VERSION: u8 = 2;
+
+layout_struct!(Segments { members, flips, undecided });
+
+pub(crate) fn write(segments: &Segments, format: Format) -> Bytes {
+    if format >= Format::RULE_STATE && !segments.undecided.is_empty() {
+        return row(VERSION, segments);
+    }
+    row_by(FIRST_VERSION, |out| {
+        segments.members.put(out);
+        segments.flips.put(out);
+    })
+}
+
+pub(crate) fn read(bytes: &[u8]) -> Result<Segments, Malformed> {
+    if bytes.first() != Some(&FIRST_VERSION) {
+        return read_row(VERSION, bytes);
+    }
+    let (members, flips) = read_row(FIRST_VERSION, bytes)?;
+    Ok(Segments { members, flips, undecided: Vec::new() })
+}

@@ -32,6 +32,7 @@ fn used() -> Metrics {
     metrics.delivery.observe(0.1);
     metrics.set_timers_due(ShardId(3), 4);
     metrics.wake_source_violations.inc();
+    metrics.rules.set_failing("segment buyers", true);
     metrics.disks_put_back.inc();
     metrics.call("CustomerService/Get", "not_found", 0.002);
     metrics.access.refusal("no_key");
@@ -66,7 +67,7 @@ fn state() -> NodeState {
 }
 
 /// Family, type, unit, help, and one line that it has after [`used`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 60] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 61] = [
     (
         "access_refusals",
         "counter",
@@ -88,6 +89,13 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 60] = [
         "",
         "What came from sources, by source and result.",
         "source_items_total{source=\"shop\",result=\"event\"} 4",
+    ),
+    (
+        "rule_failing",
+        "gauge",
+        "",
+        "A rule was too expensive within the last hour, by document; always 1.",
+        "rule_failing{document=\"segment buyers\"} 1",
     ),
     (
         "source_failing",

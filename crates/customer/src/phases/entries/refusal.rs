@@ -1,7 +1,7 @@
 //! Why an event does not let the customer in, in the order in which it is asked.
 
 use baton_governance::entry_refusal;
-use baton_journey::journey::{Journey, OnDuplicateKey, ReentryPolicy};
+use baton_journey::journey::{Journey, OnDuplicateKey, ReentryPolicy, Trigger};
 use baton_model::decision::Check;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
@@ -13,6 +13,9 @@ use crate::Enrolments;
 use crate::phases::{exits, patterns};
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
+
+/// In debug builds, a decision panics when it tries to enter a journey with this id. Tests park customers with it.
+const PANICKING_JOURNEY: &str = "inject-panic";
 
 /// An entry that nothing refuses.
 #[derive(Debug)]
@@ -33,6 +36,11 @@ pub(super) fn admit(
     event: &StoredEvent,
     checks: &mut Vec<Check>,
 ) -> Result<Admitted, Reason> {
+    debug_assert!(journey.id.as_str() != PANICKING_JOURNEY, "an injected failure");
+    if matches!(&journey.entry.on, Trigger::Segment { segment, .. } if turn.state.segments.undecided.contains(segment))
+    {
+        return Err(Reason::new(ReasonCode::EntryWhere, "the segment has no value"));
+    }
     if !journey.valid.contains(turn.at, &turn.zone_for(journey)) {
         return Err(Reason::new(ReasonCode::NotValid, ""));
     }

@@ -97,6 +97,12 @@ pub(super) fn satisfied(
                 patterns::matches(turn, pattern, visiting.journey, visiting.id, key.as_ref(), event)
             });
         }
+        Condition::SegmentEnters(wanted) | Condition::SegmentExits(wanted)
+            if turn.state.segments.undecided.contains(wanted) =>
+        {
+            turn.budget.note_failure();
+            return false;
+        }
         Condition::SegmentEnters(wanted) => {
             return matches!(input.stimulus, Stimulus::Segment { segment, entered: true } if segment == wanted);
         }

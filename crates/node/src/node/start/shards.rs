@@ -22,6 +22,7 @@ use crate::other_replicas::Neighbours;
 use crate::provider_health::ProviderHealth;
 use crate::providers::Providers;
 use crate::reputation::Reputation;
+use crate::rule_health::FailingRules;
 use crate::settings::{SettingsKeeper, SharedSettings};
 use crate::shards::{ShardReplica, Shards, ShardsConfig};
 use crate::start_error::StartError;
@@ -65,6 +66,7 @@ pub(super) async fn start(
         unkeyed,
         reputation: Reputation::default(),
         waiting: Arc::default(),
+        rules: Arc::new(FailingRules::new(Arc::clone(definitions), context.clock(), Arc::clone(&metrics))),
         national_numbers: NationalNumbers::default(),
         clock,
         metrics,
@@ -96,6 +98,7 @@ pub(super) async fn start(
         config: config.actors(),
         metrics: Arc::clone(&context.metrics),
         waiting: Arc::clone(&providers.waiting),
+        rules: Arc::clone(&providers.rules),
         world: Box::new(move |shard| world.ports(shard)),
     });
     shards.match_topology(&system.topology()).await?;

@@ -16,6 +16,8 @@ use crate::facts::Scope;
 use crate::place::RulePlace;
 use crate::testing::{Customer, fields, instant};
 
+mod incremental;
+
 /// The evening before clocks are set forward in Europe.
 const START: &str = "2026-03-28T20:00:00Z";
 

@@ -1,11 +1,14 @@
 //! A customer who is read from rows before every command decides as one who stays in memory, through whole lives under the
 //! example documents; and what is too old is gone from the rows.
 
+mod rules;
+
 use std::path::Path;
 use std::sync::Arc;
 
 use baton_customer::{
-    Answer, Asked, AttemptOutcome, Command, Customer, Decision, Environment, IngestAnswer, Settings, TimerKey,
+    Answer, Asked, AttemptOutcome, Command, Customer, Decision, Environment, IngestAnswer, SectionSet, Settings,
+    TimerKey,
 };
 use baton_journey::library::Library;
 use baton_journey::source::Source;
@@ -96,16 +99,22 @@ impl Life {
         assert_eq!(format!("{:?}", loaded.sections()), format!("{:?}", self.customer.sections()));
         assert_eq!(loaded.history(), self.customer.history());
         let decision = self.customer.apply(command.clone(), &environment);
-        assert_eq!(loaded.apply(command.clone(), &environment), decision);
+        // When the state of rules is written depends on what was in memory.
+        let without_rules = |decision: Decision| {
+            let rules = SectionSet::RULES.with(SectionSet::RULES_POSITION);
+            Decision { sections: decision.sections.without(rules), ..decision }
+        };
+        let check = |other: Decision| assert_eq!(without_rules(other), without_rules(decision.clone()));
+        check(loaded.apply(command.clone(), &environment));
         let at_rest = load_customer_at_rest(self.rows.as_ref(), &id).unwrap();
         let mut at_rest = at_rest.unwrap_or_else(|| Customer::new(id.clone()));
-        assert_eq!(self.decided_without_past(&mut at_rest, command.clone(), &environment), decision);
+        check(self.decided_without_past(&mut at_rest, command.clone(), &environment));
         let mut leaving = self.leaving.clone();
         leaving.evict_older_events();
-        assert_eq!(self.decided_without_past(&mut leaving, command.clone(), &environment), decision);
+        check(self.decided_without_past(&mut leaving, command.clone(), &environment));
         self.leaving = leaving;
         let mut followed = self.followed.clone().into_customer(id).unwrap();
-        assert_eq!(self.decided_without_past(&mut followed, command, &environment), decision);
+        check(self.decided_without_past(&mut followed, command, &environment));
         self.write(&decision);
         self.check_indexes();
         decision

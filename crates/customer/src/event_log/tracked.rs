@@ -1,0 +1,70 @@
+//! The events as the incremental state of rules reads them, and when that state is stored.
+//!
+//! The state is stored with every [`CHECKPOINT_INPUTS`]th input. Loading a customer reads the inputs since then anyway, and adds their
+//! events to the state again.
+
+use baton_model::format::Format;
+use baton_model::history::{History, InputNumber, StoredEvent};
+use baton_rules::{Recall, RuleState, Save, Tracked};
+
+use super::EventLog;
+use crate::{Head, SectionSet};
+
+/// The inputs between two checkpoints. A page of events has as many.
+pub const CHECKPOINT_INPUTS: u64 = 32;
+
+impl Recall for EventLog {
+    fn tracked(&self) -> Option<&dyn Tracked> {
+        Some(self)
+    }
+}
+
+impl Tracked for EventLog {
+    fn state(&self) -> &RuleState {
+        &self.rules
+    }
+
+    fn newest(&self) -> InputNumber {
+        self.in_memory.iter().next_back().map_or_else(|| self.on_disk.newest(), |(newest, _)| newest.number)
+    }
+
+    fn after(&self, number: InputNumber) -> Option<Vec<&StoredEvent>> {
+        if !self.on_disk.is_empty() && self.on_disk.newest() > number {
+            return None;
+        }
+        let later = self.in_memory.iter().rev().take_while(|(summary, _)| summary.number > number);
+        let mut events: Vec<_> =
+            later.filter(|(summary, _)| summary.counts).map(|(_, it)| &**it.read(|_| {})).collect();
+        events.reverse();
+        Some(events)
+    }
+
+    fn all(&self) -> Option<&History> {
+        self.history()
+    }
+}
+
+impl EventLog {
+    /// Whether all events are in memory, and so few that new rules can read them at once.
+    pub fn is_short(&self) -> bool {
+        self.on_disk.is_empty() && self.in_memory.len() as u64 <= CHECKPOINT_INPUTS
+    }
+
+    /// The sections of the rule state that a decision writes. `forgets` says that events have passed their retention, so what the state
+    /// has of them must leave the disk too.
+    pub fn save_rules(&mut self, (before, after): (&Head, &Head), forgets: bool, format: Format) -> SectionSet {
+        let page = |head: &Head| head.next_input.0 / CHECKPOINT_INPUTS;
+        if page(after) == 0 || (page(before) == page(after) && !forgets && !self.rules.is_urgent()) {
+            return SectionSet::default();
+        }
+        self.rules.trim(after.at);
+        if format < Format::RULE_STATE {
+            return SectionSet::default();
+        }
+        match self.rules.save() {
+            Save::Nothing => SectionSet::default(),
+            Save::Position => SectionSet::RULES_POSITION,
+            Save::Tracks => SectionSet::RULES,
+        }
+    }
+}

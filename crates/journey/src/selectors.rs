@@ -1,0 +1,47 @@
+//! What the rules of a version read from the history, so that customers can keep it as incremental state.
+
+use baton_rules::{Rule, Selectors};
+
+use crate::definitions::Definitions;
+use crate::journey::{ExitTrigger, Journey};
+use crate::step::StepKind;
+use crate::step::wait_for::Condition;
+
+/// What the segments, journeys and policies of a set read.
+pub(crate) fn of(set: &Definitions) -> Selectors {
+    let segments = set.segments.iter().map(|segment| &segment.rule);
+
+    let mut selectors = Selectors::default();
+    for rule in segments.chain(set.policies.values().flat_map(baton_governance::Policy::rules)) {
+        selectors.add(rule);
+    }
+    for journey in set.journeys.values() {
+        selectors.add_journey(&journey.id, &rules_of(journey));
+    }
+    selectors
+}
+
+fn rules_of(journey: &Journey) -> Vec<&Rule> {
+    let mut rules: Vec<&Rule> = journey.entry.filter.iter().chain(&journey.audience).collect();
+    rules.extend(journey.entry.schedule.as_ref().and_then(|schedule| schedule.audience.as_ref()));
+    rules.extend(journey.goal.as_ref().and_then(|goal| goal.pattern.filter.as_ref()));
+    rules.extend(journey.exits.iter().filter_map(|exit| match &exit.trigger {
+        ExitTrigger::Event(pattern) => pattern.filter.as_ref(),
+        ExitTrigger::When(rule) => Some(rule),
+    }));
+    for step in &journey.steps {
+        match &step.kind {
+            StepKind::Message(message) => rules.extend(&message.guard),
+            StepKind::Branch(branch) => rules.extend(branch.cases.iter().map(|case| &case.when)),
+            StepKind::WaitFor(wait) => {
+                rules.extend(wait.branches.iter().filter_map(|branch| match &branch.condition {
+                    Condition::Event(pattern) => pattern.filter.as_ref(),
+                    Condition::When(rule) => Some(rule),
+                    Condition::Message { .. } | Condition::SegmentEnters(_) | Condition::SegmentExits(_) => None,
+                }));
+            }
+            _ => {}
+        }
+    }
+    rules
+}

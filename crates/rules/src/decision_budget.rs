@@ -1,0 +1,133 @@
+//! The work of all rules of one decision. Each evaluation has a budget of its own, so a rule that is too expensive fails alone.
+
+use baton_model::explain::{Explain, Operand};
+use baton_model::time::saturating_add;
+use baton_model::value::Value;
+use jiff::{SignedDuration, Timestamp};
+
+use crate::budget::{Budget, Lack};
+use crate::expression::Expression;
+use crate::facts::{Facts, Scope};
+use crate::outcome::Outcome;
+use crate::rule::Rule;
+
+/// After this many steps in one decision, each further evaluation gets only [`REDUCED_STEPS`]. This bounds the time for which many
+/// expensive rules can delay a shard.
+const GENEROUS_STEPS_MAX: u64 = 2_000_000;
+
+/// Enough for any ordinary rule, so that expensive rules cannot make it fail.
+const REDUCED_STEPS: u64 = 5_000;
+
+/// When an awaited rule without a value is evaluated again, unless an input concerns it earlier.
+const RETRY_AFTER: SignedDuration = SignedDuration::from_hours(24);
+
+/// The same for a rule whose state is still being built.
+const CONTINUE_AFTER: SignedDuration = SignedDuration::from_mins(1);
+
+/// The document that a rule belongs to.
+#[derive(Debug, Clone, Copy)]
+pub struct Document<'a> {
+    /// `journey`, `segment` or `policy`.
+    pub kind: &'static str,
+    /// Its id.
+    pub id: &'a str,
+}
+
+/// Gives each evaluation of a decision its budget, and notes the evaluations that had no value.
+///
+/// Such an evaluation returns false or `None`. Where that could cause a message, the caller compares [`DecisionBudget::failures`] before
+/// and after.
+#[derive(Debug, Clone, Default)]
+pub struct DecisionBudget {
+    spent: u64,
+    failures: u32,
+    too_expensive: Vec<(&'static str, String)>,
+}
+
+impl DecisionBudget {
+    /// Evaluates a rule.
+    #[inline]
+    pub fn evaluate(&mut self, document: Document<'_>, rule: &Rule, facts: &Facts<'_>, scope: &Scope<'_>) -> Outcome {
+        let mut budget = self.grant(document);
+        let outcome = rule.evaluate(facts, scope, &mut budget);
+        self.settle(document, &budget)
+            .map_or(outcome, |lack| Outcome { value: false, next_flip: retry(lack, rule, scope) })
+    }
+
+    /// Evaluates a rule and explains the result.
+    pub fn explain(&mut self, document: Document<'_>, rule: &Rule, facts: &Facts<'_>, scope: &Scope<'_>) -> Explain {
+        let mut budget = self.grant(document);
+        let mut explain = rule.explain(facts, scope, &mut budget);
+        if let Some(lack) = self.settle(document, &budget) {
+            let why = match lack {
+                Lack::Steps => "the rule is too expensive",
+                Lack::State => "the rule has not read the whole history yet",
+                Lack::Segment => "the rule reads a segment that has no value",
+            };
+            explain.operands.push(Operand::new("no value because", why));
+            explain.next_flip = retry(lack, rule, scope);
+        }
+        explain
+    }
+
+    /// Evaluates an expression.
+    #[inline]
+    pub fn value(
+        &mut self,
+        document: Document<'_>,
+        expression: &Expression,
+        facts: &Facts<'_>,
+        scope: &Scope<'_>,
+    ) -> Option<Value> {
+        let mut budget = self.grant(document);
+        let value = expression.evaluate(facts, scope, &mut budget);
+        if self.settle(document, &budget).is_some() { None } else { value }
+    }
+
+    /// Notes that something else had no value, because it depends on a segment that has none.
+    pub fn note_failure(&mut self) {
+        self.failures += 1;
+    }
+
+    /// How many evaluations had no value so far.
+    pub fn failures(&self) -> u32 {
+        self.failures
+    }
+
+    /// The steps of all evaluations so far.
+    pub fn spent(&self) -> u64 {
+        self.spent
+    }
+
+    /// The documents with a rule that was too expensive, each once.
+    pub fn too_expensive(&self) -> impl Iterator<Item = Document<'_>> {
+        self.too_expensive.iter().map(|(kind, id)| Document { kind, id })
+    }
+
+    /// The budget of an evaluation after `spent` steps of others.
+    pub(crate) fn after(spent: u64) -> Budget {
+        Budget::new(if spent < GENEROUS_STEPS_MAX { Budget::STEPS_MAX } else { REDUCED_STEPS })
+    }
+
+    fn grant(&self, document: Document<'_>) -> Budget {
+        Self::after(if self.has_failed(document) { GENEROUS_STEPS_MAX } else { self.spent })
+    }
+
+    fn has_failed(&self, document: Document<'_>) -> bool {
+        self.too_expensive.iter().any(|(kind, id)| *kind == document.kind && id == document.id)
+    }
+
+    fn settle(&mut self, document: Document<'_>, budget: &Budget) -> Option<Lack> {
+        self.spent += budget.spent();
+        let lack = budget.lack()?;
+        self.failures += 1;
+        if lack != Lack::Segment && !self.has_failed(document) {
+            self.too_expensive.push((document.kind, document.id.to_owned()));
+        }
+        Some(lack)
+    }
+}
+
+fn retry(lack: Lack, rule: &Rule, scope: &Scope<'_>) -> Option<Timestamp> {
+    rule.is_awaited().then(|| saturating_add(scope.at, if lack == Lack::State { CONTINUE_AFTER } else { RETRY_AFTER }))
+}
