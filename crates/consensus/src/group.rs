@@ -216,6 +216,13 @@ impl Group {
         Ok(self.inner.readers.run(job).await??)
     }
 
+    /// The same on the calling thread, which may block on the disk.
+    pub fn read_blocking<T>(&self, read: impl FnOnce(&dyn Records) -> T) -> Result<T, RecordError> {
+        let trouble = &self.inner.trouble;
+        let records = self.inner.replica.view().inspect_err(|error| trouble.note(error))?;
+        Ok(read(&Watched { records: &*records, trouble }))
+    }
+
     /// The same on a thread of low priority. It gets the records from another one: for a moment that takes a lock
     /// without which nothing is applied.
     pub async fn read_ahead<T: Send + 'static>(

@@ -1,7 +1,7 @@
 //! Messages from templates, in the Liquid language.
 //!
 //! A set of documents is compiled when it is published ([`TemplateSet::compile`]); what is no Liquid, or would render for nobody, is refused
-//! with its place. Rendering ([`Versions`]) is a function of the template and its variables: it reads no clock, no file and no network,
+//! with its place. Rendering ([`TemplateSet::render`]) is a function of the template and its variables: it reads no clock, no file and no network,
 //! printing a value that is missing is an error that names it, and time and memory are bounded.
 //!
 //! ```text
@@ -36,9 +36,7 @@ mod template;
 mod tracked;
 mod turn;
 mod value;
-mod versions;
 
 pub use mailbox::mailbox;
 pub use set::{CompileError, TemplateSet, TemplateSource};
 pub use tracked::tracked;
-pub use versions::Versions;

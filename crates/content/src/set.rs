@@ -202,3 +202,6 @@ pub(crate) fn roots(variables: &Variables) -> Roots {
     values.extend(now.clone().map(|now| ("now", now)));
     Roots { values, now }
 }
+
+#[cfg(test)]
+mod tests;

@@ -9,6 +9,7 @@ mod cert;
 mod cluster;
 mod context;
 mod customer;
+mod delete;
 pub mod documents;
 mod event;
 mod get;
@@ -34,6 +35,8 @@ use futures::future::LocalBoxFuture;
 pub enum Verb {
     /// Publish documents: all of them at once, or none if one has an error
     Apply(apply::Apply),
+    /// Delete documents that nothing uses any more; a journey's statistics and history remain
+    Delete(delete::Delete),
     /// Say what is wrong with documents, and publish nothing
     Validate(validate::Validate),
     /// Show one published document
@@ -113,6 +116,7 @@ impl Verb {
             let connect = async || Connection::with(credentials.client_config(endpoints, surroundings)?).await;
             match self {
                 Self::Apply(verb) => verb.run(&connect().await?).await,
+                Self::Delete(verb) => verb.run(&connect().await?).await,
                 Self::Validate(verb) => verb.run(&connect().await?).await,
                 Self::Get(verb) => verb.run(&connect().await?).await,
                 Self::List(verb) => verb.run(&connect().await?).await,

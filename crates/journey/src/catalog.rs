@@ -1,6 +1,7 @@
 //! A catalog: where the items are that messages show, such as products with their prices and stock.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::text_id::ItemId;
@@ -11,7 +12,7 @@ use baton_model::value::Fields;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Catalog {
     /// Those of the document.
-    pub items: BTreeMap<ItemId, Fields>,
+    pub items: Arc<BTreeMap<ItemId, Fields>>,
     /// Who is asked for each item.
     pub service: Option<Service>,
     /// What stands for an item that nobody knows.

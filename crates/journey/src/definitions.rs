@@ -7,13 +7,15 @@ use baton_governance::Policies;
 use baton_model::catalogue::Catalogue;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CatalogId, JourneyId, SourceId, TemplateId, TopicId};
+use baton_rules::Selectors;
 
 use crate::catalog::Catalog;
-use crate::digest::Digest;
+use crate::concerned::Concerned;
+use crate::document::Kind;
+use crate::index::Index;
 use crate::journey::{Journey, RunningPolicy, Trigger};
 use crate::publish::TopicTexts;
 use crate::segment::Segment;
-use crate::source::Source;
 use crate::template::Template;
 
 /// One published set.
@@ -21,14 +23,10 @@ use crate::template::Template;
 pub struct Definitions {
     /// Its number.
     pub version: DefinitionsVersion,
-    /// What the set says, apart from how it is written.
-    pub digest: Digest,
-    /// The text it was published as; parsed again by every later release.
-    pub sources: Vec<Source>,
     /// Journeys by id.
     pub journeys: BTreeMap<JourneyId, Arc<Journey>>,
     /// Segments in the order in which they are computed: each after those its rule names.
-    pub segments: Vec<Segment>,
+    pub segments: Vec<Arc<Segment>>,
     /// Policies by id.
     pub policies: Policies,
     /// Templates by id.
@@ -41,10 +39,30 @@ pub struct Definitions {
     pub topic_texts: BTreeMap<TopicId, TopicTexts>,
     /// Sources of events by id.
     pub event_sources: BTreeMap<SourceId, Arc<baton_source::Source>>,
+    /// The journeys that were deleted up to this version.
+    pub deletions: Arc<Deletions>,
+    /// Which journeys and segments an input can affect.
+    pub index: Index,
     /// Journeys by what lets customers in.
     pub(crate) entered_by: BTreeMap<Trigger, Vec<Arc<Journey>>>,
-    /// Journeys that a date of the customer lets them into.
-    pub by_own_date: Vec<Arc<Journey>>,
+    /// What its rules read from the history.
+    pub selectors: Arc<Selectors>,
+}
+
+/// What a version remembers of deleted journeys.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Deletions {
+    /// Journeys that are not in this version, each with the version that deleted it.
+    pub deleted: BTreeMap<JourneyId, DefinitionsVersion>,
+    /// A journey's enrolments of versions before this one exit. That still holds after its id is published again.
+    pub exit_before: BTreeMap<JourneyId, DefinitionsVersion>,
+}
+
+impl Deletions {
+    /// Whether a deletion ends a journey's enrolments of `version`.
+    pub fn ends(&self, journey: &JourneyId, version: DefinitionsVersion) -> bool {
+        self.exit_before.get(journey).is_some_and(|before| version < *before)
+    }
 }
 
 impl Definitions {
@@ -52,8 +70,6 @@ impl Definitions {
     pub fn empty() -> Self {
         Self {
             version: DefinitionsVersion(0),
-            digest: Digest::default(),
-            sources: Vec::new(),
             journeys: BTreeMap::new(),
             segments: Vec::new(),
             policies: Policies::new(),
@@ -62,25 +78,54 @@ impl Definitions {
             catalogue: Catalogue::default(),
             topic_texts: BTreeMap::new(),
             event_sources: BTreeMap::new(),
+            deletions: Arc::default(),
+            index: Index::default(),
             entered_by: BTreeMap::new(),
-            by_own_date: Vec::new(),
+            selectors: Arc::default(),
         }
     }
 
-    /// Whether customers to whom nothing happens are to look at this set, too, who looked at an earlier one last: what it lets in, whom it
-    /// moves, and who is in its segments.
-    pub fn concerns_everybody_since(&self, before: &Self) -> bool {
-        let known = |segment: &Segment| before.segments.iter().any(|known| known.digest == segment.digest);
+    /// The idle customers who must adopt this set after an earlier one: those it may admit, move, end or put into segments.
+    pub fn concerned_since(&self, before: &Self) -> Concerned {
+        let known = |segment: &Arc<Segment>| before.segments.iter().any(|known| known.digest == segment.digest);
         // What customers get who never said is part of what rules on topics say.
         let topics = !self.segments.is_empty() && self.catalogue.topics != before.catalogue.topics;
         let segments = topics || self.segments.len() != before.segments.len() || !self.segments.iter().all(known);
-        let moves = |journey: &Arc<Journey>| {
-            let unchanged = before.journeys.get(&journey.id).is_some_and(|known| known.digest == journey.digest);
-            let lets_in = journey.entry.schedule.is_some() || journey.entry.existing.is_some();
-            let drains = journey.running.drain_by.is_some();
-            journey.running.policy != RunningPolicy::Pin || (!unchanged && (lets_in || drains))
+        let reads_catalogue = |journey: &Arc<Journey>| {
+            let reads = journey.entry.schedule.as_ref().map(|schedule| &schedule.candidates.reads);
+            reads.is_some_and(|reads| reads.subscriptions || reads.addresses || reads.consents)
         };
-        segments || self.journeys.values().any(moves)
+        let audiences = self.catalogue != before.catalogue && self.index.scheduled.iter().any(reads_catalogue);
+        if segments || audiences || self.deletions.exit_before != before.deletions.exit_before {
+            return Concerned::Everybody;
+        }
+        let concerned = |journey: &Arc<Journey>| match before.journeys.get(&journey.id) {
+            _ if journey.running.policy != RunningPolicy::Pin => Concerned::Everybody,
+            Some(known) if known.digest == journey.digest => Concerned::Nobody,
+            _ if journey.entry.existing.is_some() || journey.running.drain_by.is_some() => Concerned::Everybody,
+            _ => Concerned::by_schedule(journey),
+        };
+        self.journeys.values().map(concerned).fold(Concerned::Nobody, Concerned::union)
+    }
+
+    /// Whether the journey exists or has existed.
+    pub fn knows(&self, journey: &JourneyId) -> bool {
+        self.journeys.contains_key(journey) || self.deletions.deleted.contains_key(journey)
+    }
+
+    /// Removes a document. The set must be compiled again afterwards.
+    pub(crate) fn remove(&mut self, kind: Kind, id: &str) {
+        match kind {
+            Kind::Journey => drop(self.journeys.remove(id)),
+            Kind::Segment => self.segments.retain(|segment| segment.id.as_str() != id),
+            Kind::Policy => drop(self.policies.remove(id)),
+            Kind::Template => drop(self.templates.remove(id)),
+            Kind::Topic => drop((self.catalogue.topics.remove(id), self.topic_texts.remove(id))),
+            Kind::Purpose => drop(self.catalogue.purposes.remove(id)),
+            Kind::Channel => drop(self.catalogue.channels.remove(id)),
+            Kind::Source => drop(self.event_sources.remove(id)),
+            Kind::Catalog => drop(self.catalogs.remove(id)),
+        }
     }
 
     /// The journeys that customers may enter by that, highest priority first, then by id.

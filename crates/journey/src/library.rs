@@ -1,106 +1,234 @@
-//! The versions that customers may still stand on, and the newest, which new enrolments use.
+//! Every version of the documents: the newest, which new enrolments use, and the older ones, which are loaded on demand.
 //!
-//! A version is immutable. Its number never comes back, also after it has been retired.
+//! A version is immutable, so loading it again gives the same answers. A library is a snapshot that lends out its versions without a
+//! lock; idle versions leave memory when it is replaced by [its successor](Library::swept).
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::ops::Bound;
-use std::sync::Arc;
+use std::fmt;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::JourneyId;
 use baton_rules::Reads;
 
+use crate::concerned::Concerned;
 use crate::definitions::Definitions;
 use crate::journey::Journey;
 use crate::step::Step;
 
-/// Versions in use.
+/// The most versions that stay in memory although they were not used since the last sweep: the most recently used ones.
+const IDLE_VERSIONS_MAX: usize = 32;
+
+/// After this many sweeps without use a version leaves memory in any case.
+const IDLE_SWEEPS_MAX: u32 = 60;
+
+/// The most versions that are compared to learn whom publishes concern. More than that are taken to concern every customer.
+const COMPARED_MAX: u64 = 32;
+
+/// The versions of the documents.
 #[derive(Debug, Clone)]
 pub struct Library {
-    current: Arc<Definitions>,
-    versions: BTreeMap<DefinitionsVersion, Arc<Definitions>>,
-    /// Since which version each journey of a version has been as it is.
-    since: BTreeMap<DefinitionsVersion, BTreeMap<JourneyId, DefinitionsVersion>>,
-    /// What the dates are computed from that delays wait for; `None` if none does.
+    current: Arc<Version>,
+    /// Versions that are never unloaded, the current one included.
+    resident: BTreeMap<DefinitionsVersion, Arc<Version>>,
+    archive: Option<Arc<dyn Archive>>,
+    /// The archive's versions before the current one, by number.
+    slots: Vec<Arc<Slot>>,
+}
+
+/// Where published versions are stored.
+pub trait Archive: fmt::Debug + Send + Sync {
+    /// Compiles a published version. It shares with `base`, an older or a newer one, what did not change in between. May block.
+    fn load(&self, version: DefinitionsVersion, base: &Version) -> Result<Version, LoadError>;
+}
+
+/// A published version cannot be read or compiled.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("version {version} of the documents cannot be compiled: {reason}")]
+pub struct LoadError {
+    /// The version.
+    pub version: DefinitionsVersion,
+    /// What is wrong.
+    pub reason: String,
+}
+
+/// One compiled version.
+#[derive(Debug)]
+pub struct Version {
+    /// Its documents.
+    pub definitions: Arc<Definitions>,
+    /// The version that last changed each journey.
+    pub since: BTreeMap<JourneyId, DefinitionsVersion>,
     dates: Option<Reads>,
+}
+
+impl Version {
+    /// `since` has the version that last changed each journey.
+    pub fn new(definitions: Arc<Definitions>, since: BTreeMap<JourneyId, DefinitionsVersion>) -> Self {
+        let mut dates: Option<Reads> = None;
+        for reads in definitions.journeys.values().flat_map(|journey| &journey.steps).filter_map(Step::date_reads) {
+            dates.get_or_insert_default().merge(reads);
+        }
+        Self { definitions, since, dates }
+    }
+}
+
+/// The place of an archived version. Successive libraries share it until its version is unloaded.
+#[derive(Debug, Default)]
+struct Slot {
+    version: OnceLock<Arc<Version>>,
+    is_used: AtomicBool,
+    idle_sweeps: AtomicU32,
 }
 
 impl Library {
     /// A library before the first publish: its current version is the empty set, 0.
     pub fn new() -> Self {
-        let empty = Arc::new(Definitions::empty());
-        let versions = BTreeMap::from([(empty.version, Arc::clone(&empty))]);
-        Self { versions, since: BTreeMap::new(), current: empty, dates: None }
+        let current = Arc::new(Version::new(Arc::new(Definitions::empty()), BTreeMap::new()));
+        let resident = BTreeMap::from([(DefinitionsVersion(0), Arc::clone(&current))]);
+        Self { current, resident, archive: None, slots: Vec::new() }
+    }
+
+    /// The successor of this library in which the archive's `version` is the current one. Loads only that version.
+    pub fn advanced(&self, archive: Arc<dyn Archive>, version: DefinitionsVersion) -> Result<Self, LoadError> {
+        let current = Arc::new(archive.load(version, &self.current)?);
+        let mut slots = self.swept().slots;
+        slots.resize_with(index(version), Arc::default);
+        if let Some(slot) = slots.get(index(self.current().version)) {
+            slot.version.get_or_init(|| Arc::clone(&self.current));
+        }
+        let mut resident = Self::new().resident;
+        resident.insert(version, Arc::clone(&current));
+        Ok(Self { current, resident, archive: Some(archive), slots })
+    }
+
+    /// The successor of this library without the versions that are idle. One that was used since the last sweep always stays.
+    #[must_use]
+    pub fn swept(&self) -> Self {
+        let mut idle = Vec::new();
+        for (number, slot) in self.slots.iter().enumerate().filter(|(_, slot)| slot.version.get().is_some()) {
+            if slot.is_used.swap(false, Ordering::Relaxed) {
+                slot.idle_sweeps.store(0, Ordering::Relaxed);
+            } else {
+                idle.push((slot.idle_sweeps.fetch_add(1, Ordering::Relaxed), Reverse(number)));
+            }
+        }
+        idle.sort_unstable();
+        let mut next = self.clone();
+        for (rank, (sweeps, Reverse(number))) in idle.into_iter().enumerate() {
+            if rank >= IDLE_VERSIONS_MAX || sweeps >= IDLE_SWEEPS_MAX {
+                next.slots[number] = Arc::default();
+            }
+        }
+        next
     }
 
     /// The newest version; what new enrolments use.
     pub fn current(&self) -> &Arc<Definitions> {
-        &self.current
+        &self.current.definitions
     }
 
-    /// That version, if it is still in use.
+    /// That version, if it was published. Blocks if it has to be loaded.
+    pub fn load(&self, version: DefinitionsVersion) -> Result<Option<&Arc<Definitions>>, LoadError> {
+        Ok(self.find(version)?.map(|found| &found.definitions))
+    }
+
+    /// The same for decisions. Panics if the version cannot be loaded, which sets the decision aside: deciding as if the version did not
+    /// exist would drop messages.
     pub fn version(&self, version: DefinitionsVersion) -> Option<&Arc<Definitions>> {
-        self.versions.get(&version)
+        self.get(version).map(|found| &found.definitions)
     }
 
-    /// Every version in use, oldest first.
-    pub fn versions(&self) -> impl Iterator<Item = &Arc<Definitions>> {
-        self.versions.values()
+    /// Whether a version is in memory.
+    pub fn is_loaded(&self, version: DefinitionsVersion) -> bool {
+        self.resident.contains_key(&version) || self.loaded(index(version)).is_some()
     }
 
-    /// What the dates are computed from that somebody may wait for in a delay; `None` if nobody does, which spares all others the question.
-    pub fn dates(&self) -> Option<&Reads> {
-        self.dates.as_ref()
+    /// What the dates are computed from that the delays of a version wait for; `None` if none waits for a date.
+    pub fn dates(&self, version: DefinitionsVersion) -> Option<&Reads> {
+        self.get(version)?.dates.as_ref()
     }
 
     /// Since which version a journey has been what it is at that version: a publish of other documents makes no other journey of it.
     pub fn since(&self, journey: &JourneyId, version: DefinitionsVersion) -> DefinitionsVersion {
-        self.since.get(&version).and_then(|since| since.get(journey)).copied().unwrap_or(version)
+        self.get(version).and_then(|found| found.since.get(journey)).copied().unwrap_or(version)
     }
 
-    /// Whether a publish after that version concerns everybody, also one that was taken back: some may have looked at it.
-    pub fn concerns_everybody_since(&self, version: DefinitionsVersion) -> bool {
-        let Some(mut before) = self.versions.get(&version) else { return true };
-        let later =
-            self.versions.range((Bound::Excluded(version), Bound::Unbounded)).map(|(_, definitions)| definitions);
-        for definitions in later {
-            if definitions.concerns_everybody_since(before) {
-                return true;
+    /// The customers whom the publishes after that version concern, also one that was taken back: some may have adopted it.
+    pub fn concerned_since(&self, version: DefinitionsVersion) -> Concerned {
+        let current = self.current().version.0;
+        if current.saturating_sub(version.0) > COMPARED_MAX {
+            return Concerned::Everybody;
+        }
+        let Ok(Some(mut before)) = self.load(version) else { return Concerned::Everybody };
+        let mut concerned = Concerned::Nobody;
+        for later in (version.0 + 1..=current).filter_map(|later| self.load(DefinitionsVersion(later)).transpose()) {
+            let Ok(later) = later else { return Concerned::Everybody };
+            concerned = concerned.union(later.concerned_since(before));
+            if concerned == Concerned::Everybody {
+                break;
             }
-            before = definitions;
+            before = later;
         }
-        false
+        concerned
     }
 
-    /// Takes a version; it becomes the current one if it is newer. A version that is there already stays as it is.
+    /// Adds a version that stays in memory; it becomes the current one if it is newer. A version that is there already stays as it is.
     pub fn insert(&mut self, definitions: Arc<Definitions>) {
-        if definitions.version > self.current.version {
-            self.current = Arc::clone(&definitions);
-        }
         let version = definitions.version;
-        if self.versions.contains_key(&version) {
+        if self.resident.contains_key(&version) {
             return;
         }
-        for reads in definitions.journeys.values().flat_map(|journey| &journey.steps).filter_map(Step::date_reads) {
-            self.dates.get_or_insert_default().merge(reads);
-        }
-        let before = self.versions.range(..version).next_back().map(|(_, before)| before);
+        let before = self.resident.range(..version).next_back().map(|(_, before)| before);
         let since = |(id, journey): (&JourneyId, &Arc<Journey>)| {
-            let same =
-                before.filter(|before| before.journeys.get(id).is_some_and(|known| known.digest == journey.digest));
-            (id.clone(), same.map_or(version, |before| self.since(id, before.version)))
+            let is_same = |known: &Arc<Journey>| known.digest == journey.digest;
+            let same = before.filter(|before| before.definitions.journeys.get(id).is_some_and(is_same));
+            (id.clone(), same.and_then(|before| before.since.get(id)).copied().unwrap_or(version))
         };
         let since = definitions.journeys.iter().map(since).collect();
-        self.since.insert(version, since);
-        self.versions.insert(version, definitions);
+        let inserted = Arc::new(Version::new(definitions, since));
+        if version > self.current().version {
+            self.current = Arc::clone(&inserted);
+        }
+        self.resident.insert(version, inserted);
     }
 
-    /// Lets go of a version that no enrolment stands on any more. The current one stays.
-    pub fn retire(&mut self, version: DefinitionsVersion) {
-        if version != self.current.version {
-            self.versions.remove(&version);
-            self.since.remove(&version);
+    #[inline]
+    fn get(&self, version: DefinitionsVersion) -> Option<&Version> {
+        if version == self.current().version {
+            return Some(&self.current);
         }
+        self.find(version).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    fn find(&self, version: DefinitionsVersion) -> Result<Option<&Version>, LoadError> {
+        if let Some(found) = self.resident.get(&version) {
+            return Ok(Some(found));
+        }
+        let (Some(archive), Some(slot)) = (&self.archive, self.slots.get(index(version))) else { return Ok(None) };
+        // Read first, so that threads do not take the cache line from each other.
+        if !slot.is_used.load(Ordering::Relaxed) {
+            slot.is_used.store(true, Ordering::Relaxed);
+        }
+        if let Some(found) = slot.version.get() {
+            return Ok(Some(found));
+        }
+        let loaded = Arc::new(archive.load(version, self.nearest(index(version)))?);
+        Ok(Some(slot.version.get_or_init(|| loaded)))
+    }
+
+    /// The archived version in memory from which the fewest publishes lead to `number`.
+    fn nearest(&self, number: usize) -> &Version {
+        let newest = DefinitionsVersion(self.slots.len() as u64);
+        let mut around =
+            (1..self.slots.len() - number).flat_map(|distance| [number + distance, number.saturating_sub(distance)]);
+        around.find_map(|other| self.loaded(other)).unwrap_or_else(|| &self.resident[&newest])
+    }
+
+    fn loaded(&self, number: usize) -> Option<&Version> {
+        self.slots.get(number)?.version.get().map(Arc::as_ref)
     }
 }
 
@@ -109,3 +237,10 @@ impl Default for Library {
         Self::new()
     }
 }
+
+fn index(version: DefinitionsVersion) -> usize {
+    usize::try_from(version.0).unwrap_or(usize::MAX)
+}
+
+#[cfg(test)]
+mod tests;

@@ -14,8 +14,9 @@ use baton_rules::Names;
 
 use crate::definitions::Definitions;
 use crate::digest::Digest;
-use crate::document::{Body, Document};
+use crate::document::{Body, Document, Kind};
 use crate::error::{DocumentError, Faults, Reporter};
+use crate::index::Index;
 use crate::journey::{Journey, Trigger};
 use crate::source::path::Path;
 use crate::template::Template;
@@ -65,36 +66,50 @@ pub fn publish(
     for document in documents {
         windows::check(document, history, &mut faults);
     }
-    let all = AllNames::of(documents);
-    let catalogue = catalogue::compile(documents, &mut faults);
-    let topic_texts = topic_texts::compile(documents, &mut faults);
-    let catalogs = catalogs::compile(documents, &mut faults);
-    let templates = template::compile(documents, &catalogue, &catalogs, &mut faults);
-    let names = Names { segments: &all.segments, journeys: &all.journeys, catalogue: &catalogue };
-    let shared = Shared { names, started: &all.started, policies: &all.policies, templates: &templates };
-    let segments = segments::compile(documents, &shared, &mut faults);
-    let policies = compile_policies(documents, &shared, &mut faults);
     charter::check(documents, &mut faults);
-    let journeys = compile_journeys(documents, &shared, &mut faults);
-    let entered_by = by_entry(&journeys);
-    let by_own_date = journeys.iter().filter(|journey| journey.entry.own_date().is_some()).cloned().collect();
-    let event_sources = event_sources::compile(documents, &mut faults);
-    faults.finish(())?;
-    Ok(Definitions {
-        version,
-        digest: Digest::of(documents),
-        sources: documents.iter().map(|document| document.source.clone()).collect(),
-        journeys: journeys.into_iter().map(|journey| (journey.id.clone(), journey)).collect(),
-        segments,
-        policies,
-        templates,
-        catalogs,
-        catalogue,
-        topic_texts,
-        event_sources,
-        entered_by,
-        by_own_date,
-    })
+    compile(Definitions { version, ..Definitions::empty() }, documents, faults)
+}
+
+/// Derives a published version from another one, `base`, with which it shares every compiled document that is not `removed`.
+///
+/// `removed` names the documents that differ, and `documents` has their forms in the new version. Only these are compiled and checked.
+/// Compiled rules contain the channels that they name: if a channel differs, so do all journeys, segments and policies.
+pub fn revise(
+    base: &Definitions,
+    version: DefinitionsVersion,
+    removed: &[(Kind, String)],
+    documents: &[Document],
+) -> Result<Definitions, Vec<DocumentError>> {
+    let mut set = Definitions { version, ..base.clone() };
+    for (kind, id) in removed {
+        set.remove(*kind, id);
+    }
+    compile(set, documents, Faults::default())
+}
+
+/// Adds documents to a set, and rebuilds its indexes.
+fn compile(
+    mut set: Definitions,
+    documents: &[Document],
+    mut faults: Faults,
+) -> Result<Definitions, Vec<DocumentError>> {
+    let all = AllNames::of(&set, documents);
+    catalogue::compile(documents, &mut set.catalogue, &mut faults);
+    set.topic_texts.extend(topic_texts::compile(documents, &mut faults));
+    set.catalogs.extend(catalogs::compile(documents, &mut faults));
+    set.templates.extend(template::compile(documents, &set.catalogue, &set.catalogs, &mut faults));
+    let names = Names { segments: &all.segments, journeys: &all.journeys, catalogue: &set.catalogue };
+    let shared = Shared { names, started: &all.started, policies: &all.policies, templates: &set.templates };
+    set.segments = segments::compile(&set.segments, documents, &shared, &mut faults);
+    set.policies.extend(compile_policies(documents, &shared, &mut faults));
+    let compiled = compile_journeys(documents, &shared, &mut faults);
+    set.journeys.extend(compiled.into_iter().map(|journey| (journey.id.clone(), journey)));
+    set.event_sources.extend(event_sources::compile(documents, &mut faults));
+    let journeys: Vec<_> = set.journeys.values().cloned().collect();
+    set.index = Index::new(&journeys, set.segments.iter().map(|segment| &segment.rule));
+    set.entered_by = by_entry(&journeys);
+    set.selectors = Arc::new(crate::selectors::of(&set));
+    faults.finish(set)
 }
 
 /// What every document of the set may name.

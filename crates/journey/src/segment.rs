@@ -1,5 +1,7 @@
 //! A segment: the customers for whom a rule holds.
 
+use std::collections::BTreeSet;
+
 use baton_model::text_id::SegmentId;
 use baton_rules::Rule;
 
@@ -14,4 +16,6 @@ pub struct Segment {
     pub rule: Rule,
     /// What its document says.
     pub digest: Digest,
+    /// The segments that are computed before it.
+    pub(crate) needs: BTreeSet<SegmentId>,
 }

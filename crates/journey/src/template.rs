@@ -3,23 +3,24 @@
 //! The texts are Liquid. This crate checks that every message step gives the variables; whoever renders checks the texts.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use baton_model::language::Language;
 use baton_model::text_id::{CatalogId, TemplateId};
 use baton_model::tracking::Tracking;
 use baton_model::value::Value;
 
-/// One template.
+/// One template. Its clones share their contents.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Template {
     /// Its id.
     pub id: TemplateId,
     /// For customers in whose language there are no others.
-    pub texts: Texts,
+    pub texts: Arc<Texts>,
     /// By language. Each has every text that [`Template::texts`] has.
-    pub languages: BTreeMap<Language, Variant>,
+    pub languages: Arc<BTreeMap<Language, Variant>>,
     /// The variables of the texts, by name.
-    pub variables: BTreeMap<String, Variable>,
+    pub variables: Arc<BTreeMap<String, Variable>>,
     /// What is noted of how its mails are read.
     pub tracking: Option<Tracking>,
 }

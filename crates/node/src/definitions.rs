@@ -1,52 +1,57 @@
 //! The documents of the cluster: rows of the system group, compiled on this node.
 //!
-//! A publish is one batch of the system group that makes the next version, whole or not at all. Every version is compiled
-//! again at start, since an enrolment may stand on any of them.
+//! A publish is one batch of the system group that makes the next version, whole or not at all. Only the newest version is compiled at
+//! start. Older ones are compiled when they are needed, and leave memory when they are idle.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 
 use baton_consensus::group::leadership::Leadership;
-use baton_content::{TemplateSet, Versions};
+use baton_content::TemplateSet;
 use baton_journey::definitions::Definitions;
-use baton_journey::document::{Document, SCHEMA_VERSION};
+use baton_journey::document::Document;
 use baton_journey::error::DocumentError;
-use baton_journey::library::Library;
-use baton_journey::parse::parse_all;
+use baton_journey::library::{Library, LoadError};
 use baton_journey::publish;
-use baton_journey::source::Source;
 use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::span::Span;
+use baton_ports::channel::Renderer;
 use baton_ports::clock::Clock;
-use baton_ports::gateway::{ApplyReport, ApplyRequest, DefinitionsError, DocumentFault, DocumentSource, DocumentView};
-use baton_shard::entry::RowWrite;
-use baton_storage::records::{PublishedDocument, audit_write, cluster, document_write, documents};
+use baton_ports::gateway::{
+    ApplyReport, ApplyRequest, DefinitionsError, Deleting, DocumentFault, DocumentSource, DocumentView,
+};
+use baton_storage::records::{PublishedDocument, audit_write, cluster, documents_at, revision_at};
 use futures::future::join_all;
 use tokio::sync::{Mutex, Notify};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use crate::config::check::DAYS_MAX;
-use crate::settings::{SettingsKeeper, days, history};
+use crate::settings::{SettingsKeeper, history};
 use crate::shards::{ServedShard, Shards};
 use crate::sole_writer::Writer;
 use crate::sources::Means;
 use crate::system::audit::Call;
 use crate::system::{SystemGroup, SystemRowsError};
+use archive::{StoredVersions, Unusable};
 use changes::for_audit;
-use checked::Checked;
 pub(crate) use checked::source_ids;
 use guarded::guarded;
-pub(crate) use template_sources::template_sources;
+use renderer::Templates;
+pub(crate) use template_sources::template_source;
+use template_sources::template_sources;
 
+mod archive;
 mod changes;
 mod checked;
+mod deleting;
 mod guarded;
 mod link_faults;
+mod renderer;
 mod template_faults;
 mod template_sources;
+
+/// How often idle versions are unloaded.
+const SWEEP_EVERY: Duration = Duration::from_secs(10);
 
 /// The wait before a shard is asked again to take documents over.
 const ADOPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
@@ -60,9 +65,9 @@ pub(crate) struct DefinitionStore {
     /// What this node has for sources.
     source_means: Arc<Means>,
     library: Arc<RwLock<Arc<Library>>>,
-    templates: Arc<Versions>,
-    published: RwLock<Vec<PublishedDocument>>,
-    /// One reader at a time compiles what is new.
+    archive: Arc<StoredVersions>,
+    templates: Arc<Templates>,
+    /// Held to replace the library.
     loading: Mutex<()>,
     /// Told when there is something new.
     loaded: Notify,
@@ -78,21 +83,14 @@ pub enum LoadDefinitionsError {
         /// What is wrong.
         reason: String,
     },
-    /// A version that was published cannot be compiled by this release.
-    #[error("version {version} of the documents cannot be compiled: {fault}")]
-    Compile {
-        /// The version.
-        version: DefinitionsVersion,
-        /// The first fault.
-        fault: String,
-    },
+    /// A version that was published cannot be read, or cannot be compiled by this release.
+    #[error(transparent)]
+    Version(#[from] LoadError),
 }
 
-impl LoadDefinitionsError {
-    fn of(version: DefinitionsVersion, faults: &[DocumentFault]) -> Self {
-        let first = faults.first();
-        let fault = first.map_or_else(String::new, |fault| format!("{}:{}: {}", fault.file, fault.line, fault.message));
-        Self::Compile { version, fault }
+impl From<Unusable> for LoadDefinitionsError {
+    fn from(error: Unusable) -> Self {
+        Self::Rows { reason: error.to_string() }
     }
 }
 
@@ -104,14 +102,15 @@ impl DefinitionStore {
         has_links: bool,
         source_means: Arc<Means>,
     ) -> Arc<Self> {
+        let library = Arc::new(RwLock::new(Arc::new(Library::new())));
         Arc::new(Self {
+            archive: Arc::new(StoredVersions(Arc::clone(&system))),
+            templates: Arc::new(Templates::new(Arc::clone(&library))),
             system,
             clock,
             has_links,
             source_means,
-            library: Arc::new(RwLock::new(Arc::new(Library::new()))),
-            templates: Arc::new(Versions::default()),
-            published: RwLock::default(),
+            library,
             loading: Mutex::new(()),
             loaded: Notify::new(),
             settings: OnceLock::new(),
@@ -129,9 +128,9 @@ impl DefinitionStore {
         self.settings.get_or_init(|| Arc::clone(settings)).update();
     }
 
-    /// The compiled templates.
-    pub(crate) fn templates(&self) -> Arc<Versions> {
-        Arc::clone(&self.templates)
+    /// Renders the templates of any version.
+    pub(crate) fn templates(&self) -> Arc<dyn Renderer> {
+        Arc::clone(&self.templates) as _
     }
 
     /// The compiled documents as of now.
@@ -144,7 +143,7 @@ impl DefinitionStore {
         self.newest().current().version
     }
 
-    /// Compiles every version in the rows that is newer than what is compiled.
+    /// Compiles the newest version in the rows, unless it is compiled already.
     pub(crate) async fn load(&self) -> Result<(), LoadDefinitionsError> {
         let _loading = self.loading.lock().await;
         // Read first: rows may be there of a version that is still being restored.
@@ -153,34 +152,49 @@ impl DefinitionStore {
         if let Some(settings) = self.settings.get() {
             settings.update();
         }
-        let read = self.system.read(documents).await;
-        let mut published = read.map_err(|error| LoadDefinitionsError::Rows { reason: error.to_string() })?;
-        published.retain(|document| document.version <= whole);
-        // That they do not look back too far was checked when they were published; since then events may be kept for less long.
-        let history = days(DAYS_MAX);
-        let known = self.version();
-        let newer: BTreeSet<DefinitionsVersion> =
-            published.iter().map(|document| document.version).filter(|version| *version > known).collect();
-        let mut library = Library::clone(&self.newest());
-        for version in newer {
-            let compiled = documents_at(&published, version).and_then(|set| Self::compile(&set, version, history));
-            let compiled = compiled.map_err(|faults| LoadDefinitionsError::of(version, &faults))?;
-            for error in compiled.templates.errors() {
-                tracing::warn!(%version, %error, "a published template has a fault");
-            }
-            self.take(&mut library, compiled);
+        if whole > self.version() {
+            let advance = move |library: &Library, archive: &Arc<StoredVersions>| {
+                let advanced = library.advanced(Arc::clone(archive) as _, whole)?;
+                if library.current().version == DefinitionsVersion(0) {
+                    for error in TemplateSet::compile(template_sources(advanced.current())).errors() {
+                        tracing::warn!(version = %whole, %error, "a published template has a fault");
+                    }
+                }
+                Ok(advanced)
+            };
+            self.replace(self.blocking(advance).await?);
         }
-        *self.published.write().unwrap_or_else(PoisonError::into_inner) = published;
-        *self.library.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(library);
         self.loaded.notify_waiters();
         Ok(())
     }
 
+    /// Runs a job that may load old versions, on a thread that may block.
+    pub(crate) async fn blocking<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&Library, &Arc<StoredVersions>) -> Result<T, LoadDefinitionsError> + Send + 'static,
+    ) -> Result<T, LoadDefinitionsError> {
+        let (library, archive) = (self.newest(), Arc::clone(&self.archive));
+        let done = tokio::task::spawn_blocking(move || job(&library, &archive)).await;
+        done.map_err(|error| LoadDefinitionsError::Rows { reason: error.to_string() })?
+    }
+
+    fn replace(&self, library: Library) {
+        let library = Arc::new(library);
+        *self.library.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&library);
+        self.templates.retain_loaded(&library);
+    }
+
     /// Has the shards that this node leads take over what is new, until the system group's replica stops. A shard that could
-    /// not, because it was just being activated, is asked again.
+    /// not, because it was just being activated, is asked again. Also unloads idle versions.
     pub(crate) async fn adopt(self: Arc<Self>, shards: Arc<Shards>) {
-        let leadership = self.system.group().leadership();
+        let (leadership, mut swept) = (self.system.group().leadership(), Instant::now());
         while !matches!(*leadership.borrow(), Leadership::Stopped) {
+            if swept.elapsed() >= SWEEP_EVERY
+                && let Ok(_loading) = self.loading.try_lock()
+            {
+                self.replace(self.newest().swept());
+                swept = Instant::now();
+            }
             let version = self.version();
             let behind = |served: &Arc<ServedShard>| {
                 served.handle.status().leading && served.group.gate().definitions_version < version
@@ -211,17 +225,24 @@ impl DefinitionStore {
 
     /// Validates a set over what is published; publishes it unless it is a dry run or changes nothing.
     pub(crate) async fn apply(&self, request: &ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
-        // A dry run asks this node; only what is written needs the leader, and the newest of it.
-        let mut writer = if request.dry_run { None } else { Some(self.writer().await?) };
+        // A dry run asks this node; only what is written needs the leader, and the newest of it. The dry run of a deletion decides what
+        // is checked against running enrolments, so it must not be stale either.
+        let is_local = request.dry_run && request.delete == Deleting::Nothing;
+        let mut writer = if is_local { None } else { Some(self.writer().await?) };
         let version = self.version();
-        let Checked { changed, unchanged, next, warnings, .. } = self.check(version, &request.sources).await?;
-        let told = self.changes(&changed, request.edited)?;
-        let changes = told.iter().map(|change| for_audit(change, next)).collect();
-        let report = |version| ApplyReport { version, changed: told, unchanged, pending: Vec::new(), warnings };
-        let Some(writer) = writer.as_mut().filter(|_| !changed.is_empty()) else { return Ok(report(version)) };
-        let mut rows: Vec<RowWrite> =
-            changed.iter().map(|document| document_write(&self.row(document, next))).collect();
-        let entry = self.system.entry(Call::new("apply", &request.by), changes).await;
+        let checked = self.check(version, request).await?;
+        let ([changed, deleted], next) = (self.changes(&checked, request.edited).await?, checked.next);
+        let mut rows = self.rows(&checked, request.exit);
+        let changes = changed.iter().chain(&deleted).map(|change| for_audit(change, next, request.exit)).collect();
+        let deleted = deleted.into_iter().map(|change| change.name).collect();
+        let (unchanged, warnings) = (checked.unchanged, checked.warnings);
+        let report = |version| ApplyReport { version, changed, deleted, unchanged, pending: Vec::new(), warnings };
+        let Some(writer) = writer.as_mut().filter(|_| !request.dry_run && !rows.is_empty()) else {
+            return Ok(report(version));
+        };
+        self.remove_items(writer, &checked.deleted).await?;
+        let verb = if matches!(request.delete, Deleting::Named(_)) { "delete" } else { "apply" };
+        let entry = self.system.entry(Call::new(verb, &request.by), changes).await;
         rows.extend(audit_write(&entry.map_err(|error| unavailable(&error))?));
         writer.write(rows, next).await.map_err(|error| unavailable(&error))?;
         self.load().await.map_err(|error| unavailable(&error))?;
@@ -235,32 +256,43 @@ impl DefinitionStore {
         changes: &[DocumentSource],
     ) -> Result<Arc<Definitions>, DefinitionsError> {
         let version = version.unwrap_or_else(|| self.version());
-        Ok(self.check(version, changes).await?.compiled.definitions)
+        let request = ApplyRequest { sources: changes.to_vec(), ..ApplyRequest::default() };
+        Ok(self.check(version, &request).await?.compiled.definitions)
     }
 
-    /// When a version was published.
-    pub(crate) fn published_at(&self, version: DefinitionsVersion) -> Option<jiff::Timestamp> {
-        let published = self.published.read().unwrap_or_else(PoisonError::into_inner);
-        published.iter().find(|document| document.version == version).map(|document| document.published_at)
+    /// The documents of the newest version.
+    pub(crate) async fn views(&self) -> Result<Vec<DocumentView>, DefinitionsError> {
+        let version = self.version();
+        let documents = self.system.read(move |records| documents_at(records, version)).await;
+        Ok(documents.map_err(|error| unavailable(&error))?.into_iter().map(view).collect())
     }
 
-    /// The newest form of every document, or the one of a version.
-    pub(crate) fn views(&self, version: Option<DefinitionsVersion>) -> Vec<DocumentView> {
-        let published = self.published.read().unwrap_or_else(PoisonError::into_inner);
-        let version = version.unwrap_or_else(|| self.version());
-        newest_at(&published, version).into_values().map(view).collect()
+    /// One document of a version, or of the newest.
+    pub(crate) async fn view(
+        &self,
+        kind: String,
+        id: String,
+        version: Option<DefinitionsVersion>,
+    ) -> Result<DocumentView, DefinitionsError> {
+        let (name, version) =
+            ((kind.clone(), id.clone()), version.map_or(self.version(), |asked| asked.min(self.version())));
+        let row = self.system.read(move |records| revision_at(records, &name.0, &name.1, version)).await;
+        match row.map_err(|error| unavailable(&error))? {
+            Some(row) if row.is_deletion() => Err(DefinitionsError::Deleted { kind, id, version: row.version }),
+            Some(row) => Ok(view(row)),
+            None => Err(DefinitionsError::NotFound { kind, id }),
+        }
     }
 
-    fn documents(&self, version: DefinitionsVersion) -> Result<Vec<Document>, DefinitionsError> {
-        let published = self.published.read().unwrap_or_else(PoisonError::into_inner);
-        documents_at(&published, version).map_err(|faults| DefinitionsError::Invalid { faults })
-    }
-
-    /// Whether the newest documents look back no further than that.
+    /// Whether the newest documents look back no further than that. Blocks.
     pub(crate) fn check_history(&self, history: Span) -> Result<(), LoadDefinitionsError> {
-        let (version, published) = (self.version(), self.published.read().unwrap_or_else(PoisonError::into_inner));
-        let compiled = documents_at(&published, version).and_then(|set| Self::compile(&set, version, history));
-        compiled.map(|_| ()).map_err(|faults| LoadDefinitionsError::of(version, &faults))
+        let version = self.version();
+        match Self::compile(&self.archive.documents(version)?, version, history).err().as_deref() {
+            Some([DocumentFault { file, line, message, .. }, ..]) => {
+                Err(LoadError { version, reason: format!("{file}:{line}: {message}") }.into())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// How long the cluster keeps events. Read from the rows: the topology may not have caught up with them yet.
@@ -285,24 +317,6 @@ impl DefinitionStore {
         Ok(Compiled { definitions: Arc::new(definitions), templates: Arc::new(templates) })
     }
 
-    fn take(&self, library: &mut Library, compiled: Compiled) {
-        self.templates.insert(compiled.definitions.version, compiled.templates);
-        library.insert(compiled.definitions);
-    }
-
-    fn row(&self, document: &Document, version: DefinitionsVersion) -> PublishedDocument {
-        PublishedDocument {
-            kind: document.kind.name().to_owned(),
-            id: document.id.clone(),
-            version,
-            published_at: self.clock.now(),
-            schema: SCHEMA_VERSION,
-            file: document.source.name.to_string(),
-            first_line: document.source.first_line,
-            text: document.source.text.to_string(),
-        }
-    }
-
     /// The right to publish, with everything that was published before compiled here.
     async fn writer(&self) -> Result<Writer<'_>, DefinitionsError> {
         let writer = self.system.writer().await.map_err(|error| unavailable(&error))?;
@@ -323,41 +337,8 @@ struct Compiled {
     templates: Arc<TemplateSet>,
 }
 
-/// The form of each document that is in force at a version.
-fn newest_at(
-    published: &[PublishedDocument],
-    version: DefinitionsVersion,
-) -> BTreeMap<(&str, &str), &PublishedDocument> {
-    let mut newest: BTreeMap<(&str, &str), &PublishedDocument> = BTreeMap::new();
-    for document in published.iter().filter(|document| document.version <= version) {
-        let entry = newest.entry((&document.kind, &document.id)).or_insert(document);
-        if document.version > entry.version {
-            *entry = document;
-        }
-    }
-    newest
-}
-
-fn documents_at(
-    published: &[PublishedDocument],
-    version: DefinitionsVersion,
-) -> Result<Vec<Document>, Vec<DocumentFault>> {
-    let sources: Vec<Source> = newest_at(published, version).into_values().map(source).collect();
-    parse_all(&sources).map_err(|errors| errors.iter().map(fault).collect())
-}
-
-fn source(document: &PublishedDocument) -> Source {
-    Source { name: document.file.as_str().into(), first_line: document.first_line, text: document.text.as_str().into() }
-}
-
-fn view(document: &PublishedDocument) -> DocumentView {
-    DocumentView {
-        kind: document.kind.clone(),
-        id: document.id.clone(),
-        version: document.version,
-        published_at: document.published_at,
-        text: document.text.clone(),
-    }
+fn view(PublishedDocument { kind, id, version, published_at, text, .. }: PublishedDocument) -> DocumentView {
+    DocumentView { kind, id, version, published_at, text }
 }
 
 fn invalid(errors: &[DocumentError]) -> DefinitionsError {

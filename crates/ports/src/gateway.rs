@@ -38,7 +38,7 @@ pub use customers::{
     MemberPage, ParkingView, PauseRequest, Searched, SegmentView, Stay, Timeline, TimelineEntry, TimelineFact,
 };
 pub use definitions::{
-    ApplyReport, ApplyRequest, Definitions, DefinitionsError, DocumentChange, DocumentFault, DocumentSource,
+    ApplyReport, ApplyRequest, Definitions, DefinitionsError, Deleting, DocumentChange, DocumentFault, DocumentSource,
     DocumentView,
 };
 pub use events::{Acceptance, EventAnswer, Events, IngestEvent, Position, RetryReason, WhenParked};
@@ -54,7 +54,7 @@ pub use messages::{
     FoundSends, MessageContent, MessageFilter, MessagePage, MessagePlace, Messages, OptOutRequest, OutcomeReport,
     Redelivery, ResendRequest, SendView,
 };
-pub use outlines::{JourneyView, Outlines, StepView};
+pub use outlines::{JourneyState, JourneyView, Outlines, StepView};
 pub use placement::{
     BalancerRequest, Checksum, Drained, DutyRequest, KillSwitchRequest, MoveRequest, NodeDuty, NodePlan, OperationView,
     Placement, PlanView, SettingsChange, Steered, Transfer,

@@ -1,14 +1,15 @@
 //! `baton.v1.DefinitionService`: publishes documents, on the leader of the system group, and reads them back, here: every node
 //! has them all.
 
+mod deleting;
 pub(crate) mod templates;
 
 use std::sync::Arc;
 
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::gateway::{
-    ApplyReport, ApplyRequest, Definitions, DefinitionsError, DocumentChange, DocumentFault, DocumentSource,
-    DocumentView,
+    ApplyReport, ApplyRequest, Definitions, DefinitionsError, Deleting, DocumentChange, DocumentFault, DocumentSource,
+    DocumentView, Journeys,
 };
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -20,11 +21,12 @@ use crate::deadline::{CALL_MAX, Deadline, WALK_MAX};
 use crate::forward::{Way, method};
 use crate::page;
 use crate::request::{RequestError, check_workspace, wrong};
-use crate::status::answer;
+use crate::status::{Failure, answer};
 
 /// The service.
 pub(crate) struct DefinitionService {
     pub(crate) definitions: Arc<dyn Definitions>,
+    pub(crate) journeys: Arc<dyn Journeys>,
     pub(crate) way: Way,
 }
 
@@ -34,14 +36,29 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
         answer(async {
             // Waiting for every shard takes as long as the slowest takes to find a leader.
             let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
-            let here = |request| async move {
-                let report = deadline.bound(self.definitions.apply(parse_apply(request)?)).await?;
-                Ok(report_to_pb(report?))
+            let request = request.into_inner();
+            let publish = |dry_run| {
+                let here = |request| self.publish_here(deadline, parse_apply(request));
+                let request = pb::ApplyRequest { dry_run, ..request.clone() };
+                self.way.ask_system(deadline, request, here, method!(DefinitionServiceClient::apply))
             };
-            let there = method!(DefinitionServiceClient::apply);
-            self.way.ask_system(deadline, request.into_inner(), here, there).await
+            if !request.prune {
+                return publish(request.dry_run).await;
+            }
+            let exit = exits(request.running)?;
+            Ok(pb::ApplyResponse {
+                pruned: true,
+                ..self.delete_unused(deadline, request.dry_run, exit, publish).await?
+            })
         })
         .await
+    }
+
+    async fn delete(
+        &self,
+        request: Request<pb::DeleteDefinitionsRequest>,
+    ) -> Result<Response<pb::ApplyResponse>, Status> {
+        answer(Box::pin(self.delete_named(request))).await
     }
 
     async fn validate(&self, request: Request<pb::ValidateRequest>) -> Result<Response<pb::ValidateResponse>, Status> {
@@ -49,8 +66,7 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
             let pb::ValidateRequest { workspace, files, detailed } = request.into_inner();
             check_workspace(workspace)?;
-            let request =
-                ApplyRequest { sources: sources(files)?, dry_run: true, wait: false, by: String::new(), edited: None };
+            let request = ApplyRequest { sources: sources(files)?, dry_run: true, ..ApplyRequest::default() };
             let outcome = deadline.bound(self.definitions.apply(request)).await?;
             let response = match outcome {
                 Ok(ApplyReport { changed, warnings, .. }) => {
@@ -125,23 +141,43 @@ pub(crate) fn fault_to_pb(fault: &DocumentFault) -> pb::DocumentError {
     pb::DocumentError { file, line, column, path, message }
 }
 
-fn parse_apply(request: pb::ApplyRequest) -> Result<ApplyRequest, RequestError> {
-    let pb::ApplyRequest { workspace, files, running, dry_run, no_wait, by, edited_version } = request;
-    check_workspace(workspace)?;
-    if pb::Running::try_from(running).is_err() {
-        return Err(wrong(
-            "running",
-            format!("{running} is none this version knows: write RUNNING_PIN or leave it out"),
-        ));
+impl DefinitionService {
+    async fn publish_here(
+        &self,
+        deadline: Deadline,
+        request: Result<ApplyRequest, RequestError>,
+    ) -> Result<pb::ApplyResponse, Failure> {
+        Ok(report_to_pb(deadline.bound(self.definitions.apply(request?)).await??))
     }
-    let by = if by.is_empty() { "somebody".to_owned() } else { who(by)? };
+}
+
+fn parse_apply(request: pb::ApplyRequest) -> Result<ApplyRequest, RequestError> {
+    let pb::ApplyRequest { workspace, files, running, dry_run, no_wait, by, edited_version, prune } = request;
+    check_workspace(workspace)?;
+    let exit = exits(running)?;
+    if exit && !prune {
+        return Err(wrong("running", "RUNNING_EXIT applies to deleted journeys: set `prune`, or leave it out"));
+    }
     Ok(ApplyRequest {
         sources: sources(files)?,
         dry_run,
         wait: !no_wait,
-        by,
+        by: author(by)?,
         edited: edited_version.map(DefinitionsVersion),
+        delete: if prune { Deleting::Others } else { Deleting::Nothing },
+        exit,
     })
+}
+
+/// Whether the enrolments of deleted journeys exit.
+fn exits(running: i32) -> Result<bool, RequestError> {
+    let unknown =
+        |_| wrong("running", format!("{running} is none this version knows: write RUNNING_PIN or leave it out"));
+    Ok(pb::Running::try_from(running).map_err(unknown)? == pb::Running::Exit)
+}
+
+fn author(by: String) -> Result<String, RequestError> {
+    if by.is_empty() { Ok("somebody".to_owned()) } else { who(by) }
 }
 
 fn sources(files: Vec<pb::DocumentFile>) -> Result<Vec<DocumentSource>, RequestError> {
@@ -162,6 +198,8 @@ fn report_to_pb(report: ApplyReport) -> pb::ApplyResponse {
         unchanged_count: u32::try_from(report.unchanged).unwrap_or(u32::MAX),
         pending_shards: report.pending.into_iter().map(|shard| shard.0).collect(),
         warnings: report.warnings,
+        deleted: report.deleted.into_iter().map(|name| pb::DeletedDefinition { name, enrolment_count: 0 }).collect(),
+        pruned: false,
     }
 }
 

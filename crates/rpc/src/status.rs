@@ -95,11 +95,17 @@ fn row(failure: &Failure) -> (Code, &'static str, Detail) {
         Failure::Definitions(DefinitionsError::Invalid { .. }) => {
             (Code::InvalidArgument, "INVALID_DOCUMENTS", Detail::None)
         }
-        Failure::Definitions(DefinitionsError::NotFound { kind, id }) => {
+        Failure::Definitions(DefinitionsError::NotFound { kind, id } | DefinitionsError::Deleted { kind, id, .. }) => {
             (Code::NotFound, "NOT_FOUND", resource(kind, id))
         }
         Failure::Definitions(error @ DefinitionsError::Overtaken { .. }) => {
             (Code::FailedPrecondition, "EDITED_MEANWHILE", Detail::Precondition { description: error.to_string() })
+        }
+        Failure::Definitions(DefinitionsError::Referenced { .. }) => {
+            (Code::FailedPrecondition, "STILL_REFERENCED", Detail::None)
+        }
+        Failure::Definitions(DefinitionsError::Refused { .. }) => {
+            (Code::FailedPrecondition, "NOT_DELETED", Detail::None)
         }
         Failure::Definitions(DefinitionsError::Unavailable { .. }) => {
             (Code::Unavailable, "DEFINITIONS_UNAVAILABLE", retry(RETRY_AFTER))

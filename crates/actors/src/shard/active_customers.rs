@@ -10,6 +10,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::Addr;
+use baton_customer::{Customer, TrialGoal};
+use baton_journey::library::Library;
 use baton_model::ids::Epoch;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
@@ -124,9 +126,13 @@ impl ActiveCustomers {
         }
         let loads = mem::take(&mut self.to_load);
         context.ports.observer.read(loads.len());
+        let library = Arc::clone(&context.library.borrow());
         let read = read_rows(Arc::clone(&context.ports.replica), move |rows| {
             for (id, loaded) in loads {
                 let customer = records::load_customer_at_rest(rows, &id).map(|customer| customer.map(Box::new));
+                if let Ok(Some(customer)) = &customer {
+                    load_versions(customer, &library);
+                }
                 // The actor is gone if its epoch ended meanwhile.
                 let _ = loaded.send(customer.map_err(|error| error.to_string()));
             }
@@ -234,5 +240,18 @@ impl ActiveCustomers {
             self.by_age.remove(&(active.placed, id.clone()));
             active.end(None);
         }
+    }
+}
+
+/// Loads the versions of the documents that a customer's next decision needs, so that the arbiter does not have to.
+fn load_versions(customer: &Customer, library: &Library) {
+    let sections = customer.sections();
+    let live = sections.enrolments.live.values().map(|enrolment| enrolment.version);
+    let goals = sections.enrolments.open_goals.iter().map(|goal| goal.version);
+    let trials = sections.enrolments.experiments.trials.values();
+    let trials = trials.filter(|trial| matches!(trial.goal, TrialGoal::Watched { .. })).map(|trial| trial.version);
+    for version in live.chain(goals).chain(trials).chain([sections.head.version]) {
+        // The decision reports a version that cannot be loaded.
+        let _ = library.load(version);
     }
 }

@@ -1,22 +1,26 @@
 //! Customers to whom nothing happens look at newly published documents, too, when those let them in, move them, or put them into
-//! segments.
+//! segments. If the documents only schedule journeys for segments, only the members of those segments are asked.
 //!
 //! They do in the order of their ids, some at a time, with a rest in between that is longer the busier the shard is. How far they are is a
 //! row, so the next leader goes on from there. Everybody else looks when something happens to them.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::Command;
+use baton_journey::concerned::Concerned;
+use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::text_id::CustomerId;
+use baton_model::text_id::{CustomerId, SegmentId};
 use baton_ports::clock::MachineTime;
 use baton_ports::gateway::RetryReason;
+use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
-use baton_storage::records::{self, Behind};
+use baton_storage::records::{self, Behind, ReadError};
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
@@ -34,12 +38,17 @@ const REST: u32 = 4;
 /// The wait before those are asked again who were too busy, or while leadership is transferred.
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
+/// After this many publishes that concern no customer, the newest is noted as adopted, so that the older ones need not be loaded again.
+const UNNOTED_VERSIONS_MAX: u64 = 8;
+
 /// How far everybody is.
 #[derive(Default)]
 pub(super) struct Adoption {
     known: records::Adoption,
     /// The version that everybody is looking at.
     in_progress: Option<DefinitionsVersion>,
+    /// The segments whose members are asked; `None` if all customers are.
+    segments: Option<BTreeSet<SegmentId>>,
     /// How often the same ones were asked.
     tries: u32,
 }
@@ -82,13 +91,27 @@ impl ShardActor {
         if known.everybody >= version || self.adoption.in_progress == Some(version) || self.is_catching_up() {
             return;
         }
-        if !library.concerns_everybody_since(known.everybody) {
+        let concerned = library.concerned_since(known.everybody);
+        if concerned == Concerned::Nobody {
+            if version.0 - known.everybody.0 >= UNNOTED_VERSIONS_MAX {
+                self.note_adoption(
+                    context,
+                    |known| *known = records::Adoption { everybody: version, ..Default::default() },
+                    ctx,
+                );
+            }
             return;
         }
         let reached = known.reached.as_ref().filter(|(reached, _)| *reached == version);
         let after = reached.map(|(_, customer)| customer.clone());
+        self.adoption.segments = match concerned {
+            // Below this format every customer needs a timer for every schedule.
+            Concerned::Members(segments) if context.format() >= Format::SEGMENT_INDEX => Some(segments),
+            _ => None,
+        };
         self.adoption.in_progress = Some(version);
-        tracing::info!(shard = %self.shard, %version, "every customer looks at the documents");
+        let segments = self.adoption.segments.as_ref().map(tracing::field::debug);
+        tracing::info!(shard = %self.shard, %version, segments, "customers adopt the documents");
         self.look_behind(context, version, after, ctx);
     }
 
@@ -107,7 +130,11 @@ impl ShardActor {
             return Self::look_later(context, version, after, ASK_AGAIN_AFTER, ctx);
         }
         let (replica, place) = (Arc::clone(&self.ports.replica), after.clone());
-        let read = read_rows(replica, move |rows| records::behind(rows, version, place.as_ref(), AT_ONCE));
+        let segments = self.adoption.segments.clone();
+        let read = read_rows(replica, move |rows| match segments {
+            Some(segments) => next_members(rows, &segments, place.as_ref()),
+            None => records::behind(rows, version, place.as_ref(), AT_ONCE),
+        });
         let context = Rc::clone(context);
         ctx.spawn(read.into_actor(self).map(move |behind, actor, ctx| {
             if !actor.leads_with(&context) {
@@ -203,4 +230,18 @@ impl ShardActor {
         let context = Rc::clone(context);
         ctx.run_later(rest, move |actor, ctx| actor.look_behind(&context, version, after, ctx));
     }
+}
+
+/// The next members of any of the segments, in the order of their ids. A customer who joins later adopts the documents in that decision.
+fn next_members(
+    rows: &dyn Records,
+    segments: &BTreeSet<SegmentId>,
+    after: Option<&CustomerId>,
+) -> Result<Behind, ReadError> {
+    let mut members = BTreeSet::new();
+    for segment in segments {
+        members.extend(records::members(rows, segment, after, AT_ONCE)?);
+    }
+    let customers: Vec<_> = members.into_iter().take(AT_ONCE).collect();
+    Ok(Behind { last: customers.last().cloned(), customers })
 }

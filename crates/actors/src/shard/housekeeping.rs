@@ -1,6 +1,7 @@
 //! What a shard does by the clock, and what it does each time that something has ended.
 
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Context;
@@ -21,6 +22,7 @@ impl ShardActor {
         self.customers.evict_idle(self.ports.clock.machine_now(), &self.config);
         self.end_stale_epoch(ctx);
         if let Some(context) = self.leading() {
+            self.release_idle_versions(&context);
             self.read_ahead(&context, ctx);
             self.backlogs.retry_busy();
             self.deliveries.outbox.expire(context.now());
@@ -41,6 +43,14 @@ impl ShardActor {
         if self.leading().is_some_and(|context| self.ports.replica.gate().epoch != context.epoch) {
             // A shard with nothing to write would not hear of it.
             self.end_epoch("another one was opened", ctx);
+        }
+    }
+
+    /// Takes the node's library if it differs only by the versions that it has unloaded. A newer version must be adopted.
+    fn release_idle_versions(&self, context: &ShardContext) {
+        let newest = self.ports.library.read().map(|library| Arc::clone(&library)).ok();
+        if let Some(newest) = newest.filter(|newest| newest.current().version == context.version()) {
+            context.library.replace(newest);
         }
     }
 

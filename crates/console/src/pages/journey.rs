@@ -130,7 +130,11 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 }
 
 pub(super) fn state(journey: &pb::Journey) -> Markup {
-    html! { @if journey.hold.is_some() { span.pill.wait { "held" } } @else { span.pill.good { "running" } } }
+    match journey.state.as_str() {
+        "ended" | "deleted" => html! { span.pill { (journey.state) } },
+        _ if journey.hold.is_some() => html! { span.pill.wait { "held" } },
+        _ => html! { span.pill.good { "running" } },
+    }
 }
 
 /// Each variant: as the address names it, its step, and its id.
@@ -152,7 +156,9 @@ fn holds(forms: Forms<'_>, journey: &pb::Journey) -> Markup {
             }
         }
         div.acts {
-            a.button href=(Address::document("Journey", &journey.id)) { (if forms.visitor.may(Act::Publish.method()) { "Edit" } else { "Document" }) }
+            @if journey.state != "deleted" {
+                a.button href=(Address::document("Journey", &journey.id)) { (if forms.visitor.may(Act::Publish.method()) { "Edit" } else { "Document" }) }
+            }
             a.button href=(Address::of("versions").with("id", &journey.id)) { "Versions" }
             @if journey.hold.is_none() { (forms.for_a_while(Act::Hold, &about, "Hold", "Nobody goes on and nothing is sent. Exits and goals still count.")) }
         }

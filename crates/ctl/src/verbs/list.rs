@@ -1,5 +1,7 @@
 //! `baton list`
 
+use std::collections::BTreeMap;
+
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
@@ -38,11 +40,29 @@ impl List {
                 break !is_last;
             }
         };
-        let rows = definitions.iter().map(|document| {
+        let states = if request.kind == "Journey" { states(connection).await } else { BTreeMap::new() };
+        let row = |document: &pb::Definition| {
             let published = reading::when(document.publish_time);
             [document.kind.clone(), document.id.clone(), document.version.to_string(), published]
-        });
-        let text = table(["KIND", "ID", "VERSION", "PUBLISHED"], rows) + &self.limit.note(is_cut, "documents");
+        };
+        let text = if states.is_empty() {
+            table(["KIND", "ID", "VERSION", "PUBLISHED"], definitions.iter().map(row))
+        } else {
+            let with_state = |[kind, id, version, published]: [String; 4]| {
+                let state = states.get(&id).cloned().unwrap_or_default();
+                [kind, id, version, published, state]
+            };
+            table(["KIND", "ID", "VERSION", "PUBLISHED", "STATE"], definitions.iter().map(row).map(with_state))
+        };
+        let text = text + &self.limit.note(is_cut, "documents");
         Ok(Answer::new(list("definitions", definitions.iter().map(json::from_pb), is_cut), text))
     }
+}
+
+/// The state of each journey; none if the node does not report them.
+async fn states(connection: &Connection) -> BTreeMap<String, String> {
+    let request = pb::ListJourneysRequest::default();
+    let listed = connection.client().ask(request, async |node, request| node.journeys().list(request).await).await;
+    let journeys = listed.unwrap_or_default().journeys.into_iter();
+    journeys.filter(|journey| !journey.state.is_empty()).map(|journey| (journey.id, journey.state)).collect()
 }

@@ -21,6 +21,9 @@ use crate::steps::{self, approval};
 use crate::turn::Turn;
 use crate::{Enrolment, Waiting};
 
+/// The name of the exit of enrolments that end because their journey was deleted.
+const DELETED: &str = "journey_deleted";
+
 /// Looks at every enrolment of an earlier version. Those that move go on before anything else happens: what they wait for now may come
 /// with the very next event, and their new deadlines may have passed long ago.
 pub(crate) fn follow(turn: &mut Turn<'_>) {
@@ -31,6 +34,12 @@ pub(crate) fn follow(turn: &mut Turn<'_>) {
         let Some(enrolment) = turn.enrolment(id).filter(|enrolment| enrolment.version < current.version) else {
             continue;
         };
+        if current.deletions.ends(&enrolment.journey, enrolment.version) {
+            let ending = Ending::of(ReasonCode::WorkflowChanged, "the journey was deleted");
+            exit(turn, id, Ending { name: DELETED.to_owned(), ..ending });
+            moved.push(id);
+            continue;
+        }
         // One whose journey is gone finishes on its version.
         let Some(journey) = current.journeys.get(&enrolment.journey).cloned() else { continue };
         let moves = match journey.running.policy {

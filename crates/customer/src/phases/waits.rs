@@ -69,7 +69,9 @@ fn concerns(turn: &Turn<'_>, enrolment: &Enrolment, stimulus: &Stimulus, touched
     match &enrolment.position.waiting {
         Waiting::Arriving | Waiting::Finishing { .. } | Waiting::Faulted { .. } => false,
         Waiting::Until { deadline } => {
-            is_due() || (*deadline > turn.due && touched.concerns_deadlines(turn.environment.library.dates()))
+            is_due()
+                || (*deadline > turn.due
+                    && touched.concerns_deadlines(turn.environment.library.dates(enrolment.version)))
         }
         Waiting::Sends { .. } | Waiting::Retry { .. } | Waiting::Approval { .. } => is_due(),
         Waiting::Conditions { .. } => true,

@@ -1,6 +1,7 @@
 //! Catalogs.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::span::Span;
@@ -29,7 +30,7 @@ pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> BTreeMap<C
         let Body::Catalog(body) = &document.body else { continue };
         let fields = |item: &ItemDocument| Fields::from_iter(item.clone());
         let catalog = Catalog {
-            items: body.items.iter().map(|(id, item)| (id.clone(), fields(item))).collect(),
+            items: Arc::new(body.items.iter().map(|(id, item)| (id.clone(), fields(item))).collect()),
             service: body.http.as_ref().map(|http| service(http, &mut reporter(document, faults))),
             fallback: body.fallback.as_ref().map(fields),
         };

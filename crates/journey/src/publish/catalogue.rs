@@ -11,9 +11,8 @@ use crate::publish::reporter;
 use crate::source::path::Path;
 use crate::step::call::CALL;
 
-/// The catalogue of a set.
-pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> Catalogue {
-    let mut catalogue = Catalogue::default();
+/// Adds the topics, purposes and channels among `documents`.
+pub(crate) fn compile(documents: &[Document], catalogue: &mut Catalogue, faults: &mut Faults) {
     for document in documents {
         match &document.body {
             Body::Topic(topic) => {
@@ -33,9 +32,8 @@ pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> Catalogue 
             _ => (),
         }
     }
-    add_call(&mut catalogue);
-    check_topics(documents, &catalogue, faults);
-    catalogue
+    add_call(catalogue);
+    check_topics(documents, catalogue, faults);
 }
 
 /// The channel of calls, if no document says what it is: also without a journey that makes some, as enrolments of an earlier version

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::text_id::{JourneyId, PolicyId, SegmentId, StepId};
 
+use crate::definitions::Definitions;
 use crate::document::{Body, Document};
+use crate::journey::{Journey, Trigger};
 
 /// Ids by kind; topics, purposes and channels are in the catalogue.
 #[derive(Debug, Default)]
@@ -17,9 +19,16 @@ pub(crate) struct AllNames {
 }
 
 impl AllNames {
-    /// The ids of these documents.
-    pub(crate) fn of(documents: &[Document]) -> Self {
-        let mut names = Self::default();
+    /// The ids in a compiled set, and those of the documents that are added to it.
+    pub(crate) fn of(set: &Definitions, documents: &[Document]) -> Self {
+        let steps = |journey: &Journey| journey.steps.iter().map(|step| step.id.clone()).collect();
+        let started = set.journeys.values().filter(|journey| matches!(journey.entry.on, Trigger::Started(_)));
+        let mut names = Self {
+            segments: set.segments.iter().map(|segment| segment.id.clone()).collect(),
+            journeys: set.journeys.iter().map(|(id, journey)| (id.clone(), steps(journey))).collect(),
+            started: started.map(|journey| journey.id.clone()).collect(),
+            policies: set.policies.keys().cloned().collect(),
+        };
         for document in documents {
             match &document.body {
                 Body::Segment(segment) => {

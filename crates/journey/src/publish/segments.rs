@@ -1,6 +1,7 @@
 //! Segments, in the order in which they are computed: each after those its rule names.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use baton_model::text_id::SegmentId;
 use baton_rules::{Rule, RulePlace};
@@ -13,16 +14,23 @@ use crate::publish::{Shared, named_segments, reporter};
 use crate::segment::Segment;
 use crate::source::path::Path;
 
-/// The segments of a set, in order; those with a fault are left out.
-pub(crate) fn compile(documents: &[Document], shared: &Shared<'_>, faults: &mut Faults) -> Vec<Segment> {
-    let mut compiled = BTreeMap::new();
-    let mut needs = BTreeMap::new();
+/// The `compiled` segments and those among `documents`, in order; those with a fault are left out.
+pub(crate) fn compile(
+    compiled: &[Arc<Segment>],
+    documents: &[Document],
+    shared: &Shared<'_>,
+    faults: &mut Faults,
+) -> Vec<Arc<Segment>> {
+    let mut needs: BTreeMap<_, _> = compiled.iter().map(|known| (known.id.clone(), known.needs.clone())).collect();
+    let mut compiled: BTreeMap<_, _> = compiled.iter().map(|known| (known.id.clone(), Arc::clone(known))).collect();
     for document in documents {
         if let Body::Segment(body) = &document.body {
-            needs.insert(body.id.clone(), named_segments::of(&body.rule));
-            let rule = compile_rule(document, body, shared, faults);
+            let (id, named) = (body.id.clone(), named_segments::of(&body.rule));
+            needs.insert(id.clone(), named.clone());
             let digest = Digest::of(std::slice::from_ref(document));
-            compiled.extend(rule.map(|rule| (body.id.clone(), Segment { id: body.id.clone(), rule, digest })));
+            if let Some(rule) = compile_rule(document, body, shared, faults) {
+                compiled.insert(id.clone(), Arc::new(Segment { id, rule, digest, needs: named }));
+            }
         }
     }
     let (order, circle) = sort(needs);

@@ -1,6 +1,7 @@
 //! Templates.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use baton_model::catalogue::Catalogue;
 use baton_model::language::Language;
@@ -52,8 +53,9 @@ pub(crate) fn compile(
             }
             variables.insert(name, Variable { default, catalog });
         }
-        let (id, languages, tracking) = (body.id.clone(), languages(body, &mut reporter), body.track.clone());
-        templates.insert(id.clone(), Template { id, texts: body.texts(), languages, variables, tracking });
+        let (texts, languages) = (Arc::new(body.texts()), Arc::new(languages(body, &mut reporter)));
+        let (id, variables, tracking) = (body.id.clone(), Arc::new(variables), body.track.clone());
+        templates.insert(id.clone(), Template { id, texts, languages, variables, tracking });
     }
     templates
 }

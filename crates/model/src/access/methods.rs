@@ -89,6 +89,7 @@ pub const METHODS: &[Method] = &[
     unary("/baton.v1.DefinitionService/PreviewTemplate", READ),
     unary("/baton.v1.DefinitionService/Validate", AUTHOR),
     unary("/baton.v1.DefinitionService/Apply", AUTHOR),
+    unary("/baton.v1.DefinitionService/Delete", AUTHOR),
     unary("/baton.v1.DefinitionService/SendTest", AUTHOR),
     unary("/baton.v1.SourceService/List", READ),
     unary("/baton.v1.SourceService/Try", AUTHOR),

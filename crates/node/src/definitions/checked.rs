@@ -1,14 +1,17 @@
 //! Whether a set may be published. Whoever publishes asks here, and so does whoever wants to know what a publish would do, so that
 //! nobody is shown what is refused later.
 
+use baton_content::TemplateSet;
 use baton_journey::document::{Document, Kind, overlay};
 use baton_journey::parse::parse_all;
 use baton_journey::publish::{check_dates, check_format, check_migrations};
 use baton_journey::source::Source;
 use baton_model::ids::DefinitionsVersion;
-use baton_ports::gateway::{DefinitionsError, DocumentSource};
+use baton_ports::gateway::{ApplyRequest, DefinitionsError, DocumentSource};
 
+use super::deleting::{Name, refusal};
 use super::template_faults::template_faults;
+use super::template_sources::template_sources;
 use super::{Compiled, DefinitionStore, invalid, unavailable};
 
 /// A set that may be published.
@@ -19,6 +22,8 @@ pub(super) struct Checked {
     pub next: DefinitionsVersion,
     /// Its documents that are new or say something else than what is published.
     pub changed: Vec<Document>,
+    /// The documents that it deletes.
+    pub deleted: Vec<Name>,
     /// How many are as they are published.
     pub unchanged: usize,
     /// What would not work as this node is configured, and ids that look like mistakes.
@@ -26,27 +31,31 @@ pub(super) struct Checked {
 }
 
 impl DefinitionStore {
-    /// Checks a set over a published version.
+    /// Checks a request's files and deletions over a published version.
     pub(super) async fn check(
         &self,
         version: DefinitionsVersion,
-        sources: &[DocumentSource],
+        request: &ApplyRequest,
     ) -> Result<Checked, DefinitionsError> {
-        let library = self.newest();
-        let no_version = || DefinitionsError::NotFound { kind: "version".to_owned(), id: version.to_string() };
-        let before = library.version(version).ok_or_else(no_version)?;
-        let sources: Vec<Source> = sources.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+        let next = DefinitionsVersion(self.version().0 + 1);
+        let read =
+            self.blocking(move |library, archive| Ok((library.load(version)?.cloned(), archive.documents(version)?)));
+        let (before, base) = read.await.map_err(|error| unavailable(&error))?;
+        let before = &before
+            .ok_or_else(|| DefinitionsError::NotFound { kind: "version".to_owned(), id: version.to_string() })?;
+        let sources: Vec<Source> = request.sources.iter().map(|file| Source::new(&file.name, &file.text)).collect();
         let changes = parse_all(&sources).map_err(|errors| invalid(&errors))?;
-        let base = self.documents(version)?;
         let (changed, unchanged) = changed_documents(&base, &changes);
-        let whole = overlay(base, changes);
+        let deleted = self.to_delete(request, (&base, &changes), before).await?;
+        let whole = overlay(without(base, &deleted), changes);
         let history = self.history().await.map_err(|error| unavailable(&error))?;
-        let next = DefinitionsVersion(library.current().version.0 + 1);
-        let compiled = Self::compile(&whole, next, history).map_err(|faults| DefinitionsError::Invalid { faults })?;
-        let known = self.templates.errors(version);
-        let faults = template_faults(compiled.templates.errors(), &known, &whole, &changed);
-        if !faults.is_empty() {
-            return Err(DefinitionsError::Invalid { faults });
+        let compiled = Self::compile(&whole, next, history).map_err(|faults| refusal(faults, &deleted))?;
+        if !compiled.templates.errors().is_empty() {
+            let known = TemplateSet::compile(template_sources(before));
+            let faults = template_faults(compiled.templates.errors(), known.errors(), &whole, &changed);
+            if !faults.is_empty() {
+                return Err(refusal(faults, &deleted));
+            }
         }
         check_migrations(&whole, &compiled.definitions, before).map_err(|errors| invalid(&errors))?;
         check_dates(&changed, &compiled.definitions).map_err(|errors| invalid(&errors))?;
@@ -56,8 +65,20 @@ impl DefinitionStore {
         warnings
             .extend(compiled.definitions.event_sources.values().filter_map(|source| self.source_means.warning(source)));
         warnings.extend(changed.iter().filter_map(Document::id_warning));
-        Ok(Checked { compiled, next, changed, unchanged, warnings })
+        warnings.extend(self.item_warnings(&deleted).await?);
+        Ok(Checked { compiled, next, changed, deleted, unchanged, warnings })
     }
+}
+
+/// The documents that are not deleted. They are renamed to `Kind/id`, because references mean more by that name than by a past file.
+fn without(mut documents: Vec<Document>, deleted: &[Name]) -> Vec<Document> {
+    if !deleted.is_empty() {
+        documents.retain(|document| !deleted.iter().any(|(kind, id)| *kind == document.kind && *id == document.id));
+        for document in &mut documents {
+            document.source.name = format!("{}/{}", document.kind, document.id).into();
+        }
+    }
+    documents
 }
 
 /// The ids of the sources of events in files that were checked.

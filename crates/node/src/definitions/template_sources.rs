@@ -7,14 +7,20 @@ use baton_journey::binding::Binding;
 use baton_journey::definitions::Definitions;
 use baton_journey::step::StepKind;
 use baton_journey::template::Template;
+use baton_model::text_id::TemplateId;
 use baton_model::value::Value;
 
 /// What a set of documents says of its templates.
-pub(crate) fn template_sources(definitions: &Definitions) -> impl Iterator<Item = TemplateSource> {
-    definitions.templates.values().map(|template| TemplateSource {
+pub(super) fn template_sources(definitions: &Definitions) -> impl Iterator<Item = TemplateSource> {
+    definitions.templates.keys().filter_map(|id| template_source(definitions, id))
+}
+
+/// What a set of documents says of one template.
+pub(crate) fn template_source(definitions: &Definitions, id: &TemplateId) -> Option<TemplateSource> {
+    definitions.templates.get(id).map(|template| TemplateSource {
         id: template.id.clone(),
-        texts: template.texts.clone(),
-        languages: template.languages.clone(),
+        texts: (*template.texts).clone(),
+        languages: (*template.languages).clone(),
         variables: template.variables.keys().cloned().collect(),
         written: written(definitions, template),
     })

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use baton_customer::{Environment, Prospect};
 use baton_journey::step::StepKind;
 use baton_model::ids::Epoch;
-use baton_ports::gateway::{AskError, AudiencePage, AudienceRequest};
+use baton_ports::gateway::{AskError, AudiencePage, AudienceRequest, ExplainSubject};
 use baton_ports::record_store::Records;
 use baton_storage::records::each_customer;
 
+use super::explain::unpublished;
 use super::search::STRETCH;
 use super::{Gateway, unavailable, walk_shard};
 
@@ -19,7 +20,9 @@ impl Gateway {
         let served = self.shards.get(shard).ok_or_else(|| unavailable(shard, "it is not on this node"))?;
         let (library, settings, cluster, clock) =
             (self.definitions.newest(), self.decision_settings(), self.cluster, Arc::clone(&self.clock));
-        let (_, journey) = Self::journey_at(&library, &journey, None)?;
+        let Some(journey) = library.current().journeys.get(&journey).cloned() else {
+            return Err(unpublished(&library, &ExplainSubject::Journey(journey)));
+        };
         let messages = || journey.steps.iter().filter(|step| matches!(step.kind, StepKind::Message(_)));
         let Some(step) = messages().find(|known| known.id == step).cloned() else {
             let known: Vec<_> = messages().map(|known| format!("`{}`", known.id)).collect();

@@ -1,9 +1,11 @@
 //! Publishing, and every shard's adoption of what was published.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_journey::document::Kind;
 use baton_model::ids::{DefinitionsVersion, ShardId};
+use baton_model::text_id::JourneyId;
 use baton_placement::operation::Step;
 use baton_ports::gateway::{
     ApplyReport, ApplyRequest, Definitions, DefinitionsError, DocumentView, SimulateError, TemplatePreview,
@@ -47,20 +49,27 @@ impl Definitions for Gateway {
         id: String,
         version: Option<DefinitionsVersion>,
     ) -> BoxFuture<'_, Result<DocumentView, DefinitionsError>> {
-        let found = self.definitions.views(version).into_iter().find(|view| view.kind == kind && view.id == id);
-        let found = found.ok_or(DefinitionsError::NotFound { kind, id });
-        futures::future::ready(found).boxed()
+        self.definitions.view(kind, id, version).boxed()
     }
 
     fn list(&self, kind: Option<String>) -> BoxFuture<'_, Result<Vec<DocumentView>, DefinitionsError>> {
-        let unknown = kind.as_ref().is_some_and(|kind| Kind::named(kind).is_none());
-        let mut views = self.definitions.views(None);
-        views.retain(|view| kind.as_ref().is_none_or(|kind| *kind == view.kind));
-        let listed = match kind {
-            Some(kind) if unknown => Err(DefinitionsError::NotFound { kind, id: "*".to_owned() }),
-            _ => Ok(views),
+        let list = async move {
+            if let Some(kind) = kind.clone().filter(|kind| Kind::named(kind).is_none()) {
+                return Err(DefinitionsError::NotFound { kind, id: "*".to_owned() });
+            }
+            let mut views = self.definitions.views().await?;
+            views.retain(|view| kind.as_ref().is_none_or(|kind| *kind == view.kind));
+            Ok(views)
         };
-        futures::future::ready(listed).boxed()
+        list.boxed()
+    }
+
+    fn check_unused(
+        &self,
+        deleted: Vec<String>,
+        running: BTreeSet<(JourneyId, DefinitionsVersion)>,
+    ) -> BoxFuture<'_, Result<(), DefinitionsError>> {
+        self.definitions.check_unused(deleted, running).boxed()
     }
 
     fn preview_template(&self, request: TemplateRequest) -> BoxFuture<'_, Result<TemplatePreview, SimulateError>> {

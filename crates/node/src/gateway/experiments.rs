@@ -28,15 +28,14 @@ pub(super) fn experiments(
     version: DefinitionsVersion,
     totals: &[(Subject, Counts)],
 ) -> Vec<ExperimentView> {
-    let mut earlier: Vec<_> = library
-        .versions()
-        .filter(|one| one.version <= version && library.since(&journey.id, one.version) == one.version)
-        .collect();
-    earlier.reverse();
+    // Earlier forms are loaded only for as long as the experiment is the same.
+    let earlier = |since: &DefinitionsVersion, design: &Design| {
+        let before = DefinitionsVersion(since.0.checked_sub(1)?);
+        let form = library.version(before)?.journeys.get(&journey.id)?;
+        designs(form).contains(design).then(|| library.since(&journey.id, before))
+    };
     let view = |design: Design| {
-        let forms = earlier.iter().filter_map(|one| Some((one.version, one.journeys.get(&journey.id)?)));
-        let since =
-            forms.take_while(|(_, form)| designs(form).contains(&design)).last().map_or(version, |(since, _)| since);
+        let since = std::iter::successors(Some(version), |since| earlier(since, &design)).last().unwrap_or(version);
         let counted = totals.iter().filter(|(subject, _)| (since..=version).contains(&subject.version));
         let arm = |(name, share): (String, f64)| {
             let variant = design.split.clone().map(|split| Variant { split, id: name.clone() });

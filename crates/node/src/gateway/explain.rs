@@ -1,8 +1,5 @@
 //! Why something about a customer is as it is: the decisions about it, and what rules say now.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-
 use baton_customer::{Customer, Environment};
 use baton_journey::library::Library;
 use baton_journey::nearest::nearest;
@@ -15,6 +12,7 @@ use baton_ports::record_store::Records;
 use baton_storage::records::{ReadError, attempts, decision_records, inputs};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Gateway;
 
@@ -195,7 +193,7 @@ fn stay(records: &[DecisionRecord]) -> Option<Stay> {
 }
 
 /// The error of a segment or journey that is not published.
-pub(super) fn unpublished(library: &Arc<Library>, subject: &ExplainSubject) -> AskError {
+pub(super) fn unpublished(library: &Library, subject: &ExplainSubject) -> AskError {
     let current = library.current();
     let (what, id, known): (_, _, Vec<&str>) = match subject {
         ExplainSubject::Send(send) => ("message", send.to_string(), Vec::new()),

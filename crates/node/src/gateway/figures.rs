@@ -9,9 +9,10 @@ use baton_model::text_id::JourneyId;
 use baton_ports::gateway::{AskError, FiguresView, StepCounts};
 use baton_ports::record_store::Records;
 use baton_storage::records::{Counting, Figures, ReadError, Whose, counting};
-use futures::future::try_join_all;
+use futures::future::{OptionFuture, try_join_all};
 
 use super::experiments::experiments;
+use super::outlines::internal;
 use super::{Gateway, read_shard};
 
 /// What one shard has.
@@ -26,7 +27,8 @@ impl Gateway {
     pub(super) async fn led_figures(&self, mut query: Query) -> Result<FiguresView, AskError> {
         self.check_format(Format::FIGURES)?;
         let library = self.definitions.newest();
-        let journey = query.journey.as_ref().map(|id| Self::journey_at(&library, id, query.version)).transpose()?;
+        let journey =
+            OptionFuture::from(query.journey.clone().map(|id| self.journey_at(id, query.version))).await.transpose()?;
         query.version = query.version.and(journey.as_ref().map(|(since, _)| *since));
         let calendar = Calendar { zone: self.decision_settings().fallback_zone, now: self.clock.now() };
         let (led, asked) = (self.led(), Arc::new((query, calendar.clone())));
@@ -46,18 +48,14 @@ impl Gateway {
                 .map(|(_, (_, amount))| amount.count)
                 .sum()
         };
-        Ok(FiguresView {
-            table,
-            customers: sum(&|_, measure| *measure == Measure::Customers),
-            parked: sum(&|subject, measure| {
-                *measure == Measure::Parked && subject.version == library.current().version
-            }),
-            experiments: journey
-                .map(|(since, journey)| experiments(&library, &journey, since, &totals))
-                .unwrap_or_default(),
-            is_partial,
-            calendar,
-        })
+        let customers = sum(&|_, measure| *measure == Measure::Customers);
+        let parked =
+            sum(&|subject, measure| *measure == Measure::Parked && subject.version == library.current().version);
+        let experiments = self.definitions.blocking(move |library, _| {
+            Ok(journey.map(|(since, journey)| experiments(library, &journey, since, &totals)).unwrap_or_default())
+        });
+        let experiments = experiments.await.map_err(internal)?;
+        Ok(FiguresView { table, customers, parked, experiments, is_partial, calendar })
     }
 }
 

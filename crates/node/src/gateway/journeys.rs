@@ -49,8 +49,12 @@ impl Journeys for Gateway {
         stats.boxed()
     }
 
-    fn outlines(&self, journey: Option<&JourneyId>, version: Option<DefinitionsVersion>) -> Result<Outlines, AskError> {
-        self.outlines_at(journey, version)
+    fn outlines(
+        &self,
+        journey: Option<JourneyId>,
+        version: Option<DefinitionsVersion>,
+    ) -> BoxFuture<'_, Result<Outlines, AskError>> {
+        self.outlines_at(journey, version).boxed()
     }
 
     fn figures(&self, query: Query) -> BoxFuture<'_, Result<FiguresView, AskError>> {
@@ -102,7 +106,7 @@ impl Journeys for Gateway {
             let known = self.customer(&customer).await?;
             let is_in = known.sections().enrolments.live.values().any(|one| one.journey == journey);
             let library = self.definitions.newest();
-            if !is_in && !library.current().journeys.contains_key(&journey) {
+            if !is_in && !library.current().knows(&journey) {
                 return Err(unpublished(&library, &ExplainSubject::Journey(journey)));
             }
             match self.command(customer, Command::EndJourney { journey, key, by, reason }).await? {

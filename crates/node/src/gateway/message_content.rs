@@ -9,7 +9,7 @@ use baton_model::catalogue::ChannelKind;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::send::{Send as SendRecord, SendState};
 use baton_model::text_id::CustomerId;
-use baton_ports::channel::{RenderRequest, Rendered, Renderer, Request};
+use baton_ports::channel::{RenderRequest, Rendered, Request};
 use baton_ports::gateway::{AskError, MessageContent};
 use baton_ports::items::Items;
 use baton_storage::records::{inputs, render_inputs};

@@ -229,7 +229,7 @@ impl Gateway {
         let current = definitions.current();
         let known = match scope {
             Scope::Everything => true,
-            Scope::Journey(journey) => current.journeys.contains_key(journey),
+            Scope::Journey(journey) => current.knows(journey),
             Scope::Channel(channel) => current.catalogue.channels.contains_key(channel),
         };
         (!known).then(|| format!("there is no {scope}: baton list shows what there is"))

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_content::{TemplateSet, Versions, mailbox};
+use baton_content::{TemplateSet, mailbox};
 use baton_customer::{Customer, Environment, SampleOf, Settings};
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
@@ -28,15 +28,15 @@ use baton_ports::gateway::{
 use jiff::Timestamp;
 
 use super::Gateway;
-use crate::definitions::template_sources;
+use crate::definitions::template_source;
 use crate::system::audit::Call;
 
 impl Gateway {
     /// A template as it would go out to a customer.
     pub(super) async fn look_at_template(&self, request: TemplateRequest) -> Result<TemplatePreview, SimulateError> {
         let customer = self.customer(&request.customer).await?;
-        let (library, templates) = if request.sources.is_empty() {
-            (self.definitions.newest(), self.definitions.templates())
+        let library = if request.sources.is_empty() {
+            self.definitions.newest()
         } else {
             let mut changed = Arc::unwrap_or_clone(self.definitions.changed(None, &request.sources).await?);
             // Whoever may look at a template may not have the cluster ask where they like.
@@ -44,11 +44,9 @@ impl Gateway {
             for (id, catalog) in &mut changed.catalogs {
                 catalog.service = published.current().catalogs.get(id).and_then(|known| known.service.clone());
             }
-            let templates = Versions::default();
-            templates.insert(changed.version, Arc::new(TemplateSet::compile(template_sources(&changed))));
             let mut library = Library::clone(&self.definitions.newest());
             library.insert(Arc::new(changed));
-            (Arc::new(library), Arc::new(templates))
+            Arc::new(library)
         };
         let settings = self.decision_settings();
         let (cluster, at, link) = (self.cluster, self.clock.now(), self.links.of_a_test());
@@ -59,7 +57,7 @@ impl Gateway {
         let RenderRequest { template, variables, .. } = &mut draft.request;
         let items = self.items.read(library.current(), template, &variables.vars).await;
         variables.vars.extend(items.map_err(|error| AskError::Invalid { field: "vars", message: error.to_string() })?);
-        Ok(tokio::task::spawn_blocking(move || draft.written(&templates)).await.map_err(lost)??)
+        Ok(tokio::task::spawn_blocking(move || draft.written(library.current())).await.map_err(lost)??)
     }
 
     /// Sends a message to somebody who is no customer for once.
@@ -133,8 +131,9 @@ struct Draft {
 }
 
 impl Draft {
-    fn written(self, templates: &Versions) -> Result<TemplatePreview, AskError> {
+    fn written(self, definitions: &Definitions) -> Result<TemplatePreview, AskError> {
         let Self { request, channel, step, event } = self;
+        let templates = TemplateSet::for_template(&request.template, &|id| template_source(definitions, id));
         let message = templates.preview(&request);
         let message = message.map_err(|error| AskError::Invalid { field: "template", message: error.to_string() })?;
         let kind = if request.form == Form::Note { MessageKind::Note } else { MessageKind::Email };

@@ -48,10 +48,8 @@ async fn documents_are_compiled_for_the_history_of_the_cluster_before_the_node_k
     assert_eq!(system.topology().cluster, None);
     let definitions = DefinitionStore::new(system, clock, false, Arc::default());
     let sources = vec![DocumentSource { name: "long.yaml".to_owned(), text: LONG.to_owned() }];
-    let applied = definitions
-        .apply(&ApplyRequest { sources, dry_run: false, wait: false, by: "ada".to_owned(), edited: None })
-        .await
-        .unwrap();
+    let applied =
+        definitions.apply(&ApplyRequest { sources, by: "ada".to_owned(), ..ApplyRequest::default() }).await.unwrap();
     assert_eq!(applied.version, definitions.version());
     node.stop().await;
 }

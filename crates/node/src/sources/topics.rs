@@ -32,8 +32,13 @@ impl Sources {
     /// Reads the topics of the published sources, and keeps their metrics, until the node stops.
     pub(crate) async fn read_topics(self: Arc<Self>) {
         let mut read = BTreeMap::<(SourceId, Topic), AbortOnDropHandle<()>>::new();
+        let mut measured = Arc::clone(self.gateway.definitions.newest().current());
         loop {
             let definitions = Arc::clone(self.gateway.definitions.newest().current());
+            for deleted in measured.event_sources.keys().filter(|id| !definitions.event_sources.contains_key(*id)) {
+                self.gateway.metrics.sources.set(deleted, SourceState::default());
+            }
+            measured = Arc::clone(&definitions);
             let mut before = std::mem::take(&mut read);
             for source in definitions.event_sources.values() {
                 let topic = self.topic_of(source);

@@ -1,6 +1,9 @@
 //! Publishing documents and reading them back.
 
+use std::collections::BTreeSet;
+
 use baton_model::ids::{DefinitionsVersion, ShardId};
+use baton_model::text_id::JourneyId;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 
@@ -11,6 +14,13 @@ pub trait Definitions: Send + Sync {
     /// Validates a set and publishes it as the next version. The set replaces the documents of the same kind and id and
     /// keeps the others. A set that changes nothing makes no version.
     fn apply(&self, request: ApplyRequest) -> BoxFuture<'_, Result<ApplyReport, DefinitionsError>>;
+
+    /// Refuses the deletion of documents, named `Kind/id`, that the versions of `running` enrolments use.
+    fn check_unused(
+        &self,
+        deleted: Vec<String>,
+        running: BTreeSet<(JourneyId, DefinitionsVersion)>,
+    ) -> BoxFuture<'_, Result<(), DefinitionsError>>;
 
     /// One document as it was published; the newest version if none is named.
     fn get(
@@ -31,7 +41,7 @@ pub trait Definitions: Send + Sync {
 }
 
 /// A set of documents to publish.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ApplyRequest {
     /// The files, each with any number of documents.
     pub sources: Vec<DocumentSource>,
@@ -43,6 +53,22 @@ pub struct ApplyRequest {
     pub by: String,
     /// The newest version when the documents were taken to be edited: what was published after it is not overwritten.
     pub edited: Option<DefinitionsVersion>,
+    /// The documents to delete.
+    pub delete: Deleting,
+    /// The enrolments of deleted journeys exit instead of finishing.
+    pub exit: bool,
+}
+
+/// Which documents a publish deletes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Deleting {
+    /// None.
+    #[default]
+    Nothing,
+    /// These, by kind and id.
+    Named(Vec<(String, String)>),
+    /// All that are not in the set.
+    Others,
 }
 
 /// A file with documents.
@@ -61,6 +87,8 @@ pub struct ApplyReport {
     pub version: DefinitionsVersion,
     /// The documents that are new or changed.
     pub changed: Vec<DocumentChange>,
+    /// The documents that are deleted, as `Kind/id`.
+    pub deleted: Vec<String>,
     /// The documents that stayed as they were.
     pub unchanged: usize,
     /// The shards that do not yet decide under that version. Empty if the call waited.
@@ -112,6 +140,28 @@ pub enum DefinitionsError {
         /// The id asked for.
         id: String,
     },
+    /// The document existed before a version deleted it.
+    #[error("{kind} `{id}` was deleted by version {version}: ask for an earlier version to read it")]
+    Deleted {
+        /// The kind asked for.
+        kind: String,
+        /// The id asked for.
+        id: String,
+        /// The version that deleted it.
+        version: DefinitionsVersion,
+    },
+    /// Documents to delete are still in use. Nothing was published.
+    #[error("nothing was deleted, because {}", listed(references))]
+    Referenced {
+        /// Each use, in words.
+        references: Vec<String>,
+    },
+    /// The cluster cannot delete documents yet, or the request would delete all of them.
+    #[error("nothing was deleted, because {reason}")]
+    Refused {
+        /// Why.
+        reason: String,
+    },
     /// Somebody else was quicker. Nothing was published.
     #[error(
         "`{name}` was changed by version {version}, after version {edited} was taken to be edited: make the change in the new text"
@@ -130,6 +180,15 @@ pub enum DefinitionsError {
         /// Why.
         reason: String,
     },
+}
+
+/// The most references in an error, which has to fit into a header. The rest are counted.
+const REFERENCES_MAX: usize = 10;
+
+fn listed(references: &[String]) -> String {
+    let more = references.len().checked_sub(REFERENCES_MAX).filter(|more| *more > 0);
+    let more = more.map(|more| format!("{more} more references exist"));
+    references.iter().take(REFERENCES_MAX).cloned().chain(more).collect::<Vec<_>>().join("; ")
 }
 
 /// One fault of one document.

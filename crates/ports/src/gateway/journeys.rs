@@ -21,7 +21,11 @@ pub trait Journeys: Send + Sync {
     fn stats(&self, journey: Option<JourneyId>) -> BoxFuture<'_, Result<JourneyStats, AskError>>;
 
     /// The published journeys at a version, or one of them with its steps.
-    fn outlines(&self, journey: Option<&JourneyId>, version: Option<DefinitionsVersion>) -> Result<Outlines, AskError>;
+    fn outlines(
+        &self,
+        journey: Option<JourneyId>,
+        version: Option<DefinitionsVersion>,
+    ) -> BoxFuture<'_, Result<Outlines, AskError>>;
 
     /// The figures of the shards that this node leads.
     fn figures(&self, query: Query) -> BoxFuture<'_, Result<FiguresView, AskError>>;

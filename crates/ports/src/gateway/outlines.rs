@@ -34,10 +34,23 @@ pub struct JourneyView {
     pub holdout: f64,
     /// Its kill switch, if that is on.
     pub hold: Option<Pause>,
+    /// Whether customers can enter it.
+    pub state: JourneyState,
     /// Only if it was asked for alone.
     pub steps: Vec<StepView>,
     /// Likewise: each version that changed it, with when it was published, the newest first.
     pub versions: Vec<(DefinitionsVersion, Timestamp)>,
+}
+
+/// Whether customers can enter a journey, apart from its kill switch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JourneyState {
+    /// They can, now or later.
+    Running,
+    /// Its validity or its schedule is over in every time zone.
+    Ended,
+    /// It is no longer published.
+    Deleted,
 }
 
 /// One step.

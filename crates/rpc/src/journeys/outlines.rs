@@ -2,7 +2,7 @@
 
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::JourneyId;
-use baton_ports::gateway::{JourneyView, Outlines, StepView};
+use baton_ports::gateway::{JourneyState, JourneyView, Outlines, StepView};
 use baton_wire::pb::v1 as pb;
 use baton_wire::{instant, profile};
 
@@ -11,11 +11,14 @@ use crate::request::{check_workspace, optional};
 use crate::status::Failure;
 
 impl JourneyService {
-    pub(super) fn outlines(&self, request: &pb::ListJourneysRequest) -> Result<pb::ListJourneysResponse, Failure> {
+    pub(super) async fn outlines(
+        &self,
+        request: &pb::ListJourneysRequest,
+    ) -> Result<pb::ListJourneysResponse, Failure> {
         check_workspace(request.workspace)?;
         let journey = optional("journey", &request.journey, JourneyId::new)?;
         let version = (request.version != 0).then_some(DefinitionsVersion(request.version));
-        let Outlines { journeys, newest } = self.journeys.outlines(journey.as_ref(), version)?;
+        let Outlines { journeys, newest } = self.journeys.outlines(journey, version).await?;
         Ok(pb::ListJourneysResponse {
             journeys: journeys.into_iter().map(to_pb).collect(),
             definitions_version: newest.0,
@@ -24,7 +27,13 @@ impl JourneyService {
 }
 
 fn to_pb(view: JourneyView) -> pb::Journey {
-    let JourneyView { id, version, owner, category, entry, goal, holdout, hold, steps, versions } = view;
+    let JourneyView { id, version, owner, category, entry, goal, holdout, hold, state, steps, versions } = view;
+    let state = match state {
+        JourneyState::Deleted => "deleted",
+        _ if hold.is_some() => "held",
+        JourneyState::Ended => "ended",
+        JourneyState::Running => "running",
+    };
     let published = |(version, at): (DefinitionsVersion, _)| pb::JourneyVersion {
         version: version.0,
         publish_time: Some(instant::to_pb(at)),
@@ -38,6 +47,7 @@ fn to_pb(view: JourneyView) -> pb::Journey {
         goal: text(goal),
         holdout,
         hold: hold.as_ref().map(profile::pause_to_pb),
+        state: state.to_owned(),
         steps: steps.into_iter().map(step_to_pb).collect(),
         versions: versions.into_iter().map(published).collect(),
     }

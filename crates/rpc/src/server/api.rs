@@ -108,7 +108,11 @@ pub(crate) fn add(
     let inboxes = InboxServiceServer::new(InboxService { inboxes, way: way.clone() });
     Adding { routes, calls, observer: Arc::clone(&observer) }
         .add(bounded!(EventServiceServer::new(EventService { router, observer, ending })))
-        .add(bounded!(DefinitionServiceServer::new(DefinitionService { definitions, way: way.clone() })))
+        .add(bounded!(DefinitionServiceServer::new(DefinitionService {
+            definitions,
+            journeys: Arc::clone(&journeys),
+            way: way.clone()
+        })))
         .add(bounded!(CustomerServiceServer::new(CustomerService { customers, way: way.clone() })))
         .add(bounded!(MessageServiceServer::new(MessageService { messages, way: way.clone() })))
         .add(inboxes.max_decoding_message_size(inboxes::REQUEST_BYTES_MAX))

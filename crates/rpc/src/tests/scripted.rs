@@ -227,11 +227,20 @@ impl Definitions for Scripted {
                 text: String::new(),
                 before: None,
             }],
+            deleted: Vec::new(),
             unchanged: 2,
             pending: if request.wait { Vec::new() } else { vec![ShardId(1)] },
             warnings: Vec::new(),
         };
         async move { if faults.is_empty() { Ok(report) } else { Err(DefinitionsError::Invalid { faults }) } }.boxed()
+    }
+
+    fn check_unused(
+        &self,
+        _: Vec<String>,
+        _: std::collections::BTreeSet<(JourneyId, DefinitionsVersion)>,
+    ) -> BoxFuture<'_, Result<(), DefinitionsError>> {
+        ready(Ok(())).boxed()
     }
 
     fn get(
@@ -356,8 +365,12 @@ impl Journeys for Scripted {
         ready(Ok(JourneyStats { steps: [(step, 2)].into(), tallies })).boxed()
     }
 
-    fn outlines(&self, _: Option<&JourneyId>, _: Option<DefinitionsVersion>) -> Result<gateway::Outlines, AskError> {
-        Err(AskError::Unknown)
+    fn outlines(
+        &self,
+        _: Option<JourneyId>,
+        _: Option<DefinitionsVersion>,
+    ) -> BoxFuture<'_, Result<gateway::Outlines, AskError>> {
+        ready(Err(AskError::Unknown)).boxed()
     }
 
     fn figures(&self, _: baton_figures::Query) -> BoxFuture<'_, Result<gateway::FiguresView, AskError>> {

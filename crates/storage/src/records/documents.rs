@@ -57,16 +57,6 @@ pub fn document_write(document: &PublishedDocument) -> RowWrite {
     RowWrite { key, value: Some(layout::row(VERSION, document)) }
 }
 
-/// Every published form of every document, by kind, id and version.
-pub fn documents(records: &dyn Records) -> Result<Vec<PublishedDocument>, ReadError> {
-    let rows = records.range(KeyRange::prefix(key::prefix(key::Kind::Document)));
-    rows.map(|row| {
-        let row = row?;
-        layout::read_row(VERSION, &row.value).map_err(|cause| ReadError::row("document", &row.key, cause))
-    })
-    .collect()
-}
-
 /// The kind and id of every document that was ever published, in order. Reads one row of each, however often it has changed.
 pub fn document_names(records: &dyn Records) -> Result<Vec<(String, String)>, ReadError> {
     let (mut names, mut rest) = (Vec::new(), KeyRange::prefix(key::prefix(key::Kind::Document)));

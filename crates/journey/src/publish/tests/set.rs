@@ -1,14 +1,15 @@
 //! What holds for a whole set: its digest, its order, what takes the place of what, and what is compiled into what.
 
+use std::sync::Arc;
+
 use baton_model::ids::DefinitionsVersion;
-use baton_model::value::Value;
 
 use super::{examples, history, publish_texts};
 use crate::definitions::Definitions;
-use crate::document::overlay;
-use crate::library::Library;
+use crate::digest::Digest;
+use crate::document::{Document, Kind, overlay};
 use crate::parse::{parse, parse_all};
-use crate::publish::publish;
+use crate::publish::{publish, revise};
 use crate::source::Source;
 use crate::step::{StepKind, Target};
 
@@ -22,63 +23,56 @@ fn definitions(text: &str) -> Definitions {
     publish_texts(&[("t.yaml", text)]).unwrap()
 }
 
+fn documents(text: &str) -> Vec<Document> {
+    parse(&Source::new("t", text)).unwrap()
+}
+
+fn digest(text: &str) -> Digest {
+    Digest::of(&documents(text))
+}
+
 #[test]
 fn a_set_is_known_by_what_it_says() {
-    let digest = definitions(FIRST).digest;
-    assert_eq!(definitions(SAME).digest, digest);
-    assert_ne!(definitions(OTHER).digest, digest);
-    assert_ne!(Definitions::empty().digest, digest);
+    assert_eq!(digest(SAME), digest(FIRST));
+    assert_ne!(digest(OTHER), digest(FIRST));
 }
 
 #[test]
 fn json_says_the_same_as_yaml() {
-    let yaml = publish_texts(&[("t.yaml", "{kind: Purpose, id: p, legal_basis: consent}")]).unwrap();
     let json = "{\n  \"kind\": \"Purpose\",\n  \"id\": \"p\",\n  \"legal_basis\": \"consent\"\n}";
-    assert_eq!(publish_texts(&[("t.json", json)]).unwrap().digest, yaml.digest);
-}
-
-#[test]
-fn a_version_is_published_again_from_its_own_texts() {
-    let first = publish_texts(examples::FILES).unwrap();
-    let again = publish(&parse_all(&first.sources).unwrap(), first.version, history()).unwrap();
-    assert_eq!(again.digest, first.digest);
-    assert_eq!(again.sources, first.sources);
+    assert_eq!(digest(json), digest("{kind: Purpose, id: p, legal_basis: consent}"));
 }
 
 #[test]
 fn errors_of_kept_texts_have_the_lines_of_their_files() {
-    let first =
-        definitions("{kind: Topic, id: a, default: subscribed}\n---\n{kind: Topic, id: b, default: subscribed}\n");
-    let twice: Vec<_> = [&first.sources[1], &first.sources[1]].into_iter().cloned().collect();
-    let errors = publish(&parse_all(&twice).unwrap(), DefinitionsVersion(2), history()).unwrap_err();
+    let kept = &documents(FIRST)[1].source;
+    let errors =
+        publish(&parse_all(&[kept.clone(), kept.clone()]).unwrap(), DefinitionsVersion(2), history()).unwrap_err();
     assert_eq!(errors[0].at.line, 3);
 }
 
 #[test]
 fn changes_take_the_place_of_documents_with_their_kind_and_id() {
-    let documents = |text| parse(&Source::new("t", text)).unwrap();
-    let laid = overlay(documents(FIRST), documents(OTHER));
-    assert_eq!(publish(&laid, DefinitionsVersion(2), history()).unwrap().digest, definitions(OTHER).digest);
+    assert_eq!(Digest::of(&overlay(documents(FIRST), documents(OTHER))), digest(OTHER));
     let added = overlay(documents(FIRST), documents("{kind: Purpose, id: a, legal_basis: consent}"));
     assert_eq!(added.len(), 3);
 }
 
 #[test]
-fn a_library_keeps_versions_until_they_are_retired() {
-    let version = |number| {
-        let documents = parse(&Source::new("t", FIRST)).unwrap();
-        std::sync::Arc::new(publish(&documents, DefinitionsVersion(number), history()).unwrap())
-    };
-    let mut library = Library::new();
-    assert_eq!(library.current().version, DefinitionsVersion(0));
-    library.insert(version(2));
-    library.insert(version(1));
-    assert_eq!(library.current().version, DefinitionsVersion(2));
-    assert!(library.version(DefinitionsVersion(1)).is_some());
-    library.retire(DefinitionsVersion(1));
-    library.retire(DefinitionsVersion(2));
-    let left: Vec<_> = library.versions().map(|version| version.version.0).collect();
-    assert_eq!(left, [0, 2]);
+fn a_revised_set_equals_one_that_is_compiled_whole_and_shares_the_rest() {
+    let whole = publish_texts(examples::FILES).unwrap();
+    let expected = format!("{whole:?}");
+    for (_, text) in examples::FILES {
+        for document in documents(text) {
+            let (kind, id) = (document.kind, document.id.clone());
+            let revised = revise(&whole, whole.version, &[(kind, id.clone())], &[document]).unwrap();
+            assert!(format!("{revised:?}") == expected, "{kind}/{id}");
+            for (name, journey) in &whole.journeys {
+                let is_revised = kind == Kind::Journey && name.as_str() == id;
+                assert_ne!(Arc::ptr_eq(journey, &revised.journeys[name]), is_revised, "{name} after {kind}/{id}");
+            }
+        }
+    }
 }
 
 #[test]
@@ -93,15 +87,6 @@ fn a_step_goes_on_where_it_says_or_to_the_following_one() {
     assert_eq!(next, [step("c"), step("c"), Target::End]);
     let StepKind::WaitFor(wait) = &journey.steps[2].kind else { panic!("{:?}", journey.steps[2]) };
     assert_eq!((wait.on_timeout, wait.branches[0].then), (step("b"), Target::End));
-}
-
-#[test]
-fn a_message_knows_the_defaults_of_its_template() {
-    let definitions = publish_texts(examples::FILES).unwrap();
-    let journey = &definitions.journeys["welcome"];
-    let (_, hello) = journey.find(&"hello".parse().unwrap()).unwrap();
-    let StepKind::Message(message) = &hello.kind else { panic!("{hello:?}") };
-    assert_eq!(message.defaults.get("first_name"), Some(&Value::from("dear customer")));
 }
 
 #[test]

@@ -8,7 +8,6 @@ use baton_model::value::{Fields, Value};
 use baton_ports::channel::{Email, Form, Note, Variables};
 
 use super::*;
-use crate::set::TemplateSource;
 
 fn id(text: &str) -> TemplateId {
     TemplateId::new(text).unwrap()
@@ -29,12 +28,10 @@ fn source(name: &str, subject: Option<&str>, text: &str, html: Option<&str>) -> 
     }
 }
 
-fn versions(sources: impl IntoIterator<Item = TemplateSource>) -> Versions {
-    let versions = Versions::default();
+fn compiled(sources: impl IntoIterator<Item = TemplateSource>) -> TemplateSet {
     let set = TemplateSet::compile(sources);
     assert_eq!(set.errors(), []);
-    versions.insert(DefinitionsVersion(3), Arc::new(set));
-    versions
+    set
 }
 
 fn request(template: &str, form: Form) -> RenderRequest {
@@ -62,7 +59,7 @@ const EMAIL: Form = Form::Email { from: None };
 #[test]
 fn one_template_is_a_mail_and_a_note() {
     let text = "{{ event.name }} {{ context.cart }} {{ message.id }}";
-    let versions = versions([source(
+    let set = compiled([source(
         "cart",
         Some(" Hi {{ customer.name }}\n"),
         text,
@@ -77,7 +74,7 @@ fn one_template_is_a_mail_and_a_note() {
         text: Some("Order Completed c-1 m-1".to_owned()),
         html: Some("<p>Ada &amp; co</p>".to_owned()),
     };
-    assert_eq!(versions.render(&request("cart", EMAIL)).unwrap(), Rendered::Email(email));
+    assert_eq!(set.render(&request("cart", EMAIL)).unwrap(), Rendered::Email(email));
     let note = Note {
         held: None,
         to: "ada@example.org".to_owned(),
@@ -85,18 +82,18 @@ fn one_template_is_a_mail_and_a_note() {
         body: "Order Completed c-1 m-1".to_owned(),
         data: Fields::from_iter([("link".to_owned(), Value::from("shop://cart"))]),
     };
-    assert_eq!(versions.render(&request("cart", Form::Note)).unwrap(), Rendered::Note(note));
+    assert_eq!(set.render(&request("cart", Form::Note)).unwrap(), Rendered::Note(note));
 }
 
 #[test]
 fn what_cannot_be_rendered_is_named() {
-    let versions = versions([
+    let set = compiled([
         source("plain", None, "hello", None),
         source("missing", Some("{{ customer.first_name }}"), "x", None),
         source("long", Some("{{ customer.name }}"), "{% for x in vars.list %}{% endfor %}", None),
     ]);
     let check = |template: &str, expected: &str| {
-        assert_eq!(versions.render(&request(template, EMAIL)).unwrap_err().to_string(), expected);
+        assert_eq!(set.render(&request(template, EMAIL)).unwrap_err().to_string(), expected);
     };
     check("plain", "subject of template `plain`: a mail needs one; write `subject`");
     check(
@@ -104,20 +101,20 @@ fn what_cannot_be_rendered_is_named() {
         "subject of template `missing`: `customer.first_name` has no value for customer `ada`: give it one, or write `| default: …` or `{% if %}`",
     );
     check("none", "template `none` is not in definitions version 3");
-    assert!(versions.render(&request("plain", Form::Note)).is_ok());
+    assert!(set.render(&request("plain", Form::Note)).is_ok());
 }
 
 #[test]
 fn in_html_the_markup_of_customers_is_text_and_that_of_documents_is_not() {
     let html = "<p>{{ customer.name }} {{ vars.link }} {{ vars.list }}</p>";
-    let versions = versions([source("offer", Some("{{ customer.name }}"), "{{ customer.name }}", Some(html))]);
+    let set = compiled([source("offer", Some("{{ customer.name }}"), "{{ customer.name }}", Some(html))]);
     let mut request = request("offer", EMAIL);
     let name = Value::from("<a href='//evil.example'>Ada</a>\r\nBcc: all");
     request.variables.customer.insert("name".to_owned(), name);
     let offer = Value::from("<b>10 % off</b>");
     request.variables.vars.insert("link".to_owned(), offer.clone());
     request.variables.vars.insert("list".to_owned(), Value::List(vec![offer, Value::from("<b>free</b>")]));
-    let Rendered::Email(email) = versions.render(&request).unwrap() else { panic!("a mail is asked for") };
+    let Rendered::Email(email) = set.render(&request).unwrap() else { panic!("a mail is asked for") };
     assert_eq!(email.subject, "<a href='//evil.example'>Ada</a> Bcc: all");
     assert_eq!(email.text.unwrap(), "<a href='//evil.example'>Ada</a>\r\nBcc: all");
     assert_eq!(
@@ -128,12 +125,21 @@ fn in_html_the_markup_of_customers_is_text_and_that_of_documents_is_not() {
 }
 
 #[test]
-fn a_version_that_is_no_longer_in_use_is_gone() {
-    let versions = versions([source("plain", None, "hello", None)]);
-    versions.insert(DefinitionsVersion(4), Arc::default());
-    versions.retain(|version| version > DefinitionsVersion(3));
-    let error = versions.render(&request("plain", Form::Note)).unwrap_err();
-    assert_eq!(error.to_string(), "definitions version 3 is not compiled on this node");
+fn a_template_is_compiled_with_those_that_it_renders() {
+    let with_footer = |footer: &'static str| {
+        move |name: &TemplateId| match name.as_str() {
+            "letter" => Some(source("letter", None, "{% if true %}{% render 'body' %}{% endif %}", None)),
+            "body" => Some(source("body", None, "hello{% render 'footer' %}", None)),
+            "footer" => Some(source("footer", None, footer, None)),
+            other => panic!("`{other}` is not needed"),
+        }
+    };
+    let set = TemplateSet::for_template(&id("letter"), &with_footer(", bye"));
+    let whole = compiled([source("letter", None, "hello, bye", None)]);
+    let request = request("letter", Form::Note);
+    assert_eq!(set.render(&request).unwrap(), whole.render(&request).unwrap());
+    assert!(set.is_compiled_from(&with_footer(", bye")));
+    assert!(!set.is_compiled_from(&with_footer(", farewell")));
 }
 
 #[test]
@@ -158,14 +164,14 @@ fn every_fault_of_a_set_is_told_at_once() {
 fn templates_render_shared_parts() {
     let html = Some("<i>{{ link }}</i> {{ customer.name }}");
     let letter = "Hi{% render 'footer', link: vars.link %}{% render 'row' for vars.list as row %}";
-    let versions = versions([
+    let set = compiled([
         source("footer", None, "{% assign x = 1 %}-- {{ link }} {{ customer.name }}", html),
         source("row", None, " {{ forloop.index }}{{ row }}", Some("{{ row }}")),
         source("letter", Some("S"), letter, Some(letter)),
     ]);
     let mut request = request("letter", EMAIL);
     request.variables.vars.insert("list".to_owned(), Value::List(vec![Value::from("a"), Value::from("<b>")]));
-    let Rendered::Email(email) = versions.render(&request).unwrap() else { panic!("a mail is asked for") };
+    let Rendered::Email(email) = set.render(&request).unwrap() else { panic!("a mail is asked for") };
     assert_eq!(email.text.unwrap(), "Hi-- shop://cart Ada & co 1a 2<b>");
     assert_eq!(email.html.unwrap(), "Hi<i>shop://cart</i> Ada &amp; coa&lt;b&gt;");
 }

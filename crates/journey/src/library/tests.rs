@@ -1,0 +1,65 @@
+//! Which versions are loaded, from which base, and when they leave memory.
+
+use std::sync::Mutex;
+
+use super::*;
+
+/// Empty sets. Notes each version that it loads with its base, and cannot load version 13.
+#[derive(Debug, Default)]
+struct Loads(Mutex<Vec<(u64, u64)>>);
+
+impl Archive for Loads {
+    fn load(&self, version: DefinitionsVersion, base: &Version) -> Result<Version, LoadError> {
+        self.0.lock().unwrap().push((version.0, base.definitions.version.0));
+        if version.0 == 13 {
+            return Err(LoadError { version, reason: "the disk failed".to_owned() });
+        }
+        Ok(Version::new(Arc::new(Definitions { version, ..Definitions::empty() }), BTreeMap::new()))
+    }
+}
+
+fn started_at(version: u64) -> (Library, Arc<Loads>) {
+    let loads = Arc::new(Loads::default());
+    (Library::new().advanced(loads.clone(), DefinitionsVersion(version)).unwrap(), loads)
+}
+
+fn in_memory(library: &Library) -> Vec<u64> {
+    (1..=library.current().version.0).filter(|number| library.is_loaded(DefinitionsVersion(*number))).collect()
+}
+
+#[test]
+fn a_version_is_loaded_once_when_it_is_needed_from_the_nearest_one() {
+    let (library, loads) = started_at(1_000);
+    for number in [100, 990, 100, 120, 1_000] {
+        assert_eq!(library.version(DefinitionsVersion(number)).unwrap().version.0, number);
+    }
+    assert!(library.version(DefinitionsVersion(1_001)).is_none());
+    assert_eq!(library.concerned_since(DefinitionsVersion(0)), Concerned::Everybody, "too many to compare");
+    assert_eq!(*loads.0.lock().unwrap(), [(1_000, 0), (100, 1_000), (990, 1_000), (120, 100)]);
+}
+
+#[test]
+fn versions_in_use_stay_and_the_others_leave_memory() {
+    let (mut library, loads) = started_at(100);
+    let pinned = library.version(DefinitionsVersion(7)).map(Arc::downgrade).unwrap();
+    for number in 101..=1_000 {
+        library.version(DefinitionsVersion(7));
+        library = library.advanced(loads.clone(), DefinitionsVersion(number)).unwrap();
+    }
+    assert!(in_memory(&library).len() <= IDLE_VERSIONS_MAX + 3, "{:?}", in_memory(&library));
+    let superseded = library.version(DefinitionsVersion(999)).map(Arc::downgrade).unwrap();
+    for _ in 0..IDLE_SWEEPS_MAX + 2 {
+        library.version(DefinitionsVersion(7));
+        library = library.swept();
+    }
+    assert_eq!(in_memory(&library), [7, 1_000]);
+    assert!(pinned.upgrade().is_some() && superseded.upgrade().is_none());
+}
+
+#[test]
+#[should_panic(expected = "version 13 of the documents cannot be compiled: the disk failed")]
+fn a_version_that_cannot_be_loaded_is_never_taken_for_one_that_does_not_exist() {
+    let (library, _) = started_at(20);
+    assert!(library.load(DefinitionsVersion(13)).is_err());
+    library.version(DefinitionsVersion(13));
+}

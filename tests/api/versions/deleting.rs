@@ -1,0 +1,209 @@
+//! Deleting documents: what refuses it, and what becomes of customers, statistics and data.
+
+use baton_wire::pb::v1 as pb;
+use serde_json::json;
+
+use super::{DOCUMENTS, enrol, operator, outline, sent_by, start};
+use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, identify, life, track};
+
+/// Each document but the journey `offer` and the source is used by another one.
+const LINKED: &str = "
+{kind: Channel, id: app, type: webhook}
+---
+{kind: Topic, id: news, default: subscribed}
+---
+{kind: Purpose, id: ads, legal_basis: consent}
+---
+{kind: Catalog, id: teas, fallback: {name: tea}}
+---
+{kind: Policy, id: gap, checks: [{min_gap: {gap: 1h}}]}
+---
+{kind: Segment, id: pros, rule: customer.traits.plan == 'pro'}
+---
+{kind: Segment, id: others, rule: {not: {segment: pros}}}
+---
+{kind: Template, id: footer, text: Bye}
+---
+{kind: Template, id: offer, text: \"{{ vars.tea.name }} {% render 'footer' %}\", vars: {tea: {catalog: teas, default: green}}}
+---
+{kind: Journey, id: next, category: service, entry: {api: true}, steps: [{id: wait, delay: {for: 1d}}]}
+---
+{kind: Source, id: shop, webhook: {}, format: cloudevents}
+---
+kind: Journey
+id: offer
+category: marketing
+topic: news
+purpose: ads
+policies: [gap]
+entry: {event: Enrolled}
+audience: {segment: others}
+steps:
+  - {id: wait, delay: {for: 1d}}
+  - {id: tell, message: {channel: app, template: offer}}
+  - {id: more, start_journey: {journey: next}}
+";
+
+async fn live(node: &Node) -> u64 {
+    let stats = node.connection().journeys().get_stats(pb::GetStatsRequest::default()).await.unwrap();
+    stats.into_inner().steps.iter().map(|step| step.live).sum()
+}
+
+async fn until_live(node: &Node, count: u64) {
+    eventually("the enrolments are counted", async || (live(node).await == count).then_some(())).await;
+}
+
+#[track_caller]
+fn has(text: &str, part: &str) {
+    assert!(text.contains(part), "`{part}` is not in:\n{text}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_document_that_is_still_used_is_not_deleted() {
+    let node = start().await;
+    let operator = operator(&node);
+    apply(&node, LINKED).await;
+    for (name, user) in [
+        ("Channel app", "Journey/offer at `steps[1].message.channel`"),
+        ("Topic news", "Journey/offer at `topic`"),
+        ("Purpose ads", "Journey/offer at `purpose`"),
+        ("Catalog teas", "Template/offer"),
+        ("Policy gap", "Journey/offer at `policies[0]`"),
+        ("Segment pros", "Segment/others"),
+        ("Segment others", "Journey/offer"),
+        ("Template footer", "Template/offer at `text`"),
+        ("Template offer", "Journey/offer"),
+        ("Journey next", "Journey/offer"),
+    ] {
+        let refused = operator.tries(&format!("delete {name}")).await.unwrap_err();
+        has(&refused, &format!("{} is used by {user}", name.replace(' ', "/")));
+    }
+    has(&operator.tries("delete journey ofer").await.unwrap_err(), "Journey `ofer` does not exist");
+
+    // An enrolment that finishes has its own templates, and needs everything else.
+    enrol(&node, "ada").await;
+    until_live(&node, 1).await;
+    has(&operator.does("delete journey offer next").await, "version 2: 2 documents deleted");
+    operator.does("delete template offer footer").await;
+    for name in ["Channel app", "Topic news", "Purpose ads", "Catalog teas", "Policy gap", "Segment others"] {
+        let refused = operator.tries(&format!("delete {name} --dry-run")).await.unwrap_err();
+        has(&refused, &format!("{} is used by running enrolments of Journey/offer, version 1", name.replace(' ', "/")));
+    }
+    has(&operator.does("delete journey offer --running exit").await, "1 enrolments exit");
+    operator.does("delete channel app").await;
+    until_live(&node, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn customers_finish_a_deleted_journey_and_its_statistics_remain() {
+    let mut node = start().await;
+    apply(&node, DOCUMENTS).await;
+    enrol(&node, "ada").await;
+    until_live(&node, 1).await;
+    has(&operator(&node).does("delete journey course --dry-run").await, "would be deleted: 1 enrolments finish");
+    assert_eq!(outline(&node, "course").await.state, "running");
+    let deleted = operator(&node)
+        .post("/baton.v1.DefinitionService/Delete", r#"{"names": ["Journey/course"], "by": "eve"}"#)
+        .await;
+    assert_eq!(deleted.status, 200, "{}", deleted.body);
+    has(&operator(&node).does("delete journey course").await, "already deleted: version 2 stays");
+    operator(&node).does("delete template note footer").await;
+    enrol(&node, "bob").await;
+    node.kill().await;
+    node.start_again().await;
+
+    let (sent, operator) = (sent_by(&node, "2026-01-02T10:00:00Z", 1).await, operator(&node));
+    assert!(sent.len() == 1 && sent[0].contains("ada") && sent[0].contains("Hello, first footer"), "{sent:?}");
+    assert!(!operator.does("list").await.contains("course"));
+    assert_eq!(outline(&node, "course").await.state, "deleted");
+    has(&operator.does("journey stats course --by step").await, "tell");
+    has(&operator.does("customer explain ada --journey course").await, "completed");
+    has(&operator.tries("get journey course").await.unwrap_err(), "was deleted by version 2");
+    has(&operator.does("cluster audit").await, "deleted by version 2, enrolments finish");
+
+    // A rollback publishes the old texts again.
+    let mut texts = Vec::new();
+    for name in ["journey course", "template note", "template footer"] {
+        texts.push(operator.does(&format!("get {name} --version 1")).await);
+    }
+    operator.applies(&texts.join("\n---\n")).await;
+    let again = outline(&node, "course").await;
+    assert_eq!((again.state.as_str(), again.version, again.versions.len()), ("running", 4, 2));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn customers_exit_even_if_the_id_is_published_again_at_once() {
+    let node = start().await;
+    apply(&node, DOCUMENTS).await;
+    enrol(&node, "ada").await;
+    operator(&node).does("delete journey course --running exit --no-wait").await;
+    apply(&node, DOCUMENTS).await;
+    enrol(&node, "bob").await;
+    let backups = node.sink().with_file_name("backups");
+    operator(&node).does(&format!("backup {}", backups.display())).await;
+    let restored = start().await;
+    operator(&restored).does(&format!("restore {}", backups.display())).await;
+    for node in [node, restored] {
+        let exited = async || {
+            let life = life(node.connection(), "ada").await;
+            life.verdicts("exited").first().map(|record| format!("{record:?}"))
+        };
+        has(&eventually("the idle customer exits", exited).await, "journey_deleted");
+        until_live(&node, 1).await;
+        has(&operator(&node).tries("get journey course --version 2").await.unwrap_err(), "was deleted by version 2");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pruning_deletes_what_is_not_in_the_files_and_keeps_opt_outs() {
+    let node = start().await;
+    let (operator, file) = (operator(&node), node.sink().with_file_name("kept.yaml"));
+    apply(&node, LINKED).await;
+    let opt_out = json!({"topic": "news", "status": "unsubscribed"});
+    let events =
+        vec![identify("ada", "1", &json!({"plan": "pro"})), track("ada", "2", "Subscription Changed", &opt_out)];
+    accepted(node.connection(), events).await;
+    let items = file.with_extension("csv");
+    std::fs::write(&items, "id,name\ngreen,Green\nblack,Black\n").unwrap();
+    operator.does(&format!("catalog upload teas {}", items.display())).await;
+    let prune = format!("apply --prune -f {}", file.display());
+
+    std::fs::write(&file, "# nothing").unwrap();
+    has(&operator.tries(&prune).await.unwrap_err(), "the files contain no documents");
+    std::fs::write(&file, "{kind: Segment, id: others, rule: {not: {segment: pros}}}").unwrap();
+    has(&operator.tries(&prune).await.unwrap_err(), "Segment/pros is used by");
+    std::fs::write(&file, "{kind: Topic, id: tips, default: subscribed}").unwrap();
+    let planned = operator.does(&format!("{prune} --dry-run")).await;
+    has(&planned, "Source/shop would be deleted");
+    has(&planned, "the 2 uploaded items of Catalog/teas are deleted with it");
+    has(&operator.does(&prune).await, "version 2: 1 documents published, 12 deleted");
+    has(&operator.does(&prune).await, "nothing changed");
+    assert_eq!(operator.does("list").await.lines().count(), 2);
+    let customer = async || operator.does("customer get ada -o json").await;
+    eventually("the membership ends", async || (!customer().await.contains("pros")).then_some(())).await;
+
+    apply(&node, LINKED).await;
+    assert!(!operator.does("catalog list teas").await.contains("Green"));
+    has(&customer().await, "unsubscribed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_deleted_while_older_nodes_may_run() {
+    let node =
+        Node::start_in(Node::folder(), ["env", "BATON__CLUSTER__FORMAT_MAX=7"].map(str::to_owned).into(), FILE_SINK)
+            .await;
+    apply(&node, DOCUMENTS).await;
+    has(&operator(&node).tries("delete journey course").await.unwrap_err(), "that needs format 8");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_segment_leaves_no_timer_for_a_customer_who_would_have_joined_it() {
+    let node = start().await;
+    let operator = operator(&node);
+    apply(&node, "{kind: Segment, id: quiet, rule: {not: {did: {event: Enrolled, within: 1d}}}}").await;
+    enrol(&node, "ada").await;
+    operator.does("delete segment quiet").await;
+    operator.does("cluster advance-clock 2026-01-05T00:00:00Z").await;
+    let timeline = operator.does("customer timeline ada").await;
+    assert!(!timeline.contains("2026-01-02"), "{timeline}");
+}
