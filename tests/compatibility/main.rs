@@ -12,6 +12,7 @@ mod golden;
 mod outbox;
 mod providers;
 mod render_inputs;
+mod rules;
 mod sources;
 mod suppression_list;
 
@@ -120,7 +121,8 @@ fn unsigned_values_are_written_and_read_as_ever() {
     use baton_model::profile::{Profile, Unsigned};
     let (known, mut decision) = everything(Format::NEWEST);
     let unsigned = Unsigned { traits: ["plan".to_owned()].into(), locale: true };
-    let profile = Profile { unsigned, ..known.sections().profile.clone() };
+    let restated_addresses = [("email".to_owned(), Timestamp::UNIX_EPOCH)].into_iter().collect();
+    let profile = Profile { unsigned, restated_addresses, ..known.sections().profile.clone() };
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     let known_rows = rows(Format::NEWEST);

@@ -13,6 +13,7 @@ pub(crate) mod subscription;
 pub(crate) mod ticket;
 
 use baton_model::event::{Event, EventKind};
+use baton_model::format::Format;
 use baton_model::profile::{Profile, Stated};
 use baton_model::reason::ReasonCode;
 use baton_model::small_map::SmallMap;
@@ -71,6 +72,9 @@ pub(crate) fn after(
 /// Takes over a changed profile, and what follows from it.
 pub(crate) fn take(turn: &mut Turn<'_>, mut profile: Profile) {
     let before = &turn.state.profile;
+    if turn.environment.settings.format >= Format::SUPPRESSION_LIST {
+        profile.keep_address_times(before);
+    }
     addresses::follow(before, &mut profile, &mut turn.state.ledger, &turn.current.catalogue);
     turn.touched.note_profile(before, &profile);
     turn.state.set_profile(profile);

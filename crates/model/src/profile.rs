@@ -32,6 +32,8 @@ pub struct Profile {
     pub traits: Fields,
     /// When each was stated.
     pub trait_times: TraitTimes,
+    /// [Since when the customer has had an address](Self::address_since) that was stated again after a subscription, by trait.
+    pub restated_addresses: SmallMap<String, Timestamp>,
     /// Which values come from unsigned browser events.
     pub unsigned: Unsigned,
     /// Push devices by token.
@@ -62,6 +64,7 @@ impl fmt::Debug for Profile {
         f.debug_struct("Profile")
             .field("traits", &self.traits)
             .field("trait_times", &self.trait_times)
+            .field("restated_addresses", &self.restated_addresses)
             .field("unsigned", &self.unsigned)
             .field("devices", &devices)
             .field("last_seen", &self.last_seen)

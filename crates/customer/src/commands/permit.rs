@@ -1,5 +1,7 @@
 //! Permit: a sender asks whether it may make an attempt now; what it needs to render comes with the answer.
 
+use std::sync::Arc;
+
 use baton_governance::{Attempt, Carried, PermitAnswer as Governed};
 use baton_journey::step::StepKind;
 use baton_journey::step::message::Message;
@@ -17,6 +19,7 @@ use baton_model::tracking::Tracking;
 use baton_model::value::{Fields, Value};
 use jiff::Timestamp;
 
+use crate::phases::exits::{self, Ending};
 use crate::phases::{fire, pass};
 use crate::steps::call;
 use crate::stimulus::Stimulus;
@@ -33,13 +36,24 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Ans
     turn.open_input(Cause::Permit(send), |_| Input::Permit { send, epoch });
     let carried = carried(turn, send);
     let context = carried.as_ref().map(Carried::context);
+    let before = Arc::clone(&turn.state.ledger);
     let permit = turn.govern(|ledger, world, budget| baton_governance::permit(send, context, ledger, world, budget));
-    turn.take_decided(permit.decided);
-    let answer = match permit.answer {
+    let failures = turn.budget.failures();
+    let mut answer = match permit.answer {
         Governed::Granted { attempt, record_first } => given(turn, send, carried.as_ref(), attempt, record_first),
         Governed::Refused { reason, .. } => PermitAnswer::Refused(reason),
         Governed::Gone => PermitAnswer::Gone,
     };
+    if turn.budget.failures() == failures {
+        turn.take_decided(permit.decided);
+    } else if let Some(Send { enrolment, .. }) = before.get(send) {
+        // A variable has no value, so the permit is taken back.
+        let (ending, reason) = (Ending::without_value(), Ending::without_value().reason);
+        turn.state.ledger = before;
+        exits::exit(turn, enrolment, ending);
+        turn.cancel_sends(enrolment, &reason);
+        answer = PermitAnswer::Refused(reason);
+    }
     pass::react(turn, Stimulus::Fact);
     Ok(Answer::Permit(answer))
 }
@@ -207,8 +221,7 @@ fn subscribed_at(turn: &Turn<'_>, send: &Send) -> Option<Timestamp> {
         ChannelKind::Sms | ChannelKind::Whatsapp => "phone",
         _ => channel.chat_trait.as_deref()?,
     };
-    let address_since = profile.trait_times.others.get(address_trait).or(profile.trait_times.most);
-    (address_since <= Some(stated.at)).then_some(stated.at)
+    (profile.address_since(address_trait) <= Some(stated.at)).then_some(stated.at)
 }
 
 /// What the template itself says of variables that the message gives no value.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::Profile;
+use super::{Profile, Subscription};
 use crate::small_map::SmallMap;
 use crate::text_id::TicketId;
 use crate::time::from_millis;
@@ -149,6 +149,31 @@ impl Profile {
             self.unsigned.traits.remove(name);
         }
         self.trait_times = TraitTimes::of(self.trait_times.most, others, &self.traits, at);
+    }
+
+    /// A time since which the address in that trait has not changed. `None` if no time is known.
+    pub fn address_since(&self, name: &str) -> Option<Timestamp> {
+        let since = self.restated_addresses.get(name).copied();
+        since.or_else(|| self.trait_times.others.get(name)).or(self.trait_times.most)
+    }
+
+    /// Keeps [`Self::address_since`] of an email address or phone number that was stated again without a change. Only subscriptions are
+    /// compared with that time, so it is not stored for a customer who has none.
+    pub fn keep_address_times(&mut self, before: &Self) {
+        if !before.subscriptions.values().any(|stated| stated.value == Subscription::Subscribed) {
+            self.restated_addresses = SmallMap::new();
+            return;
+        }
+        for name in ["email", "phone"] {
+            self.restated_addresses.remove(name);
+            let is_unchanged = self.traits.get(name).is_some_and(|address| before.traits.get(name) == Some(address));
+            if let Some(since) = before.address_since(name)
+                && is_unchanged
+                && self.address_since(name) != Some(since)
+            {
+                self.restated_addresses.insert(name.to_owned(), since);
+            }
+        }
     }
 
     /// Whether there may be traits of which nobody knows when they were stated: they were stored without.

@@ -2,7 +2,7 @@
 //!
 //! Key: customer rows, section 2. One per customer that has one. Layout version 2, which is version 1 and behind it when each thing was
 //! stated, and which addresses are barred. Version 1 is read, and written for nodes that read no other. Version 3 is
-//! version 2 followed by the marks of unsigned values, and is written only for a profile that has some.
+//! version 2 followed by the marks of unsigned values and the times of restated addresses, and is written only for a profile that has some.
 
 use baton_model::format::Format;
 use baton_model::profile::{
@@ -17,16 +17,17 @@ use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_r
 pub(crate) const SECTION: u8 = 2;
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 2;
-/// The layout of a profile with unsigned values.
+/// The layout of a profile with unsigned values or restated addresses.
 const VERSION_UNSIGNED: u8 = 3;
 
 /// The section for nodes that read that format.
 pub(crate) fn write(profile: &Profile, format: Format) -> Bytes {
-    if format >= Format::UNSIGNED_VALUES && !profile.unsigned.is_empty() {
+    if format >= Format::UNSIGNED_VALUES && !(profile.unsigned.is_empty() && profile.restated_addresses.is_empty()) {
         return row_by(VERSION_UNSIGNED, |out| {
             profile.put(out);
             profile.unsigned.traits.iter().cloned().collect::<Vec<_>>().put(out);
             profile.unsigned.locale.put(out);
+            profile.restated_addresses.put(out);
         });
     }
     if format >= Format::STATED_TIMES {
@@ -44,7 +45,8 @@ pub(crate) fn read(row: &[u8]) -> Result<Profile, Malformed> {
         Some(&VERSION) => read_row(VERSION, row),
         _ => read_row_by(VERSION_UNSIGNED, row, |input| {
             let (profile, traits, locale) = (Profile::take(input)?, Vec::take(input)?, bool::take(input)?);
-            Ok(Profile { unsigned: Unsigned { traits: traits.into_iter().collect(), locale }, ..profile })
+            let unsigned = Unsigned { traits: traits.into_iter().collect(), locale };
+            Ok(Profile { unsigned, restated_addresses: Layout::take(input)?, ..profile })
         }),
     }
 }

@@ -240,6 +240,7 @@ impl MadeUp for Profile {
         Self {
             traits: MadeUp::make_up(choices),
             trait_times: MadeUp::make_up(choices),
+            restated_addresses: SmallMap::new(),
             unsigned: Unsigned::default(),
             devices: MadeUp::make_up(choices),
             last_seen: MadeUp::make_up(choices),
