@@ -24,7 +24,7 @@ fn entries_and_token_owners_are_written_and_read_as_ever() {
         Cause::ALL.into_iter().zip(scopes).map(|(cause, scope)| state(Action::Suppress(cause, scope))).collect();
     let owner = TokenOwner { customer: "ana".parse().unwrap(), at };
     changes.push(state(Action::Lift(vec![Cause::Unsubscribe], Some(Scope::Everything))));
-    changes.extend([Change::Claim(ListKey(3), owner.clone()), rows::copied_write(ShardId(4), Some("backup")).into()]);
+    changes.extend([Change::Claim(ListKey(3), owner.clone()), rows::copied_write(Some(ShardId(4))).into()]);
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
 
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
@@ -37,5 +37,5 @@ fn entries_and_token_owners_are_written_and_read_as_ever() {
     assert_eq!((record.address, active), (Some(address), Cause::ALL.to_vec()));
     assert_eq!(rows::with_national_digits(read.as_ref(), ListKey(2)).unwrap(), [ListKey(1)]);
     assert_eq!(rows::token_owner(read.as_ref(), ListKey(3)).unwrap(), Some(owner));
-    assert!(rows::is_copied(read.as_ref(), ShardId(4), Some("backup")).unwrap());
+    assert!(rows::is_copied(read.as_ref(), Some(ShardId(4))).unwrap());
 }

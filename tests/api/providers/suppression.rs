@@ -1,5 +1,6 @@
 //! Opt-outs belong to the address, in whatever spelling and whichever customer has it.
 
+use baton_local_cluster::{Config, LocalCluster};
 use baton_wire::instant;
 use baton_wire::json::to_struct;
 use baton_wire::pb::v1 as pb;
@@ -95,6 +96,49 @@ async fn an_unsubscribe_yields_neither_to_a_narrower_lift_nor_to_a_subscription_
     assert_eq!(fate(&stage.send("ada", "resend").await), "accepted");
     stage.ingest(vec![identify("ada", "moved", &json!({"email": "left@example.org"}))]).await;
     assert_eq!(fate(&stage.send("ada", "resend").await), "failed unsubscribed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_subscription_overrides_an_older_unsubscribe_although_the_address_was_stated_again() {
+    let (accounts, directory) = ([Account::of("resend").await], tempfile::tempdir().unwrap());
+    let ([resend], mut stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let state = |email: &str| identify("ada", &fresh(), &json!({"email": email}));
+    stage.meet("ada", resend, &json!({})).await;
+    for event in [subscription("ada", "offers", "subscribed"), state("ada@example.org"), state("ada@example.org")] {
+        stage.ingest(vec![event]).await;
+    }
+    stage.crash().await;
+    let file = directory.path().join("old.csv");
+    std::fs::write(&file, "email,time\nada@example.org,2020-01-01T00:00:00Z\nleft@example.org,2020-01-01T00:00:00Z")
+        .unwrap();
+    stage.operator.does(&format!("suppression import {} --cause unsubscribe", file.display())).await;
+    assert_eq!(fate(&stage.send("ada", "resend").await), "accepted");
+    for _ in 0..2 {
+        stage.ingest(vec![state("left@example.org")]).await;
+        assert_eq!(fate(&stage.send("ada", "resend").await), "failed unsubscribed");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_lists_no_address_that_did_not_unsubscribe() {
+    let is_copied = |cluster: &LocalCluster| {
+        let log = std::fs::read_to_string(cluster.node(1).log()).unwrap();
+        log.contains("the opt-outs of all profiles are in the suppression list").then_some(())
+    };
+    let (accounts, backups) = ([Account::of("resend").await], tempfile::tempdir().unwrap());
+    let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    eventually("the list is complete", async || is_copied(&stage.cluster)).await;
+    stage.meet("ada", resend, &json!({})).await;
+    let link = link(&stage, resend, "ada").await;
+    stage.ingest(vec![identify("ada", "moved", &json!({"email": "shared@example.org"}))]).await;
+    assert_eq!(stage.visit(1, &link, &["--data", "List-Unsubscribe=One-Click"]).await.status, 200);
+    stage.operator.does(&format!("backup {}", backups.path().display())).await;
+
+    let restored = LocalCluster::start(Config::new(crate::harness::baton(), 1)).await.unwrap();
+    let operator = tests::caller::Caller::to(restored.node(1).endpoint());
+    operator.does(&format!("restore {}", backups.path().display())).await;
+    eventually("the restored list is complete", async || is_copied(&restored)).await;
+    assert_eq!(entries(&operator).await, ["ada@example.org unsubscribe topic:offers"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,11 +1,10 @@
-//! Copies into the list what was stored before format 8, or comes from an older backup: the numbers that replied STOP, which are in the
+//! Copies into the list what was stored before format 8, or comes from a backup of that time: the numbers that replied STOP, which are in the
 //! system group, and the bounces, complaints, unsubscribes by link and push tokens, which are in profiles.
 //!
 //! Each statement keeps its time, so copying it again, or after a newer one, changes nothing. Until it is copied it applies where it is.
 
 mod profiles;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,9 +14,9 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::opt_out::{Number, OptOut};
 use baton_model::suppression::{Action, Cause, Scope, Statement};
 use baton_model::text_id::CustomerId;
-use baton_ports::replica::{read_rows, read_rows_ahead};
+use baton_ports::replica::read_rows_ahead;
 use baton_storage::records::suppression_list::{self as rows, ListGroup, TokenOwner};
-use baton_storage::records::{opt_out_forget, opt_outs, restored};
+use baton_storage::records::{opt_out_forget, opt_outs};
 use tokio::time::sleep;
 
 use self::profiles::{Stored, read_page};
@@ -55,27 +54,47 @@ impl SuppressionList {
         }
     }
 
-    /// Copies from the profiles of each shard that this node leads, once for each shard and restore.
+    /// Copies from the profiles of each shard that this node leads, until all shards are copied. A backup that is taken afterwards says so,
+    /// and is not copied again: a profile tells less exactly than the list which address opted out, and of what.
     pub(crate) async fn migrate_profiles(self: Arc<Self>, shards: Arc<Shards>, definitions: Arc<DefinitionStore>) {
-        let mut copied = BTreeSet::new();
         loop {
             sleep(LOOK_EVERY).await;
-            // A restore brings the documents last, and only they say which type a channel has.
+            // A restore brings the documents last, after the list, and only they say which type a channel has.
             if self.group().is_none() || definitions.version() == DefinitionsVersion(0) {
                 continue;
             }
-            let library = definitions.newest();
-            for served in shards.all().into_iter().filter(|served| served.handle.status().leading) {
-                if !copied.contains(&served.shard) {
-                    match self.copy_shard(&served, &library.current().catalogue).await {
-                        Ok(()) => drop(copied.insert(served.shard)),
-                        Err(error) => {
-                            tracing::warn!(shard = %served.shard, %error, "bounces are copied to the suppression list later");
-                        }
-                    }
+            match self.copy_profiles(&shards, &definitions.newest().current().catalogue).await {
+                Ok(true) => return tracing::info!("the opt-outs of all profiles are in the suppression list"),
+                Ok(false) => {}
+                Err(error) => {
+                    tracing::warn!(%error, "the opt-outs of profiles are copied to the suppression list later")
                 }
             }
         }
+    }
+
+    /// Returns whether all shards are copied.
+    async fn copy_profiles(&self, shards: &Shards, catalogue: &Catalogue) -> Result<bool, ListError> {
+        let is_copied = async |shard| self.read(move |records, _| rows::is_copied(records, shard)).await;
+        if !is_copied(None).await? {
+            self.catch_up().await?;
+        }
+        if is_copied(None).await? {
+            return Ok(true);
+        }
+        let (topology, mut are_all_copied) = (self.system.topology(), true);
+        for &shard in topology.shards.keys() {
+            if !is_copied(Some(shard)).await? {
+                match shards.get(shard).filter(|served| served.handle.status().leading) {
+                    Some(served) => self.copy_shard(&served, catalogue).await?,
+                    None => are_all_copied = false,
+                }
+            }
+        }
+        if are_all_copied && !topology.shards.is_empty() {
+            self.write(vec![rows::copied_write(None).into()]).await?;
+        }
+        Ok(false)
     }
 
     async fn copy_opt_outs(&self, group: ListGroup) -> Result<bool, ListError> {
@@ -111,16 +130,10 @@ impl SuppressionList {
     }
 
     async fn copy_shard(&self, served: &ServedShard, catalogue: &Catalogue) -> Result<(), ListError> {
-        let (shard, replica) = (served.shard, || Arc::clone(&served.replica));
-        let backup =
-            read_rows(replica(), |records| restored(records)).await.map_err(ListError::of)?.map_err(ListError::of)?;
-        let done = rows::copied_write(shard, backup.as_deref());
-        if self.read(move |records, _| rows::is_copied(records, shard, backup.as_deref())).await? {
-            return Ok(());
-        }
+        let done = rows::copied_write(Some(served.shard));
         let mut after: Option<CustomerId> = None;
         loop {
-            let page = read_rows_ahead(replica(), move |records| read_page(records, after.as_ref()));
+            let page = read_rows_ahead(Arc::clone(&served.replica), move |records| read_page(records, after.as_ref()));
             let page = page.await.map_err(ListError::of)?.map_err(ListError::of)?;
             let Some(last) = page.last() else { return self.write(vec![done.into()]).await.map(drop) };
             after = Some(last.id.clone());

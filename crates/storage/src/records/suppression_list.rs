@@ -110,9 +110,9 @@ pub fn group(records: &dyn Records) -> Result<Option<ListGroup>, ReadError> {
     one(records, Kind::ListGroup, "suppression list")
 }
 
-/// The rows that a backup holds.
+/// The rows that a backup holds. Of those that say what was copied, it has only the one about all shards.
 pub fn backed_up_rows() -> KeyRange {
-    KeyRange::between(key::prefix(Kind::Suppression), key::prefix(Kind::CopiedShard))
+    KeyRange::between(key::prefix(Kind::Suppression), copied_write(Some(ShardId(0))).key)
 }
 
 /// What the list holds for an address.
@@ -164,16 +164,16 @@ pub fn token_forget(token: ListKey) -> RowWrite {
     RowWrite { key: key_of(Kind::TokenOwner, &[token]), value: None }
 }
 
-/// Whether the bounces and tokens of a shard's customers were copied since it was restored from that backup, or was new.
-pub fn is_copied(records: &dyn Records, shard: ShardId, backup: Option<&str>) -> Result<bool, ReadError> {
-    let RowWrite { key, value } = copied_write(shard, backup);
-    Ok(records.get(&key)? == value)
+/// Whether the bounces and tokens of a shard's customers were copied; with `None`, those of all shards.
+pub fn is_copied(records: &dyn Records, shard: Option<ShardId>) -> Result<bool, ReadError> {
+    Ok(records.get(&copied_write(shard).key)?.is_some())
 }
 
 /// Notes that they were.
-pub fn copied_write(shard: ShardId, backup: Option<&str>) -> RowWrite {
-    let key = [key::prefix(Kind::CopiedShard).as_slice(), &shard.0.to_be_bytes()].concat();
-    write(key.into(), &backup.map(str::to_owned))
+pub fn copied_write(shard: Option<ShardId>) -> RowWrite {
+    let mut key = key::prefix(Kind::CopiedShard);
+    key.extend(shard.into_iter().flat_map(|shard| shard.0.to_be_bytes()));
+    write(key.into(), &true)
 }
 
 /// The rows that differ after the changes, made in their order at `now`, and the effect of each change.
