@@ -100,7 +100,8 @@ async fn look(place: &Place, manifest: &Manifest) -> Result<(), Failure> {
 fn answer(whole: &Whole, decide: bool, catch_up: Option<String>) -> Answer {
     let Manifest { id, shard_count, lost, .. } = &whole.manifest;
     let (count, bytes) = (*shard_count as usize - lost.len(), whole.manifest.bytes());
-    let state = if decide { "they decide again" } else { "not all of them decide yet: see baton cluster status" };
+    let state =
+        if decide { "all shards have a leader" } else { "some shards have no leader yet: see `baton cluster status`" };
     let address = whole.place.address();
     let restored =
         format!("{count} shards and the documents, {}, from {address} are restored; {state}", HumanBytes(bytes));

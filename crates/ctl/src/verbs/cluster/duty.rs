@@ -163,7 +163,9 @@ impl Remove {
         connection.client().tell(admin::RemoveNodeRequest { node, by }, call).await?;
         Ok(Answer::new(
             json!({"node": node, "removed": true}),
-            format!("node {node} is no node of the cluster any more: stop it"),
+            format!(
+                "node {node} is removed from the cluster: stop it, unless another node has replaced it on its host"
+            ),
         ))
     }
 }

@@ -20,7 +20,8 @@ pub(super) async fn run(connection: &Connection, now: Timestamp) -> Result<Answe
     let mut findings: Vec<_> = baton_wire::health::findings(&cluster).into_iter().map(|finding| finding.text).collect();
     let warnings = event_warnings(&cluster);
     findings.extend(source::status::findings(connection, now).await);
-    let delivery_warnings = baton_wire::health::delivery_warnings(&cluster);
+    let mut delivery_warnings: Vec<_> = cluster.kill_switches.iter().map(super::kill_switch::in_words).collect();
+    delivery_warnings.extend(baton_wire::health::delivery_warnings(&cluster));
     let is_whole = cluster.shards.iter().all(|shard| shard.leader != 0);
     let unknown = if is_whole { unknown_messages(connection).await } else { None };
     let value = json!({
