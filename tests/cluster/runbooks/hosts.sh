@@ -1,9 +1,10 @@
 # Hosts on this machine: host N has the address $NETWORK.N, and its files below hosts/.
 
-# Rewrites the paths and addresses of a command or a file for $host.
+# Rewrites the paths and addresses of a command or a file for $host. The mail relay is $NETWORK.25.
 localise() {
     sed "s,/etc/,$HOME/hosts/$host/etc/,g; s,/var/lib/,$HOME/hosts/$host/,g; s,/usr/local/bin/,,g
-         s,0\.0\.0\.0,$host,g; s,node-\(.\)\.example\.internal,$NETWORK.\1,g"
+         s,0\.0\.0\.0,$host,g; s,node-\(.\)\.example\.internal,$NETWORK.\1,g
+         s,^host = \"smtp\..*,host = \"$NETWORK.25\",; s,^port = 587,port = 2525\nsecurity = \"plaintext\","
 }
 
 ssh() (
@@ -30,7 +31,7 @@ systemctl() {
     elif [ ! -f pid ]; then
         unit=etc/systemd/system/baton.service
         variables=$(sed -n 's/^EnvironmentFile=-//p' $unit | xargs cat 2> /dev/null || true)
-        env $variables timeout 300 $(sed -n 's/^ExecStart=//p' $unit) >> log 2>&1 < /dev/null &
+        env $variables timeout 600 $(sed -n 's/^ExecStart=//p' $unit) >> log 2>&1 < /dev/null &
         echo $! > pid
     fi
 }

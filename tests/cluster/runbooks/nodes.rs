@@ -1,0 +1,60 @@
+//! The runbooks about nodes and shards.
+
+use tests::waiting::eventually;
+
+use super::OPERATIONS;
+use super::shell::Shell;
+use crate::arena::turn;
+
+/// Installs a fourth host as the first three were.
+const FOURTH_HOST: &str = "
+    host=node-4.example.internal
+    baton cert node $host
+    sed s/node-3/node-4/ cluster/config/three-nodes/node-3.toml > node-4.toml
+    ssh root@$host mkdir -p /etc/baton/tls
+    scp certs/ca.pem root@$host:/etc/baton/tls/ca.pem
+    scp certs/$host.pem root@$host:/etc/baton/tls/node.pem
+    scp certs/$host.key root@$host:/etc/baton/tls/node.key
+    scp node-4.toml root@$host:/etc/baton/node.toml
+    scp cluster/systemd/baton.service root@$host:/etc/systemd/system/baton.service
+    scp join.env root@$host:/etc/baton/join.env
+    ssh root@$host systemctl enable --now baton";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_are_restarted_added_and_removed_as_the_manual_says() {
+    let _turn = turn().await;
+    let shell = Shell::new();
+    shell.set_up();
+
+    let runbook = shell.runbook(OPERATIONS, "A node is worked on");
+    runbook.run("--wait");
+    let status = shell.json("baton cluster status");
+    let node = status["nodes"].as_array().unwrap().iter().find(|node| node["id"] == 2).unwrap();
+    let (host, _) = node["address"].as_str().unwrap().split_once(':').unwrap();
+    shell.run(&format!("ssh root@{host} 'systemctl stop baton && systemctl start baton'"));
+    runbook.run("--off");
+    shell.until("baton cluster health", "healthy: 3 nodes are ready").await;
+
+    let runbook = shell.runbook(OPERATIONS, "The cluster needs more room");
+    shell.run(FOURTH_HOST);
+    shell.until("baton cluster health", "healthy: 4 nodes are ready").await;
+    runbook.run("throttle");
+    eventually("a plan is applied before the cluster changes", async || {
+        let version = &shell.json(runbook.command("cluster plan"))["version"];
+        shell.try_run(&runbook.command("apply-plan").replace(" N", &format!(" {version}"))).ok()
+    })
+    .await;
+    assert!(runbook.run("watch").contains("done"));
+    runbook.run("pause-balancer");
+
+    let runbook = shell.runbook(OPERATIONS, "A node is to go");
+    assert!(runbook.run("--dry-run").contains("would leave node 4"));
+    runbook.run("--wait");
+    runbook.run("remove");
+    shell.run("ssh root@node-4.example.internal systemctl stop baton");
+
+    let mut runbook = shell.runbook(OPERATIONS, "One shard is busier than others");
+    runbook.fill("SHARD --to NODE", "5 --to 1").run("transfer");
+    runbook.run("pin");
+    shell.until("baton cluster health", "healthy: 3 nodes are ready").await;
+}
