@@ -14,6 +14,7 @@ use baton_channels::sink::MailSink;
 use baton_client::{Answer, Client};
 use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
 use baton_wire::pb::v1 as pb;
+use benches::process::processor_seconds;
 use clap::Parser;
 use serde_json::json;
 use tests::caller::Caller;
@@ -41,9 +42,6 @@ const ACCEPTED: &str =
     r#"{"id": "1", "MessageId": "1", "sid": "1", "messages": [{"id": "1"}], "ok": true, "result": {"message_id": 1}}"#;
 
 const CAMPAIGN: &str = "resend, twilio, whatsapp, telegram";
-
-/// The ticks a second in which Linux tells the time of a process.
-const TICKS: f64 = 100.0;
 
 /// Compares the ways in which messages go out.
 #[derive(Debug, Clone, Copy, Parser)]
@@ -232,9 +230,3 @@ fn known(customer: &str) -> pb::Event {
     )
 }
 
-/// In user and system mode, of all its threads.
-fn processor_seconds(process: u32) -> anyhow::Result<f64> {
-    let stat = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
-    let fields = stat.rsplit_once(')').context("it has no name")?.1.split_whitespace();
-    Ok(fields.skip(11).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()? / TICKS)
-}

@@ -2,3 +2,5 @@
 //! losing a node costs, `sources` what reading from a broker does. What a whole cluster takes is for `baton bench`.
 //!
 //! They are run by hand and never fail on a number; `docs/benchmarks.md` has the commands.
+
+pub mod process;
