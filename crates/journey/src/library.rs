@@ -96,7 +96,8 @@ impl Library {
         let current = Arc::new(archive.load(version, &self.current)?);
         let mut slots = self.swept().slots;
         slots.resize_with(index(version), Arc::default);
-        if let Some(slot) = slots.get(index(self.current().version)) {
+        // The empty set has nothing to share, so it must not become the nearest version.
+        if let Some(slot) = slots.get(index(self.current().version)).filter(|_| self.archive.is_some()) {
             slot.version.get_or_init(|| Arc::clone(&self.current));
         }
         let mut resident = Self::new().resident;
