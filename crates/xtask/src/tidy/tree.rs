@@ -108,7 +108,7 @@ impl Tree {
     fn leave_out_other_workspaces(&mut self, files: &BTreeMap<String, String>) {
         let manifests = files.iter().filter(|(_, text)| text.lines().any(|line| line == "[workspace]"));
         for folder in manifests.filter_map(|(path, _)| path.strip_suffix("/Cargo.toml")) {
-            self.members.retain(|member| !member.folder.starts_with(&format!("{folder}/")));
+            self.members.retain(|member| !Path::new(&member.folder).starts_with(folder));
         }
     }
 
