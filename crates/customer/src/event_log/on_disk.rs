@@ -274,7 +274,9 @@ mod tests {
             on_disk = EventsOnDisk::default();
             for events in expected.chunks(32).chain([&[][..]]) {
                 let (mut page, mut bytes) = (EventsOnDisk::default(), Vec::new());
-                events.iter().for_each(|event| page.push(event));
+                for event in events {
+                    page.push(event);
+                }
                 page.put(&mut bytes);
                 on_disk.append(&mut Input::new(&bytes)).unwrap();
             }

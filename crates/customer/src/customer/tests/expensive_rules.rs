@@ -49,8 +49,11 @@ impl Bench {
     fn apply_in_slices(&mut self, command: &Command) -> (Decision, usize) {
         let (library, settings) = (&self.library, &self.settings);
         let environment = Environment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: self.now };
-        let mut attempts =
-            (1..1_000).map(|attempt| (self.customer.apply_in_slices(command.clone(), &environment), attempt));
+        let mut attempts = (1..1_000).map(|attempt| {
+            // An actor may ask for a plan before each attempt.
+            self.customer.plan(SendId(1), &environment);
+            (self.customer.apply_in_slices(command.clone(), &environment), attempt)
+        });
         attempts.find(|(decision, _)| decision.answer != Answer::Unfinished).unwrap()
     }
 
@@ -190,6 +193,23 @@ fn many_expensive_rules_leave_enough_for_a_cheap_one() {
     let decision = Bench::with_base(&documents).apply(huge("paid", "Paid"));
     assert_eq!((decision.too_expensive.len(), decision.outbox.len()), (100, 1));
     assert!(decision.work < 3_000_000, "{} steps", decision.work);
+}
+
+#[test]
+fn a_track_that_takes_too_long_to_build_is_given_up_once() {
+    let mut bench = Bench::with_base("");
+    for number in 0..100 {
+        bench.apply(track(&number.to_string(), "Huge", [("list", Value::List((0..120).map(Value::Int).collect()))]));
+    }
+    bench.revise(&format!(
+        "---\n{{kind: Segment, id: s, rule: {}}}",
+        COSTLY.replace("30d", "30d, times: {at_most: 500}")
+    ));
+    let (decision, attempts) = bench.apply_in_slices(&track("paid", "Paid", []));
+    assert_eq!((decision.too_expensive, decision.outbox.len()), (vec!["segment s".to_owned()], 1));
+    assert!(attempts > 10, "{attempts} attempts");
+    let (decision, attempts) = bench.apply_in_slices(&track("next", "Huge", []));
+    assert_eq!((decision.too_expensive.len(), attempts), (1, 1));
 }
 
 /// 200 journeys and 100 segments that all read the page views.

@@ -42,6 +42,8 @@ pub(super) struct Work {
     total: u64,
     by_track: BTreeMap<u64, u64>,
     is_sliced: bool,
+    /// The command will be attempted again. Turns that decide nothing may come in between.
+    continues: bool,
     pub(super) is_unfinished: bool,
     pub(super) has_read_history: bool,
 }
@@ -49,7 +51,10 @@ pub(super) struct Work {
 impl Work {
     #[inline]
     pub(super) fn begin(&mut self) {
-        if self.has_read_history && !self.is_unfinished {
+        if self.is_sliced {
+            self.continues = self.is_unfinished;
+        }
+        if self.has_read_history && !self.continues {
             *self = Self::default();
         }
         (self.slice, self.is_sliced, self.is_unfinished) = (0, false, false);
