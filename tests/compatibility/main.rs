@@ -86,7 +86,8 @@ fn rows_are_written_as_ever() {
     for (name, rows) in [
         ("records-1.txt", rows(Format::COMPRESSED_SNAPSHOTS)),
         ("records-2.txt", rows(Format::PACKED_SENDS)),
-        ("records-3.txt", rows(Format::NEWEST)),
+        ("records-3.txt", rows(Format::FIGURES)),
+        ("records-4.txt", rows(Format::NEWEST)),
         ("cluster-1.txt", cluster_rows()),
     ] {
         let written: Vec<String> = rows.iter().map(text).collect();
@@ -245,7 +246,8 @@ fn what_support_does_is_written_and_read_as_ever() {
 fn rows_are_read_whenever_they_were_written() {
     rows_are_read("records-1.txt", Format::OLDEST);
     rows_are_read("records-2.txt", Format::PACKED_SENDS);
-    rows_are_read("records-3.txt", Format::NEWEST);
+    rows_are_read("records-3.txt", Format::FIGURES);
+    rows_are_read("records-4.txt", Format::NEWEST);
 }
 
 #[track_caller]
