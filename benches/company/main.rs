@@ -119,9 +119,9 @@ async fn cold(binary: &Path, history: u64, customers: u32) -> anyhow::Result<f64
 async fn broadcast(binary: &Path, customers: u32) -> anyhow::Result<Pair> {
     let mut node =
         Node::start(binary, &format!("{}---\n{}", workload::BASE, workload::ONE_CITY), customers.into()).await?;
-    // A customer whom the publish reaches after the scheduled time does not enter.
-    let lead = SignedDuration::from_secs(i64::from(15 + customers / 4_000));
     let mut send = async |id: &str, audience: Option<&str>, recipients: u32| {
+        // A customer whom the publish reaches after the scheduled time does not enter.
+        let lead = SignedDuration::from_secs(i64::from(15 + recipients / 4_000));
         node.restart().await?;
         let (began, cpu, expected) = (Instant::now(), node.cpu_seconds()?, node.sent() + u64::from(recipients));
         node.apply(&workload::newsletter(id, Timestamp::now() + lead, audience)).await?;

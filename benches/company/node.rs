@@ -93,12 +93,12 @@ impl Node {
 
     /// The CPU time of its current process.
     pub fn cpu_seconds(&mut self) -> anyhow::Result<f64> {
-        processor_seconds(self.process()?)
+        Ok(processor_seconds(self.process()?)?)
     }
 
     /// The bytes that its current process has passed to `write` and similar calls.
     pub fn bytes_written(&mut self) -> anyhow::Result<f64> {
-        reported(self.process()?, "io", "wchar")
+        Ok(reported(self.process()?, "io", "wchar")?)
     }
 
     /// Its resident memory.
