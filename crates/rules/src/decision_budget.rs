@@ -11,9 +11,12 @@ use crate::facts::{Facts, Scope};
 use crate::outcome::Outcome;
 use crate::rule::Rule;
 
-/// After this many steps in one decision, each further evaluation gets only [`REDUCED_STEPS`]. This bounds the time for which many
-/// expensive rules can delay a shard.
-const GENEROUS_STEPS_MAX: u64 = 2_000_000;
+/// After failed evaluations of one kind of document have taken this many steps in a decision, further evaluations of that kind get only
+/// [`REDUCED_STEPS`]. This bounds the time for which many failing rules can delay a shard.
+const WASTED_STEPS_MAX: u64 = 2_000_000;
+
+/// The same for all evaluations of one kind of document: several seconds.
+const KIND_STEPS_MAX: u64 = 50_000_000;
 
 /// Enough for any ordinary rule, so that expensive rules cannot make it fail.
 const REDUCED_STEPS: u64 = 5_000;
@@ -33,13 +36,26 @@ pub struct Document<'a> {
     pub id: &'a str,
 }
 
+impl Document<'_> {
+    /// Each kind has its own limits, so that segments and policies cannot use up the steps of journeys.
+    fn account(self) -> usize {
+        match self.kind {
+            "journey" => 0,
+            "segment" => 1,
+            _ => 2,
+        }
+    }
+}
+
 /// Gives each evaluation of a decision its budget, and notes the evaluations that had no value.
 ///
 /// Such an evaluation returns false or `None`. Where that could cause a message, the caller compares [`DecisionBudget::failures`] before
 /// and after.
 #[derive(Debug, Clone, Default)]
 pub struct DecisionBudget {
-    spent: u64,
+    /// By [`Document::account`]: all steps, and those of failed evaluations.
+    spent: [u64; 3],
+    wasted: [u64; 3],
     failures: u32,
     too_expensive: Vec<(&'static str, String)>,
 }
@@ -60,11 +76,13 @@ impl DecisionBudget {
         let mut explain = rule.explain(facts, scope, &mut budget);
         if let Some(lack) = self.settle(document, &budget) {
             let why = match lack {
-                Lack::Steps => "the rule is too expensive",
-                Lack::State => "the rule has not read the whole history yet",
-                Lack::Segment => "the rule reads a segment that has no value",
+                Lack::Steps => "it is too expensive",
+                Lack::State => "it has not read the whole history yet",
+                Lack::Segment => "it reads a segment that has no value",
             };
-            explain.operands.push(Operand::new("no value because", why));
+            // What was seen until then is incomplete, and would read as facts.
+            explain =
+                Explain { operands: vec![Operand::new("no value because", why)], ..Explain::leaf(explain.rule, false) };
             explain.next_flip = retry(lack, rule, scope);
         }
         explain
@@ -96,7 +114,7 @@ impl DecisionBudget {
 
     /// The steps of all evaluations so far.
     pub fn spent(&self) -> u64 {
-        self.spent
+        self.spent.iter().sum()
     }
 
     /// The documents with a rule that was too expensive, each once.
@@ -106,11 +124,15 @@ impl DecisionBudget {
 
     /// The budget of an evaluation after `spent` steps of others.
     pub(crate) fn after(spent: u64) -> Budget {
-        Budget::new(if spent < GENEROUS_STEPS_MAX { Budget::STEPS_MAX } else { REDUCED_STEPS })
+        Budget::new(if spent < WASTED_STEPS_MAX { Budget::STEPS_MAX } else { REDUCED_STEPS })
     }
 
     fn grant(&self, document: Document<'_>) -> Budget {
-        Self::after(if self.has_failed(document) { GENEROUS_STEPS_MAX } else { self.spent })
+        let account = document.account();
+        if self.has_failed(document) || self.spent[account] >= KIND_STEPS_MAX {
+            return Budget::new(REDUCED_STEPS);
+        }
+        Self::after(self.wasted[account])
     }
 
     fn has_failed(&self, document: Document<'_>) -> bool {
@@ -118,8 +140,9 @@ impl DecisionBudget {
     }
 
     fn settle(&mut self, document: Document<'_>, budget: &Budget) -> Option<Lack> {
-        self.spent += budget.spent();
+        self.spent[document.account()] += budget.spent();
         let lack = budget.lack()?;
+        self.wasted[document.account()] += budget.spent();
         self.failures += 1;
         if lack != Lack::Segment && !self.has_failed(document) {
             self.too_expensive.push((document.kind, document.id.to_owned()));

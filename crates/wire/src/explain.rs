@@ -9,6 +9,9 @@ use crate::{fields, instant, json};
 /// The operand that says why an expression has no value.
 const FALSE_BECAUSE: &str = "false because";
 
+/// The operand that says why a whole rule is neither true nor false.
+const NO_VALUE_BECAUSE: &str = "no value because";
+
 /// The tree.
 pub fn to_pb(explain: &Explain) -> pb::Explain {
     pb::Explain {
@@ -33,6 +36,10 @@ pub fn deciding(rule: &pb::Explain) -> Vec<&pb::Explain> {
 
 /// What such a part came to, in a few words: `no Order Completed within P30D`, `customer.traits.country is missing`.
 pub fn words(rule: &pb::Explain) -> String {
+    let because = rule.operands.iter().find(|operand| operand.name == NO_VALUE_BECAUSE);
+    if let Some(pb::Operand { value: Some(why), .. }) = because {
+        return format!("the rule has no value because {}", json::from_value(why).as_str().unwrap_or_default());
+    }
     if let Some(misfit) = rule.operands.iter().find(|operand| !operand.detail.is_empty()) {
         return operand_words(misfit);
     }
@@ -85,6 +92,13 @@ mod tests {
     use baton_model::value::{Kind, Value};
 
     use super::*;
+
+    #[test]
+    fn a_rule_without_a_value_states_no_fact() {
+        let operands = vec![Operand::new(NO_VALUE_BECAUSE, "it is too expensive")];
+        let rule = to_pb(&Explain { operands, ..Explain::leaf("did: Page Viewed within P90D", false) });
+        assert_eq!(words(&rule), "the rule has no value because it is too expensive");
+    }
 
     #[test]
     fn an_operand_has_its_digits_and_why_it_does_not_fit() {

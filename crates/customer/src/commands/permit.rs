@@ -8,6 +8,7 @@ use baton_journey::step::message::Message;
 use baton_journey::template::Template;
 use baton_model::catalogue::ChannelKind;
 use baton_model::decision::Cause;
+use baton_model::format::Format;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::language::Language;
@@ -20,7 +21,7 @@ use baton_model::value::{Fields, Value};
 use jiff::Timestamp;
 
 use crate::phases::exits::{self, Ending};
-use crate::phases::{fire, pass};
+use crate::phases::{fire, pass, segments};
 use crate::steps::call;
 use crate::stimulus::Stimulus;
 use crate::turn::evaluate::View;
@@ -34,6 +35,10 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Ans
     }
     fire::due(turn);
     turn.open_input(Cause::Permit(send), |_| Input::Permit { send, epoch });
+    if turn.state.enrolments.is_behind && turn.environment.settings.format < Format::RULE_STATE {
+        // These formats do not store which segments have no value, and a guard or a policy may read one.
+        segments::update(turn);
+    }
     let carried = carried(turn, send);
     let context = carried.as_ref().map(Carried::context);
     let before = Arc::clone(&turn.state.ledger);

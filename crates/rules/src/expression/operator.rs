@@ -10,6 +10,7 @@ use baton_model::value::Value;
 use super::datum::{Datum, Evaluated, Fault};
 use super::evaluate::Evaluation;
 use super::node::Node;
+use super::path::Root;
 use crate::number::Number;
 use crate::trace::Trace;
 
@@ -93,6 +94,15 @@ impl Operator {
 impl<'a, T: Trace> Evaluation<'a, '_, T> {
     /// The value of `left operator right`.
     pub(super) fn binary(&mut self, operator: Operator, left: &'a Node, right: &'a Node) -> Evaluated<'a> {
+        if !self.facts.undecided.is_empty()
+            && let (Operator::In, Node::Literal(Value::String(id)), Node::Path(path)) = (operator, left, right)
+            && path.root == Root::Segments
+            && !self.facts.undecided.iter().any(|undecided| undecided.as_str() == id)
+        {
+            // The list has no value, but this one membership has.
+            self.charge(self.facts.segments.len() as u64)?;
+            return Ok(Datum::owned(self.facts.segments.keys().any(|member| member.as_str() == id)));
+        }
         let (mut one, mut other) = (self.node(left)?, self.node(right)?);
         self.charge(one.steps().saturating_add(other.steps()))?;
         if !matches!((&one, &other), (Datum::Value(_), Datum::Value(_))) {

@@ -196,6 +196,50 @@ fn many_expensive_rules_leave_enough_for_a_cheap_one() {
 }
 
 #[test]
+fn other_rules_do_not_use_up_the_steps_of_a_receipt() {
+    let slow = "customer.traits.list.all(a, customer.traits.list.all(b, b >= 0))";
+    let failing = "customer.traits.list.all(a, customer.traits.list.all(b, customer.traits.list.all(c, c >= 0)))";
+    for (rule, count, failures) in [(slow, 100, 0), (failing, 12, 12)] {
+        let mut documents = format!(
+            "---\n{{kind: Journey, id: j, category: transactional, entry: {{event: Go, where: '{slow}'}}, steps: [{TELL}]}}\n"
+        );
+        for number in 0..count {
+            writeln!(documents, "---\n{{kind: Segment, id: s{number}, rule: '{rule}'}}").unwrap();
+        }
+        let traits = Fields::from_iter([("list".to_owned(), Value::List((0..70).map(Value::Int).collect()))]);
+        let go = Command::Ingest(Box::new(Event { traits, ..event("go", EventKind::Track, "Go") }));
+        let decision = Bench::with_base(&documents).apply(go);
+        assert!(decision.work > 2_000_000, "{} steps", decision.work);
+        assert_eq!((decision.too_expensive.len(), decision.outbox.len()), (failures, 1));
+    }
+}
+
+#[test]
+fn a_membership_has_a_value_although_another_segment_has_none() {
+    let mut bench = Bench::with_base(&format!(
+        "---\n{{kind: Segment, id: s, rule: {COSTLY}}}\n---\n{{kind: Segment, id: vip, rule: {{did: {{event: Huge}}}}}}\n---\n\
+         {{kind: Journey, id: j, category: service, entry: {{event: Go, where: \"'vip' in customer.segments\"}}, steps: [{TELL}]}}"
+    ));
+    bench.apply(huge("huge", "Huge"));
+    assert_eq!(bench.sent_by(track("go", "Go", [])), 1);
+}
+
+#[test]
+fn a_guard_does_not_trust_a_stale_membership_under_an_earlier_format() {
+    let mut bench = Bench::with_base(&format!(
+        "---\n{{kind: Segment, id: s, rule: {COSTLY}}}\n---\n{{kind: Journey, id: j, category: service, entry: {{event: Go}}, \
+         steps: [{{id: t, message: {{channel: app, template: note, guard: {{not: {{segment: s}}}}}}}}]}}"
+    ));
+    bench.settings.format = Format(Format::RULE_STATE.0 - 1);
+    let [OutboxChange::Release(send)] = bench.apply(track("go", "Go", [])).outbox[..] else { panic!("no message") };
+    bench.apply(huge("huge", "Huge"));
+    // As after loading the customer.
+    Arc::make_mut(&mut bench.customer.state.segments).undecided.clear();
+    let answer = bench.apply(Command::Permit { send, epoch: Epoch(1) }).answer;
+    assert!(matches!(answer, Answer::Permit(PermitAnswer::Refused(_))), "{answer:?}");
+}
+
+#[test]
 fn a_track_that_takes_too_long_to_build_is_given_up_once() {
     let mut bench = Bench::with_base("");
     for number in 0..100 {

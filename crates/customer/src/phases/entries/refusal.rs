@@ -50,9 +50,14 @@ pub(super) fn admit(
         let Some(rule) = rule else {
             continue;
         };
+        let failures = turn.budget.failures();
         let check = turn.check_rule(name, rule, view);
         let passed = check.passed;
         checks.push(check);
+        if turn.budget.failures() > failures {
+            let detail = format!("`{name}` has no value because it, or a segment that it reads, is too expensive");
+            return Err(Reason::new(ReasonCode::StepBudget, detail));
+        }
         if !passed {
             return Err(Reason::new(ReasonCode::EntryWhere, name));
         }

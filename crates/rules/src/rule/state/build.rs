@@ -35,6 +35,7 @@ const SMALL_TRACK_BYTES: usize = 16 * 1024;
 
 /// The work for the current command.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent fact about the attempts")]
 pub(super) struct Work {
     /// The steps of this attempt.
     slice: u64,
