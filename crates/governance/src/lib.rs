@@ -35,9 +35,9 @@ pub use decided::{Decided, OutboxChange};
 pub use intent::Intent;
 pub use ledger::{Contents, Cooldown, Ledger, Resend};
 pub use life::{
-    Asked, Attempt, AttemptOutcome, Permit, PermitAnswer, Reported, cancel, cancel_visit, decide, drop_dead,
-    expires_at, forget_old, forget_surplus, next_wake, overdue, permit, permit_deadline, report, resend, retry_dead,
-    retry_failed, settle, was_attempted,
+    Asked, Attempt, AttemptOutcome, Permit, PermitAnswer, Reported, cancel, cancel_visit, cancel_where, decide,
+    drop_dead, expires_at, forget_old, forget_surplus, next_wake, overdue, permit, permit_deadline, report, resend,
+    retry_dead, retry_failed, settle, was_attempted,
 };
 pub use message::{Message, Messages, OnRefusal, Strategy};
 pub use pipeline::caps::cap_uses;

@@ -83,9 +83,11 @@ async fn a_document_that_is_still_used_is_not_deleted() {
     // An enrolment that finishes has its own templates, and needs everything else.
     enrol(&node, "ada").await;
     until_live(&node, 1).await;
-    has(&operator.does("delete journey offer next").await, "version 2: 2 documents deleted");
+    has(&operator.does("delete journey offer").await, "version 2: 1 documents deleted");
     operator.does("delete template offer footer").await;
-    for name in ["Channel app", "Topic news", "Purpose ads", "Catalog teas", "Policy gap", "Segment others"] {
+    for name in
+        ["Channel app", "Topic news", "Purpose ads", "Catalog teas", "Policy gap", "Segment others", "Journey next"]
+    {
         let refused = operator.tries(&format!("delete {name} --dry-run")).await.unwrap_err();
         has(&refused, &format!("{} is used by running enrolments of Journey/offer, version 1", name.replace(' ', "/")));
     }
@@ -206,4 +208,60 @@ async fn a_deleted_segment_leaves_no_timer_for_a_customer_who_would_have_joined_
     operator.does("cluster advance-clock 2026-01-05T00:00:00Z").await;
     let timeline = operator.does("customer timeline ada").await;
     assert!(!timeline.contains("2026-01-02"), "{timeline}");
+}
+
+/// The id of Ada's only message in that state, once there is one.
+async fn message(node: &Node, state: &str) -> String {
+    let request =
+        pb::ListMessagesRequest { customer_id: "ada".to_owned(), state: state.to_owned(), ..Default::default() };
+    let listed = async || node.connection().messages().list(request.clone()).await.unwrap().into_inner().messages.pop();
+    eventually(state, listed).await.id
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_complaint_counts_after_its_channel_was_renamed() {
+    let node = start().await;
+    let operator = operator(&node);
+    let by_email = DOCUMENTS.replace("type: webhook", "type: email").replace("id: note,", "id: note, subject: Hi,");
+    apply(&node, &by_email).await;
+    accepted(node.connection(), vec![identify("ada", "is", &json!({"email": "ada@example.org"}))]).await;
+    enrol(&node, "ada").await;
+    sent_by(&node, "2026-01-02T10:00:00Z", 1).await;
+    let sent = message(&node, "accepted").await;
+    until_live(&node, 0).await;
+    apply(&node, &by_email.replace("app", "post")).await;
+    operator.does("delete channel app").await;
+    operator.does(&format!("message report ada {sent} complained")).await;
+    has(&operator.does("suppression list").await, "ada@example.org");
+    let customer = operator.does("customer get ada -o json").await;
+    assert!(customer.contains("complained") && customer.contains("post"), "{customer}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_catalog_is_in_use_even_if_only_a_template_has_changed() {
+    let node = start().await;
+    apply(&node, DOCUMENTS).await;
+    let with_tea =
+        "{kind: Template, id: note, text: '{{ vars.tea.name }}', vars: {tea: {catalog: teas, default: green}}}";
+    apply(&node, &format!("{{kind: Catalog, id: teas}}\n---\n{with_tea}")).await;
+    enrol(&node, "ada").await;
+    until_live(&node, 1).await;
+    apply(&node, DOCUMENTS).await;
+    let refused = operator(&node).tries("delete catalog teas").await.unwrap_err();
+    has(&refused, "Catalog/teas is used by running enrolments of Journey/course, version 2");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_exit_cancels_a_waiting_retry_and_no_other_is_accepted() {
+    let node = start().await;
+    let operator = operator(&node);
+    apply(&node, &DOCUMENTS.replace("Hello", "{{ customer.nickname }}")).await;
+    enrol(&node, "ada").await;
+    operator.does("cluster advance-clock 2026-01-02T10:00:00Z").await;
+    let retry = format!("message retry ada {}", message(&node, "render_error").await);
+    operator.does("cluster kill-switch --channel app --for 1d --reason test").await;
+    operator.does(&retry).await;
+    operator.does("delete journey course --running exit").await;
+    let cancelled = message(&node, "cancelled").await;
+    has(&operator.tries(&format!("message retry ada {cancelled}")).await.unwrap_err(), "journey `course` was deleted");
 }

@@ -29,7 +29,8 @@ pub(super) fn follow(turn: &mut Turn<'_>) {
         return;
     }
     turn.adopted = true;
-    let before = turn.environment.library.version(turn.state.head.version).cloned();
+    let previous = turn.state.head.version;
+    let before = turn.environment.library.version(previous).cloned();
     turn.state.head.version = turn.current.version;
     turn.cause = Cause::Publish(turn.current.version);
     turn.input = turn.state.head.next_input;
@@ -39,7 +40,7 @@ pub(super) fn follow(turn: &mut Turn<'_>) {
         segments::adopt(turn, before.as_ref());
     }
     invitations::adopt(turn, before.as_ref().filter(|_| !is_new));
-    running::follow(turn);
+    running::follow(turn, previous);
     // Last: their ways out are looked at with the current input, before they run.
     try_faulted_again(turn);
 }

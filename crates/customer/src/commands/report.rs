@@ -100,8 +100,10 @@ fn unsubscribe(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {
 /// more.
 fn unreachable(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {
     let current = Arc::clone(&turn.current);
-    let Some(channel) = current.catalogue.channels.get(&send.kind.channel) else { return };
+    let Some(channel) = turn.environment.library.channel(&send.kind.channel, send.kind.version) else { return };
     let Fate { status, at, source, everywhere } = *fate;
+    // A deleted channel may have been renamed.
+    let everywhere = everywhere || !current.catalogue.channels.contains_key(&channel.id);
     let mut profile = Profile::clone(&turn.state.profile);
     let has = address(channel, &profile);
     let Some(address) = send.went_to.or(has) else { return };

@@ -77,6 +77,9 @@ fn check_retry(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
     if may_arrive(send) || !(send.state.is_failure() || is_retry) {
         return Err("may have been delivered, so it is not retried".to_owned());
     }
+    if !turn.current.journeys.contains_key(&kind.journey) {
+        return Err(format!("cannot be retried: journey `{}` was deleted; publish it again first", kind.journey));
+    }
     let message = turn.messages.message(turn.current.version, &kind.journey, &kind.step);
     let Some(message) = message.filter(|message| message.channels.contains(&kind.channel)) else {
         return Err(format!("cannot be retried: step `{}` no longer sends on channel `{}`", kind.step, kind.channel));

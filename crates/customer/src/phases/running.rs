@@ -9,8 +9,9 @@ use std::sync::Arc;
 use baton_journey::journey::{Journey, Running, RunningPolicy};
 use baton_journey::step::{Step, StepKind};
 use baton_model::decision::Verdict;
-use baton_model::ids::EnrolmentId;
+use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::send::Send;
 use baton_model::text_id::StepId;
 
 use super::depart::arrive;
@@ -23,10 +24,12 @@ use crate::{Enrolment, Waiting};
 
 /// The name of the exit of enrolments that end because their journey was deleted.
 const DELETED: &str = "journey_deleted";
+const WAS_DELETED: &str = "the journey was deleted";
 
 /// Looks at every enrolment of an earlier version. Those that move go on before anything else happens: what they wait for now may come
 /// with the very next event, and their new deadlines may have passed long ago.
-pub(crate) fn follow(turn: &mut Turn<'_>) {
+/// `previous` is the version of the customer's last decision.
+pub(crate) fn follow(turn: &mut Turn<'_>, previous: DefinitionsVersion) {
     let (current, last) = (Arc::clone(&turn.current), turn.due);
     turn.due = turn.at;
     let mut moved = Vec::new();
@@ -35,7 +38,7 @@ pub(crate) fn follow(turn: &mut Turn<'_>) {
             continue;
         };
         if current.deletions.ends(&enrolment.journey, enrolment.version) {
-            let ending = Ending::of(ReasonCode::WorkflowChanged, "the journey was deleted");
+            let ending = Ending::of(ReasonCode::WorkflowChanged, WAS_DELETED);
             exit(turn, id, Ending { name: DELETED.to_owned(), ..ending });
             moved.push(id);
             continue;
@@ -47,6 +50,13 @@ pub(crate) fn follow(turn: &mut Turn<'_>) {
             RunningPolicy::Follow | RunningPolicy::Migrate => go_on(turn, id, &journey),
         };
         moved.extend(moves.then_some(id));
+    }
+    // Retries and resends outlive their enrolment. Those that were requested after the deletion stay.
+    let is_ended = |send: &Send| current.deletions.ends(&send.kind.journey, previous);
+    if turn.state.ledger.pending().any(is_ended) {
+        let reason = Reason::new(ReasonCode::WorkflowChanged, WAS_DELETED);
+        let decided = turn.govern(|ledger, world, _| baton_governance::cancel_where(is_ended, &reason, ledger, world));
+        turn.take_decided(decided);
     }
     if !moved.is_empty() {
         pass::go_on(turn, &moved);

@@ -32,6 +32,17 @@ pub fn cancel_visit(
     cancel_all(is_of_it, reason, ledger, world)
 }
 
+/// Ends the pending sends that `which` selects, retries and resends included.
+pub fn cancel_where(
+    which: impl Fn(&Send) -> bool,
+    reason: &Reason,
+    ledger: &mut Arc<Ledger>,
+    world: &World<'_>,
+) -> Vec<Decided> {
+    let pending: Vec<_> = ledger.pending().filter(|send| which(send)).map(|send| send.id).collect();
+    pending.into_iter().filter_map(|id| cancel_one(id, reason, ledger, world)).collect()
+}
+
 fn cancel_all(
     which: impl Fn(&Send) -> bool,
     reason: &Reason,

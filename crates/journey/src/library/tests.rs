@@ -1,5 +1,6 @@
 //! Which versions are loaded, from which base, and when they leave memory.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 
 use super::*;
@@ -57,9 +58,8 @@ fn versions_in_use_stay_and_the_others_leave_memory() {
 }
 
 #[test]
-#[should_panic(expected = "version 13 of the documents cannot be compiled: the disk failed")]
 fn a_version_that_cannot_be_loaded_is_never_taken_for_one_that_does_not_exist() {
     let (library, _) = started_at(20);
-    assert!(library.load(DefinitionsVersion(13)).is_err());
-    library.version(DefinitionsVersion(13));
+    assert_eq!(library.load(DefinitionsVersion(13)).unwrap_err().reason, "the disk failed");
+    assert!(catch_unwind(AssertUnwindSafe(|| library.version(DefinitionsVersion(13)).is_none())).is_err());
 }

@@ -10,12 +10,15 @@ use baton_journey::definitions::Deletions;
 use baton_journey::digest::Digest;
 use baton_journey::document::{Document, Kind};
 use baton_journey::error::DocumentError;
-use baton_journey::library::{Archive, LoadError, Version};
+use baton_journey::journey::Journey;
+use baton_journey::library::{Archive, Library, LoadError, Version};
 use baton_journey::parse::parse;
 use baton_journey::publish::revise;
 use baton_journey::source::Source;
+use baton_journey::step::StepKind;
+use baton_journey::template::Template;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::text_id::JourneyId;
+use baton_model::text_id::{CatalogId, JourneyId};
 use baton_ports::record_store::Records;
 use baton_storage::records::{
     JOURNEY_EXIT, PublishedDocument, ReadError, document_names, documents_at, revision_at, revisions,
@@ -68,6 +71,35 @@ impl StoredVersions {
         self.read(|records| journey_versions(records, journey, newest, usize::MAX))
     }
 
+    /// The catalogs that a journey's templates read at any version from `since` until the journey next changed, each with such a version.
+    pub(super) fn catalogs_of(
+        &self,
+        library: &Library,
+        journey: &Journey,
+        since: DefinitionsVersion,
+    ) -> Result<BTreeMap<CatalogId, DefinitionsVersion>, Unusable> {
+        let newest = library.current();
+        let changes = self.journey_versions(&journey.id, newest.version)?.into_iter().map(|(version, _)| version);
+        let next =
+            changes.chain(newest.deletions.deleted.get(&journey.id).copied()).filter(|version| *version > since).min();
+        let last = next.map_or(newest.version, |next| DefinitionsVersion(next.0 - 1));
+        let mut catalogs = BTreeMap::new();
+        for step in &journey.steps {
+            let StepKind::Message(message) = &step.kind else { continue };
+            let template = &message.template;
+            let edits = |records: &dyn Records| {
+                let rows = revisions(records, Kind::Template.name(), template.as_str(), since..=last);
+                rows.map(|row| Ok(row?.version)).collect::<Result<Vec<_>, Unusable>>()
+            };
+            for version in self.read(edits)?.into_iter().chain([since]) {
+                let set = library.load(version).map_err(|error| Unusable::Fault(error.to_string()))?;
+                let lookups = set.and_then(|set| set.templates.get(template)).into_iter().flat_map(Template::lookups);
+                catalogs.extend(lookups.map(|(_, catalog)| (catalog.clone(), version)));
+            }
+        }
+        Ok(catalogs)
+    }
+
     /// Tries twice, because a snapshot of the group may replace the rows during a read.
     fn read<T>(&self, read: impl Fn(&dyn Records) -> Result<T, Unusable>) -> Result<T, Unusable> {
         let attempt = || self.0.group().read_blocking(&read).map_err(ReadError::from)?;
@@ -100,15 +132,19 @@ fn derive(records: &dyn Records, version: DefinitionsVersion, base: &Version) ->
     let mut definitions =
         revised.map_err(|fault| Unusable::Fault(format!("{}:{}: {}", fault.file, fault.line, fault.message)))??;
     definitions.deletions = deletions;
-    let mut since = BTreeMap::new();
+    let (mut since, mut scheduled_since) = (BTreeMap::new(), BTreeMap::new());
     for (id, journey) in &definitions.journeys {
         let is_shared = base.definitions.journeys.get(id).is_some_and(|known| Arc::ptr_eq(known, journey));
-        let changed = match base.since.get(id) {
-            Some(changed) if is_shared => *changed,
-            _ => journey_versions(records, id, version, 1)?.first().map_or(version, |(changed, _)| *changed),
+        let (changed, at) = match base.since.get(id) {
+            Some(changed) if is_shared => (*changed, base.definitions.scheduled_since.get(id).copied()),
+            _ => {
+                journey_versions(records, id, version, 1)?.first().map_or((version, None), |(of, at)| (*of, Some(*at)))
+            }
         };
         since.insert(id.clone(), changed);
+        scheduled_since.extend(at.filter(|_| journey.entry.schedule.is_some()).map(|at| (id.clone(), at)));
     }
+    definitions.scheduled_since = scheduled_since;
     Ok(Version::new(Arc::new(definitions), since))
 }
 

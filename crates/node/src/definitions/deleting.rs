@@ -4,10 +4,7 @@ use std::collections::BTreeSet;
 
 use baton_journey::definitions::Definitions;
 use baton_journey::document::{Document, Kind};
-use baton_journey::journey::Journey;
 use baton_journey::publish::revise;
-use baton_journey::step::StepKind;
-use baton_journey::template::Template;
 use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CatalogId, JourneyId};
@@ -78,7 +75,7 @@ impl DefinitionStore {
         let name =
             |name: &String| name.split_once('/').and_then(|(kind, id)| Some((Kind::named(kind)?, id.to_owned())));
         let mut deleted: Vec<Name> = deleted.iter().filter_map(name).collect();
-        deleted.retain(|(kind, _)| !matches!(kind, Kind::Journey | Kind::Template | Kind::Source));
+        deleted.retain(|(kind, _)| !matches!(kind, Kind::Template | Kind::Source));
         if deleted.is_empty() {
             return Ok(());
         }
@@ -89,13 +86,21 @@ impl DefinitionStore {
                 let Some(set) = library.load(*version)? else { continue };
                 let document = archive.document(Kind::Journey, id.as_str(), *version)?;
                 let errors = revise(set, *version, &deleted, &document).err().unwrap_or_default();
-                let mut used: BTreeSet<_> = errors.iter().filter_map(|error| missed(&fault(error), &deleted)).collect();
-                let catalogs: Vec<_> = set.journeys.get(id).map(|journey| catalogs(set, journey)).unwrap_or_default();
-                used.extend(
-                    deleted.iter().filter(|(kind, id)| *kind == Kind::Catalog && catalogs.contains(&id.as_str())),
+                let used: BTreeSet<_> = errors.iter().filter_map(|error| missed(&fault(error), &deleted)).collect();
+                let user = format!("running enrolments of Journey/{id}");
+                references.extend(
+                    used.into_iter().map(|(kind, id)| format!("{kind}/{id} is used by {user}, version {version}")),
                 );
-                let user = format!("running enrolments of Journey/{id}, version {version}");
-                references.extend(used.into_iter().map(|(kind, id)| format!("{kind}/{id} is used by {user}")));
+                // Enrolments are counted by the version of their journey, but may have begun after an edit of a template.
+                let catalogs = catalog_ids(&deleted);
+                if let Some(journey) = set.journeys.get(id).filter(|_| !catalogs.is_empty()) {
+                    let used = archive
+                        .catalogs_of(library, journey, *version)?
+                        .into_iter()
+                        .filter(|(id, _)| catalogs.contains(id));
+                    references
+                        .extend(used.map(|(id, version)| format!("Catalog/{id} is used by {user}, version {version}")));
+                }
             }
             Ok(references)
         });
@@ -166,15 +171,6 @@ fn missed<'a>(fault: &DocumentFault, deleted: &'a [Name]) -> Option<&'a Name> {
     let mut parts = fault.message.split('`');
     let (words, quoted) = (parts.next()?, parts.next()?);
     deleted.iter().find(|(kind, id)| quoted == id && words.contains(&kind.name().to_lowercase()))
-}
-
-/// The catalogs that the messages of a journey read.
-fn catalogs<'a>(set: &'a Definitions, journey: &Journey) -> Vec<&'a str> {
-    let templates = journey.steps.iter().filter_map(|step| match &step.kind {
-        StepKind::Message(message) => set.templates.get(&message.template),
-        _ => None,
-    });
-    templates.flat_map(Template::lookups).map(|(_, catalog)| catalog.as_str()).collect()
 }
 
 fn catalog_ids(names: &[Name]) -> Vec<CatalogId> {

@@ -11,6 +11,7 @@ use baton_model::value::Fields;
 use baton_ports::gateway::{AskError, OutcomeReport};
 use baton_storage::records::inputs;
 
+use super::outlines::internal;
 use super::{Gateway, unavailable};
 use crate::preferences::{BY_LINK, BY_PAGE};
 
@@ -37,11 +38,9 @@ impl Gateway {
         if [BY_LINK, BY_PAGE].contains(&report.detail.as_str()) {
             return Ok(());
         }
-        let library = self.definitions.newest();
-        let Some(channel) = library.current().catalogue.channels.get(&send.kind.channel).filter(|_| self.list.exists())
-        else {
-            return Ok(());
-        };
+        let (id, version) = (send.kind.channel.clone(), send.kind.version);
+        let channel = self.definitions.blocking(move |library, _| Ok(library.channel(&id, version).cloned())).await;
+        let Some(channel) = channel.map_err(internal)?.filter(|_| self.list.exists()) else { return Ok(()) };
 
         let current =
             channel.address(profile).filter(|address| send.went_to.is_none_or(|it| it == AddressHash::of(address)));
