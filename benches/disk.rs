@@ -19,10 +19,10 @@ use tests::events::{identify, track};
 use xxhash_rust::xxh3::xxh3_128;
 
 /// The constants of the formula in `docs/retention.md`, in bytes.
-const CUSTOMER: u64 = 400;
-const EVENT: u64 = 150;
-const MESSAGE: u64 = 500;
-const DECISIONS_OF_A_MESSAGE: u64 = 1_000;
+const CUSTOMER: u64 = 250;
+const EVENT: u64 = 140;
+const MESSAGE: u64 = 450;
+const DECISIONS_OF_A_MESSAGE: u64 = 950;
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: email, type: email}
