@@ -150,6 +150,22 @@ async fn a_retry_reads_fields_that_the_failed_template_did_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn after_its_event_has_expired_a_retry_reads_only_what_was_stored() {
+    let node = start(&["BATON__CLUSTER__HISTORY_DAYS=30"]).await;
+    let template = |text: &str| format!("{{kind: Template, id: receipt, text: '{text}', vars: {{total: {{}}}}}}");
+    apply(&node, &template("{{ context.order.id }} {{ context.cupon }}")).await;
+    order(&node).await;
+    advance_to_day(&node, 100).await;
+    let retry = format!("message retry ada {}", pay(&node, "render_error").await);
+    apply(&node, &template("{{ context.coupon | default: 0 }}")).await;
+    let refused = Caller::to(node.endpoint().to_owned()).tries(&retry).await.unwrap_err();
+    assert!(refused.contains("its event has expired"), "{refused}");
+    apply(&node, &template("Order {{ context.order.id }}")).await;
+    does(&node, &retry).await;
+    is_delivered(&node, 1, "Order o-1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_message_of_an_earlier_format_is_found_by_a_replay() {
     let mut node = start(&["BATON__CLUSTER__FORMAT_MAX=7"]).await;
     order(&node).await;
@@ -186,6 +202,7 @@ async fn the_rows_of_an_idle_customer_expire_and_then_nothing_wakes_them() {
     let kept = rows(&mut node).await;
     assert_eq!(kept(RENDER_INPUTS), []);
     assert!(kept(CUSTOMERS).iter().all(|row| !String::from_utf8_lossy(&row.value).contains("Hello")));
+    does(&node, &format!("message report ada {} complained", note.id)).await;
     advance_to_day(&node, 600).await;
     assert_eq!(messages(&node).await, []);
     let kept = rows(&mut node).await;

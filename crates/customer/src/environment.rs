@@ -39,12 +39,10 @@ pub struct Settings {
     pub trigger_max_age: SignedDuration,
     /// How long a `message_id` alone makes an event a repeat.
     pub dedup_retention: SignedDuration,
-    /// How long inputs are kept; a client timestamp older than this is rejected.
+    /// How long inputs and sends are kept; a client timestamp older than this is rejected.
     pub history_retention: SignedDuration,
     /// How long decision records are kept.
     pub records_retention: SignedDuration,
-    /// How long ended sends are kept.
-    pub sends_retention: SignedDuration,
     /// Everything is held.
     pub cluster_hold: Option<Pause>,
     /// Journeys that are held.
@@ -80,7 +78,6 @@ impl Default for Settings {
             dedup_retention: days(7),
             history_retention: days(400),
             records_retention: days(90),
-            sends_retention: days(400),
             cluster_hold: None,
             journey_holds: BTreeMap::new(),
             channel_holds: BTreeMap::new(),

@@ -6,12 +6,14 @@ use baton_governance::{Attempt, Carried};
 use baton_journey::binding::Binding;
 use baton_journey::library::Library;
 use baton_journey::step::StepKind;
+use baton_journey::step::message::Message;
 use baton_model::catalogue::ChannelKind;
 use baton_model::history::StoredEvent;
-use baton_model::ids::Epoch;
+use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::language::Language;
 use baton_model::selection::Selection;
-use baton_model::send::Send;
+use baton_model::send::{Send, SendKind};
+use baton_model::text_id::{JourneyId, StepId, TemplateId};
 use baton_model::value::{Fields, Packed, Value};
 use jiff::Timestamp;
 
@@ -57,9 +59,8 @@ impl RenderInputs {
             captured.retain(|name, value| event.properties.get(name).as_ref() != Some(value));
         }
         let event = carried.map(|Carried { event, .. }| {
-            let mut properties = context_read_by_step(permitted, library);
-            properties.merge(reads.of("context"));
-            properties.merge(reads.of("event").of("properties"));
+            let step = message_step(library, permitted.version, &permitted.journey, &permitted.step);
+            let (properties, context) = event_reads(step, reads);
             let select = |selection: &Selection, field: &str| match permitted.event.get(field) {
                 Some(Value::Map(fields)) => Packed::from(selection.apply(fields)),
                 _ => Packed::default(),
@@ -67,7 +68,7 @@ impl RenderInputs {
             Arc::new(StoredEvent {
                 client_timestamp: None,
                 properties: select(&properties, "properties"),
-                context: select(reads.of("event").of("context"), "context"),
+                context: select(&context, "context"),
                 ..StoredEvent::clone(event)
             })
         });
@@ -92,12 +93,33 @@ impl RenderInputs {
         }
     }
 
-    /// What the enrolment carried. `whole` is its event with all fields, if the history still has it.
+    /// Whether the event fields that were stored for a failed send include all that its retry reads, under the current documents.
+    pub fn suffice_for_retry(
+        failed: &SendKind,
+        library: &Library,
+        reads: impl Fn(DefinitionsVersion, &TemplateId) -> Selection,
+    ) -> bool {
+        let step = |version| message_step(library, version, &failed.journey, &failed.step);
+        let current = library.current().version;
+        // Without the step, the retry is refused for that.
+        let Some(now) = step(current) else { return true };
+        let stored = event_reads(step(failed.version), &reads(failed.version, &failed.template));
+        let mut both = event_reads(Some(now), &reads(current, &now.template));
+        both.0.merge(&stored.0);
+        both.1.merge(&stored.1);
+        both == stored
+    }
+
+    /// Whether that is the event of which some fields were stored.
+    pub fn is_of(&self, whole: &StoredEvent) -> bool {
+        self.event
+            .as_ref()
+            .is_some_and(|stored| (whole.number, &whole.message_id) == (stored.number, &stored.message_id))
+    }
+
+    /// What the enrolment carried. `whole` is [its event](Self::is_of) with all fields, if that is still known.
     pub fn carried(&self, whole: Option<Arc<StoredEvent>>) -> Option<Carried> {
-        let stored = self.event.as_ref()?;
-        let is_same =
-            |whole: &Arc<StoredEvent>| (whole.number, &whole.message_id) == (stored.number, &stored.message_id);
-        let event = whole.filter(is_same).unwrap_or_else(|| Arc::clone(stored));
+        let event = whole.or_else(|| self.event.clone())?;
         let context = (!self.captured.is_empty()).then(|| {
             let mut context = event.properties.to_fields();
             context.extend(self.captured.clone());
@@ -150,11 +172,26 @@ impl std::fmt::Debug for RenderInputs {
     }
 }
 
+fn message_step<'l>(
+    library: &'l Library,
+    version: DefinitionsVersion,
+    journey: &JourneyId,
+    step: &StepId,
+) -> Option<&'l Message> {
+    let (_, step) = library.version(version)?.journeys.get(journey)?.find(step)?;
+    if let StepKind::Message(message) = &step.kind { Some(message) } else { None }
+}
+
+/// What a step and its template read of an event's properties, and of the event's own context.
+fn event_reads(step: Option<&Message>, reads: &Selection) -> (Selection, Selection) {
+    let mut properties = step.map_or(Selection::All, context_read_by_step);
+    properties.merge(reads.of("context"));
+    properties.merge(reads.of("event").of("properties"));
+    (properties, reads.of("event").of("context").clone())
+}
+
 /// The context that the variables and the guard of the step may read. A resend evaluates them again.
-fn context_read_by_step(permitted: &Permitted, library: &Library) -> Selection {
-    let journey = library.version(permitted.version).and_then(|it| it.journeys.get(&permitted.journey));
-    let step = journey.and_then(|journey| journey.find(&permitted.step));
-    let Some(StepKind::Message(message)) = step.map(|(_, step)| &step.kind) else { return Selection::All };
+fn context_read_by_step(message: &Message) -> Selection {
     if message.guard.as_ref().is_some_and(|guard| guard.reads().context) {
         return Selection::All;
     }

@@ -27,6 +27,10 @@ const VISIT_GAP_MIN: SignedDuration = SignedDuration::from_hours(28 * 24);
 /// An idle customer who has rows that will expire is woken at least this often, so that a retention that was shortened applies to them.
 const VISIT_GAP_MAX: SignedDuration = SignedDuration::from_hours(90 * 24);
 
+/// The state of a send stays at least this long, however short the history is. A late unsubscribe or complaint must still find it, and
+/// rules about messages may look further back than rules about events.
+const STATE_KEPT_MIN: SignedDuration = SignedDuration::from_hours(400 * 24);
+
 /// The rows that a decision removes, by number.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Removed {
@@ -64,9 +68,11 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> Removed {
         // Marks that are older than those which each retention needs have done their work.
         let of = |mark: Option<Mark>| mark.map_or(Timestamp::MIN, |mark| mark.at);
         let oldest_needed = of(history).min(of(records));
+        // The last pass kept the marks from before its own limit on.
+        let expired_until = of(turn.state.marks.marks.front().copied());
         Arc::make_mut(&mut turn.state.marks).marks.retain(|mark| mark.at >= oldest_needed);
         let known = turn.state.ledger.sends().len();
-        sends = expire_sends(turn);
+        sends = expire_sends(turn, expired_until);
         forgets = turn.state.ledger.sends().len() < known;
     }
     if turn.state.ledger.sends().ended().len() > Ledger::ENDED_MAX {
@@ -160,17 +166,18 @@ fn oldest(first: u64, end: u64) -> Range<u64> {
 
 /// Expires the ended sends that are older than the history, and returns their ids. Their contents go at once. Their states stay for as long
 /// as a decision may depend on them.
-fn expire_sends(turn: &mut Turn<'_>) -> Vec<SendId> {
+fn expire_sends(turn: &mut Turn<'_>, expired_until: Timestamp) -> Vec<SendId> {
     if turn.state.ledger.sends().ended().is_empty() {
         return Vec::new();
     }
     let before = ago(turn.at, turn.environment.settings.history_retention);
-    let needed_since = ago(turn.at, turn.environment.settings.sends_retention);
+    let needed_since = ago(turn.at, STATE_KEPT_MIN);
     let (enrolments, touched) = (Arc::clone(&turn.state.enrolments), turn.touched.sends);
     let is_needed = |send: &Send| {
         send.counted_at().unwrap_or(send.decided_at) >= needed_since || is_newest_visit(&enrolments, send)
     };
-    let expired = turn.govern(|ledger, world, _| baton_governance::forget_old(ledger, world, before, is_needed));
+    let expired =
+        turn.govern(|ledger, world, _| baton_governance::forget_old(ledger, world, expired_until..before, is_needed));
     // No rule reads the inbox, and the caller knows whether sends were removed.
     turn.touched.sends = touched;
     expired

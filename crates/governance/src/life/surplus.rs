@@ -1,6 +1,7 @@
 //! Retention of sends that have ended: they are removed when they are too old, or too many.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use baton_model::ids::SendId;
@@ -11,15 +12,16 @@ use crate::ledger::{Ledger, newest};
 use crate::policy::reaches_back_to;
 use crate::world::World;
 
-/// Expires the sends that ended before `before`, and returns their ids. They leave the inbox. They also leave the ledger, unless a cap, a gap
-/// or a spacing still counts them, or `is_needed` says so.
+/// Expires the sends that ended before the end of `expiring`. They leave the inbox. They also leave the ledger, unless a cap, a gap or a
+/// spacing still counts them, or `is_needed` says so. Returns those that leave the ledger and those within `expiring`: older ones were
+/// returned by an earlier call.
 pub fn forget_old(
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
-    before: Timestamp,
+    expiring: Range<Timestamp>,
     is_needed: impl Fn(&Send) -> bool,
 ) -> Vec<SendId> {
-    let old: Vec<Send> = ledger.sends().ended().iter().filter(|send| newest(send) < before).collect();
+    let old: Vec<Send> = ledger.sends().ended().iter().filter(|send| newest(send) < expiring.end).collect();
     let leaving = old.iter().filter(|send| !is_counted(send, world) && !is_needed(send));
     let leaving: BTreeSet<SendId> = leaving.map(|send| send.id).collect();
     if !leaving.is_empty() {
@@ -30,7 +32,7 @@ pub fn forget_old(
             Arc::make_mut(ledger).dismiss(send.id);
         }
     }
-    old.iter().map(|send| send.id).collect()
+    old.iter().filter(|send| newest(send) >= expiring.start || leaving.contains(&send.id)).map(|send| send.id).collect()
 }
 
 /// Removes ended sends above [`Ledger::ENDED_MAX`], the oldest first: of those that are neither counted by a cap, a gap or a spacing nor

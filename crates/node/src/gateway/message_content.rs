@@ -65,17 +65,38 @@ impl Gateway {
 
     /// What the enrolment carried when the message was rendered, for a resend or a retry; `None` if that is no longer known.
     pub(super) async fn carried_of(&self, customer: Customer, send: SendRecord) -> Result<Option<Carried>, AskError> {
-        let id = customer.id().clone();
-        let stored = self.render_inputs(&id, send.id).await?;
-        let Some((number, stored)) = stored.and_then(|stored| Some((stored.event.as_ref()?.number, stored))) else {
-            return self.carried(customer, send).await;
+        let (id, sections) = (customer.id().clone(), customer.sections());
+        let is_retry = !matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. });
+        // A retry that a check refused had no permit, and stands for the send that it replaced.
+        let replaced = |send: &SendRecord| {
+            sections.ledger.get(sections.ledger.resends().get(&send.id)?.of).filter(|of| is_retry && of.id != send.id)
         };
+        let sends: Vec<SendRecord> = std::iter::successors(Some(send.clone()), replaced).collect();
+        let mut found = None;
+        for send in sends {
+            if let Some(stored) = self.render_inputs(&id, send.id).await? {
+                found = stored.event.as_ref().map(|event| event.number).map(|number| (send, number, stored));
+                break;
+            }
+        }
+        let Some((rendered, number, stored)) = found else { return self.carried(customer, send).await };
         // A retry uses the current template, which may read other fields of the event than those that were stored.
         let row = self.read(customer.id(), move |records| inputs(records, &id, number.0 + 1, 1)).await?.pop();
-        let whole = match row.map(|row| row.input) {
-            Some(Input::Event { event, .. } | Input::Emitted { event }) => Some(event),
-            _ => customer.sections().enrolments.live.get(&send.enrolment).map(|enrolment| enrolment.event.clone()),
-        };
+        let in_history = row.and_then(|row| match row.input {
+            Input::Event { event, .. } | Input::Emitted { event } => Some(event),
+            _ => None,
+        });
+        let in_enrolment = sections.enrolments.live.get(&send.enrolment).map(|enrolment| enrolment.event.clone());
+        let whole = in_history.into_iter().chain(in_enrolment).find(|event| stored.is_of(event));
+        let (library, templates) = (self.definitions.newest(), self.definitions.templates());
+        if is_retry
+            && whole.is_none()
+            && !RenderInputs::suffice_for_retry(&rendered.kind, &library, |version, id| templates.reads(version, id))
+        {
+            let message = "cannot be retried: its event has expired (cluster.history_days), and the current template or \
+                           step reads fields of it that the failed one did not. Send the event again instead";
+            return Err(AskError::Invalid { field: FIELD, message: message.to_owned() });
+        }
         Ok(stored.carried(whole))
     }
 

@@ -88,8 +88,6 @@ fn put(text: &mut String, part: &str) {
 /// Everything that a set of rules reads from the history.
 #[derive(Debug, Clone, Default)]
 pub struct Selectors {
-    /// Some rule asks what became of messages.
-    pub reads_sends: bool,
     /// The distinct selections of each track.
     pub(super) by_key: BTreeMap<u64, Vec<Selection>>,
     by_event: BTreeMap<EventName, Vec<Arc<Selector>>>,
@@ -101,7 +99,6 @@ pub struct Selectors {
 impl Selectors {
     /// Adds what a rule reads.
     pub fn add(&mut self, rule: &Rule) {
-        self.reads_sends |= rule.reads().sends;
         rule.condition.walk(&mut |condition| match condition {
             Condition::Did(did) => self.insert(&did.selection),
             Condition::Aggregate(aggregate) => self.insert(&aggregate.selection),

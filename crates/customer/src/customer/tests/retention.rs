@@ -85,3 +85,23 @@ fn a_surplus_send_loses_its_render_inputs() {
     }
     assert_eq!(expired, [first]);
 }
+
+#[test]
+fn the_state_of_a_send_outlives_its_contents() {
+    let cap = "---\n{kind: Policy, id: cap, applies_to: all, checks: [{frequency_cap: {scope: global, limit: 1, window: rolling 450d, count: [service]}}]}";
+    for (documents, kept_days) in [("", 400), (cap, 450)] {
+        let mut bench = with_messages(documents);
+        (bench.settings.history_retention, bench.settings.records_retention) = (days(7), days(7));
+        let (start, (send, _)) = (bench.now, bench.is_told("first"));
+        let mut expired_on = Vec::new();
+        // Sends are removed weekly, and a window has a margin for the calendar.
+        for day in 1..=kept_days + 21 {
+            bench.now = start + days(day);
+            let view = Command::Ingest(Box::new(event(&day.to_string(), EventKind::Page, "Home")));
+            expired_on.extend((bench.apply(view).sends_expired == [send]).then_some(day));
+            assert!(day >= kept_days || bench.customer.sections().ledger.get(send).is_some(), "day {day}");
+        }
+        assert!(matches!(expired_on[..], [7..=14, _]), "{expired_on:?}");
+        assert!(bench.customer.sections().ledger.get(send).is_none(), "{documents}");
+    }
+}
