@@ -262,6 +262,6 @@ async fn an_exit_cancels_a_waiting_retry_and_no_other_is_accepted() {
     operator.does("cluster kill-switch --channel app --for 1d --reason test").await;
     operator.does(&retry).await;
     operator.does("delete journey course --running exit").await;
-    let cancelled = message(&node, "cancelled").await;
-    has(&operator.tries(&format!("message retry ada {cancelled}")).await.unwrap_err(), "journey `course` was deleted");
+    message(&node, "cancelled").await;
+    has(&operator.tries(&retry).await.unwrap_err(), "journey `course` was deleted");
 }
