@@ -109,6 +109,7 @@ impl Filter {
     pub(crate) fn run(&self, input: Input<'_>, is_html: bool) -> Made {
         let budget = input.budget;
         budget.each(1, input.value.weight() + input.arguments_weight())?;
+        budget.release(&input.value);
         let value = if is_html { self.run_in_html(input)? } else { (self.run)(&input)? };
         let weight = value.weight();
         if weight > VALUE_BYTES_MAX {

@@ -152,7 +152,9 @@ impl<'r, 'a> Renderer<'r, 'a> {
 
     fn assign(&mut self, name: &Arc<str>, value: Value) -> Result<(), Failure> {
         self.budget.each(1, name.len())?;
-        self.scope.assign(name, value);
+        if let Some(replaced) = self.scope.assign(name, value) {
+            self.budget.release(&replaced);
+        }
         Ok(())
     }
 
@@ -268,4 +270,3 @@ fn there(value: Value) -> Result<Value, Failure> {
         value => Ok(value),
     }
 }
-

@@ -14,7 +14,7 @@ use crate::value::{Value, pair, range_length};
 const ITEM_BYTES: usize = 8;
 
 /// What sorting an item, or looking it up among the others, costs besides its bytes.
-const ORDERING_BYTES: usize = 64;
+const ORDERING_BYTES: usize = 32;
 
 /// The items of a value, including those of lists inside it.
 pub(super) fn items(value: &Value, budget: &Budget) -> Result<Vec<Value>, String> {

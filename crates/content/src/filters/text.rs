@@ -4,7 +4,6 @@ use unicode_segmentation::UnicodeSegmentation;
 
 use super::{Input, Made, VALUE_BYTES_MAX, list, too_long};
 use crate::number::Number;
-use crate::render::budget::VALUE_BYTES;
 use crate::value::Value;
 
 pub(super) fn append(input: &Input<'_>) -> Made {
@@ -68,7 +67,7 @@ pub(super) fn replace_last(input: &Input<'_>) -> Made {
 /// At white space for `" "`, into letters for `""`. What is empty at the end is left out, as in Liquid.
 pub(super) fn split(input: &Input<'_>) -> Made {
     let (text, at) = (input.value.to_text(), input.argument(0).to_text());
-    let part = |text: &str| input.budget.work(VALUE_BYTES).map(|()| Value::text(text));
+    let part = |text: &str| input.budget.work(0).map(|()| Value::text(text));
     let parts: Result<Vec<Value>, String> = match &*at {
         " " => text.split_whitespace().map(part).collect(),
         "" => text.split_inclusive(|_| true).map(part).collect(),

@@ -1,6 +1,9 @@
 //! How much one part may do, so that no template holds up a node. Work is charged before it is done, and memory before it is allocated.
 
 use std::cell::Cell;
+use std::sync::Arc;
+
+use crate::value::Value;
 
 /// The most steps of one part: look-ups of variables and turns of loops. Far above what a message needs (a loop over 1,000
 /// rows with 20 fields is 21,000), and over in tens of milliseconds. When it is used up, rendering fails.
@@ -47,7 +50,18 @@ impl Budget {
     pub(crate) fn each(&self, count: usize, bytes: usize) -> Result<(), String> {
         let left = self.work_bytes_left.get().and_then(|left| left.checked_sub(count.checked_mul(bytes)?));
         self.work_bytes_left.set(left);
-        left.map(drop).ok_or_else(|| "it works on too much: use shorter texts and lists".to_owned())
+        left.map(drop).ok_or_else(|| {
+            "the template exceeds its work limit: use shorter texts and lists, and move filters out of loops".to_owned()
+        })
+    }
+
+    /// Takes back the memory that was charged for the items of a list, if this last reference to it is about to be dropped.
+    pub(crate) fn release(&self, value: &Value) {
+        if let Value::List(items) = value
+            && Arc::strong_count(items) == 1
+        {
+            self.work_bytes_left.set(self.work_bytes_left.get().map(|left| left + items.len() * VALUE_BYTES));
+        }
     }
 
     pub(crate) fn is_exhausted(&self) -> bool {
@@ -80,9 +94,9 @@ mod tests {
             (1, "{% assign x = (1..40000) | sum %}"),
             (1, "{% assign x = list | uniq: big %}"),
             (1, "{% if list contains big %}{% endif %}"),
-            (3, "{% assign x = big | split: '' %}"),
-            (20, "{% assign x = list | sort %}"),
-            (30, "{% assign x = list | reverse %}"),
+            (5, "{% assign x = big | split: '' %}"),
+            (40, "{% assign x = list | sort %}"),
+            (130, "{% assign x = list | reverse %}"),
             (200, "{% assign x = 'a' | remove: big %}"),
             (200, "{% assign x = list[big] %}"),
             (200, "{% assign x = (1..big) %}"),

@@ -167,7 +167,7 @@ impl Renderer<'_, '_> {
         let right = self.expression(right)?;
         self.budget.work(left.weight() + right.weight())?;
         if let (Operator::Contains, Value::List(items)) = (operator, &left) {
-            self.budget.each(items.len(), right.weight() / 4)?;
+            self.budget.each(items.len(), right.weight() / 8)?;
         }
         Ok(compare(*operator, &left, &right))
     }

@@ -41,8 +41,8 @@ impl Scope {
         value.or_else(|| self.counters.get(name).map(|count| Value::Number(Number::Whole(*count))))
     }
 
-    pub(crate) fn assign(&mut self, name: &Arc<str>, value: Value) {
-        self.assigned.insert(name.clone(), value);
+    pub(crate) fn assign(&mut self, name: &Arc<str>, value: Value) -> Option<Value> {
+        self.assigned.insert(name.clone(), value)
     }
 
     /// Takes names over those that are known; gives how to leave them again.

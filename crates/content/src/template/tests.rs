@@ -151,9 +151,9 @@ fn time_and_memory_are_bounded() {
         "{{% assign x = '{kib}' | replace: 'x', '{}' %}}{{% for n in customer.numbers %}}{{% assign y = x | upcase %}}{{% endfor %}}",
         "y".repeat(200)
     );
-    check_failure(&work, "works on too much");
+    check_failure(&work, "exceeds its work limit");
     let ifs = format!("{{% for n in (1..99999) %}}{}{{% endfor %}}", "{% if false %}{% endif %}".repeat(9_000));
-    check_failure(&ifs, "works on too much");
+    check_failure(&ifs, "exceeds its work limit");
     let cycles = format!("{{% for n in (1..99999) %}}{{% cycle '{}', '' %}}{{% endfor %}}", "x".repeat(100_000));
     assert!(render(&cycles).is_err());
     let output = format!("{{% for n in customer.numbers %}}{kib}{{% endfor %}}");
@@ -164,6 +164,14 @@ fn time_and_memory_are_bounded() {
 fn a_filter_over_a_thousand_items_may_run_for_each_of_them() {
     let search = "{% assign all = customer.numbers %}{% for n in all %}{% assign x = all | reverse | first %}{% endfor %}{{ x }}";
     check(search, "999");
+    for tag in [
+        "{% assign one = n | split: ',' %}{% assign x = x | default: one | concat: one | uniq %}",
+        "{% assign x = csv | split: ',' %}",
+        "{% assign x = all | sort %}",
+    ] {
+        let values = "{% assign all = customer.numbers %}{% assign csv = all | join: ',' %}";
+        check(&format!("{values}{{% for n in all %}}{tag}{{% endfor %}}{{{{ x.size }}}}"), "1000");
+    }
 }
 
 #[test]
