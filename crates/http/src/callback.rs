@@ -36,6 +36,12 @@ pub const PROVIDERS: &str = "/providers/";
 /// together stay within the [`Budget`].
 const BODY_BYTES_MAX: usize = 32 << 20;
 
+/// The most parts of a body that are not files; further ones are ignored. An inbound mail has some dozens.
+const PARTS_MAX: usize = 1_000;
+
+/// The most bytes of the part `charsets`, which names an encoding for each of the others. A larger one is ignored.
+const CHARSETS_BYTES_MAX: usize = 64 << 10;
+
 /// What the routes ask.
 pub(crate) struct CallbackApi {
     gatekeeper: Arc<dyn Gatekeeper>,
@@ -127,14 +133,16 @@ fn bearer_token(headers: &HeaderMap) -> Option<String> {
 async fn as_form(body: Bytes, boundary: String) -> multer::Result<Bytes> {
     let mut parts = multer::Multipart::new(futures::stream::iter([Ok::<_, Infallible>(body)]), boundary);
     let mut fields = Vec::new();
-    while let Some(part) = parts.next_field().await? {
+    while fields.len() < PARTS_MAX
+        && let Some(part) = parts.next_field().await?
+    {
         if let Some(name) = part.name().filter(|_| part.file_name().is_none()).map(str::to_owned) {
             let charset = part.content_type().and_then(|media_type| media_type.get_param("charset"));
             let encoding = charset.and_then(|charset| Encoding::for_label(charset.as_str().as_bytes()));
             fields.push((name, encoding, part.bytes().await?));
         }
     }
-    let charsets = fields.iter().find(|(name, ..)| name == "charsets");
+    let charsets = fields.iter().find(|(name, _, json)| name == "charsets" && json.len() <= CHARSETS_BYTES_MAX);
     let charsets: BTreeMap<String, String> =
         charsets.and_then(|(.., json)| serde_json::from_slice(json).ok()).unwrap_or_default();
     let fields = fields.iter().map(|(name, encoding, bytes)| {

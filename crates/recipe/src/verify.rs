@@ -17,6 +17,10 @@ const SECRET: &str = "webhook_secret";
 /// The key with a password that the operator has chosen.
 const PASSWORD: &str = "webhook_password";
 
+/// Twilio signs its fields in sorted order, so they are collected before the sender is known. It sends some dozens; a request with more
+/// than these is refused.
+const TWILIO_FIELDS_MAX: usize = 1_000;
+
 /// The bytes of a P-256 key as `SubjectPublicKeyInfo`, and of the point at its end.
 const PUBLIC_KEY_BYTES: usize = 91;
 const POINT_BYTES: usize = 65;
@@ -201,12 +205,15 @@ impl Webhook<'_> {
 }
 
 fn twilio(webhook: &Webhook<'_>, token: &str) -> Option<()> {
-    let mut fields: Vec<_> = form_urlencoded::parse(webhook.signed.body).collect();
+    let signature = webhook.base64("x-twilio-signature")?;
+    let mut fields: Vec<_> = form_urlencoded::parse(webhook.signed.body).take(TWILIO_FIELDS_MAX + 1).collect();
+    if fields.len() > TWILIO_FIELDS_MAX {
+        return None;
+    }
     fields.sort();
     fields.dedup();
     let form = fields.iter().fold(String::new(), |signed, (name, value)| signed + name + value);
     let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, token.as_bytes());
-    let signature = webhook.base64("x-twilio-signature")?;
     let signs_url = |url: &str| hmac::verify(&key, [url, &form].concat().as_bytes(), &signature).ok();
     // Twilio signs the URL sometimes with its port and sometimes without.
     signs_url(webhook.signed.url).or_else(|| signs_url(&with_port_toggled(webhook.signed.url)?))

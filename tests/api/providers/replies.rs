@@ -10,6 +10,16 @@ use crate::harness::eventually;
 const NUMBER: &str = "4915100000001";
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_fields_of_a_twilio_request_are_counted_before_it_is_verified() {
+    let accounts = [Account::of("twilio").await];
+    let stage = Stage::start(1, &accounts, "").await;
+    for (count, status) in [(1_000, 200), (1_001, 401)] {
+        let fields: serde_json::Value = (0..count).map(|number| (format!("field{number:04}"), json!("x"))).collect();
+        assert_eq!(Webhook::signed(&accounts[0], "", &fields).ask(&stage, 1).await.status, status);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn stop_holds_for_whoever_has_the_number_now_or_later() {
     let accounts = [Account::of("whatsapp").await, Account::of("twilio").await, Account::of("vonage").await];
     let ([whatsapp, twilio, vonage], mut stage) =
