@@ -41,6 +41,8 @@ pub struct Definitions {
     pub event_sources: BTreeMap<SourceId, Arc<baton_source::Source>>,
     /// The journeys that were deleted up to this version.
     pub deletions: Arc<Deletions>,
+    /// When each scheduled journey was last changed, in customer time. Known only of published versions.
+    pub scheduled_since: BTreeMap<JourneyId, jiff::Timestamp>,
     /// Which journeys and segments an input can affect.
     pub index: Index,
     /// Journeys by what lets customers in.
@@ -79,6 +81,7 @@ impl Definitions {
             topic_texts: BTreeMap::new(),
             event_sources: BTreeMap::new(),
             deletions: Arc::default(),
+            scheduled_since: BTreeMap::new(),
             index: Index::default(),
             entered_by: BTreeMap::new(),
             selectors: Arc::default(),

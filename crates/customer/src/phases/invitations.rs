@@ -138,6 +138,8 @@ pub(crate) fn follow_facts(turn: &mut Turn<'_>, touched: &Touched, stimulus: &St
             invitations.due.remove(&journey.id);
             invitations.anew(turn, journey, noted, due);
         } else if noted.is_none() && (is_behind || touched.has_changed(&candidates.reads)) {
+            // A timer can have been due since before the journey was published.
+            let from = current.scheduled_since.get(&journey.id).map_or(from, |published| from.max(*published));
             let served = served_until(turn, journey, from);
             if let Some(next) = next_as_candidate(turn, journey, served, from) {
                 changed.get_or_insert_with(copy).next(journey, served, Some(next));

@@ -121,3 +121,18 @@ fn a_customer_who_joins_by_time_at_the_scheduled_instant_enters() {
     bench.now += SignedDuration::from_hours(4);
     assert_eq!(entered(&bench.apply(Command::Wake)), ["news"]);
 }
+
+#[test]
+fn an_overdue_timer_does_not_reach_a_scheduled_time_before_the_journey_was_published() {
+    let segment = "{kind: Segment, id: late, rule: now >= timestamp('2024-01-08T10:00:00Z')}\n";
+    let news = journey("news", "entry: {schedule: {cron: '0 12 * * *', audience: {segment: late}}}");
+    for (published_at, entries) in [("2024-01-08T11:00:00Z", 1), ("2024-01-08T12:30:00Z", 0)] {
+        let mut bench = bench(segment, Format::NEWEST);
+        let mut published = publish(&format!("{segment}{news}"), 3);
+        published.scheduled_since.insert("news".parse().unwrap(), published_at.parse().unwrap());
+        bench.library.insert(Arc::new(published));
+        bench.now += SignedDuration::from_hours(4);
+        assert_eq!(entered(&bench.apply(Command::Wake)).len(), entries, "{published_at}");
+        assert!(has_schedule_timer(&bench));
+    }
+}
