@@ -229,4 +229,3 @@ fn known(customer: &str) -> pb::Event {
         &json!({"name": customer, "email": format!("{customer}@example.org"), "phone": "+4915112345678"}),
     )
 }
-

@@ -72,4 +72,3 @@ impl pb::event_service_server::EventService for EventService {
         Ok(Response::new(session.responses().boxed()))
     }
 }
-

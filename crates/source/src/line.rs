@@ -238,10 +238,9 @@ impl Line {
             context: object("context", &self.context)?.into(),
             traits: object("traits", &self.traits)?,
         };
-        let bytes = if drafting.copied > COPIED_WEIGHT_MAX { drafting.copied } else { event.weight() };
-        if bytes > Event::WEIGHT_MAX {
+        if drafting.copied > COPIED_WEIGHT_MAX || event.weight() > Event::WEIGHT_MAX {
             let max = Event::WEIGHT_MAX;
-            let reason = format!("the event takes {bytes} bytes, and may have {max}: name the fields that rules read");
+            let reason = format!("the event takes more than {max} bytes: name the fields that rules read");
             return Err(("properties".to_owned(), reason));
         }
         Ok((event, id.is_some_and(|id| !is_damaged(&id))))

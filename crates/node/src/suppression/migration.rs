@@ -67,7 +67,7 @@ impl SuppressionList {
                 Ok(true) => return tracing::info!("the opt-outs of all profiles are in the suppression list"),
                 Ok(false) => {}
                 Err(error) => {
-                    tracing::warn!(%error, "the opt-outs of profiles are copied to the suppression list later")
+                    tracing::warn!(%error, "the opt-outs of profiles are copied to the suppression list later");
                 }
             }
         }

@@ -186,4 +186,3 @@ fn advice(field: &FieldDescriptor) -> String {
         _ => String::new(),
     }
 }
-
