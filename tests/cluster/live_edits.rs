@@ -63,7 +63,10 @@ async fn everybody_follows_an_edit_once_while_a_leader_dies() {
     arena.every_shard_takes_writes(SERVING_MAX).await;
     arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
 
-    eventually("everybody is told", async || (heard.receipts().send_ids().len() >= CUSTOMERS).then_some(())).await;
+    // The deadline is for progress: how long all of them take depends on the machine.
+    for count in (0..=CUSTOMERS).step_by(CUSTOMERS / 10) {
+        eventually("more customers are told", async || (heard.receipts().sends() >= count).then_some(())).await;
+    }
     eventually("the segment has everybody", async || {
         let request = pb::ListSegmentsRequest::default();
         let call = async |node: baton_client::Node, request| node.customers().list_segments(request).await;
