@@ -163,6 +163,9 @@ impl Cluster for Gateway {
             let unavailable = |reason: String| ClusterError::Unavailable { reason };
             // Whoever may write has everything that was written.
             self.system.writer().await.map_err(|error| unavailable(error.to_string()))?;
+            // `cluster init` returns before the first rows are written, and the token is one of them.
+            let topology = self.system.read_topology().await.map_err(|error| unavailable(error.to_string()))?;
+            topology.cluster.ok_or_else(|| unavailable("the cluster is still being initialised".to_owned()))?;
             let read = self.system.read(join_token).await.map_err(|error| unavailable(error.to_string()))?;
             let reason = "the cluster keeps only a hash of its token, because an earlier release founded it: make another one with \
                           `baton cluster token --renew`";
