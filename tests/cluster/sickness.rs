@@ -34,7 +34,9 @@ async fn a_leader_runs_out_of_files(arena: &mut Arena) {
         (led == 0 && named).then_some(health)
     });
     let told = told.await;
-    assert_eq!(told.lines().filter(|line| !line.starts_with("open: ")).count(), 1, "nothing else is wrong: {told}");
+    // A provider that the node had to connect to meanwhile fails for the same reason.
+    let is_expected = |line: &str| line.starts_with("open: ") || line.contains("Too many open files");
+    assert!(told.lines().all(is_expected), "nothing else is wrong: {told}");
     arena.every_shard_takes_writes(SERVING_MAX).await;
     tokio::time::sleep(2 * CHECKPOINT).await;
     assert!(arena.cluster.node_mut(sick).is_running(), "a checkpoint waits for files");
