@@ -62,21 +62,23 @@ impl KillSwitch {
         let drop_before = drop_before.map(instant::to_pb);
         let request = admin::SetKillSwitchRequest { by, scope, off, reason, duration_ms, drop_before };
         let call = async |node: baton_client::Node, request| node.cluster().set_kill_switch(request).await;
-        let ends_catch_up =
-            everything && off && view(connection).await.is_ok_and(|cluster| catch_up::finding(&cluster).is_some());
+        let is_release = everything && off;
+        let was_catching_up =
+            is_release && view(connection).await.is_ok_and(|cluster| catch_up::finding(&cluster).is_some());
         let switches = connection.client().ask(request, call).await?;
-        Ok(answer(&switches, if ends_catch_up { await_catch_up(connection).await } else { None }))
+        Ok(answer(&switches, if is_release { await_catch_up(connection, was_catching_up).await } else { None }))
     }
 }
 
 /// Waits for shards that apply the events of a catch-up. Says that they are done, or which are not.
-async fn await_catch_up(connection: &Connection) -> Option<String> {
+async fn await_catch_up(connection: &Connection, mut was_catching_up: bool) -> Option<String> {
     let until = Instant::now() + CATCH_UP_WAIT_MAX;
     loop {
         // The switch is off, whether or not the cluster can be viewed.
         let Some(finding) = catch_up::finding(&view(connection).await.ok()?) else {
-            return Some("the catch-up is finished".to_owned());
+            return was_catching_up.then(|| "the catch-up is finished".to_owned());
         };
+        was_catching_up = true;
         if Instant::now() >= until {
             return Some(finding.text);
         }
