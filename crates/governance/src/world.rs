@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::catalogue::{Catalogue, Unkeyed};
-
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::profile::{Pause, Profile};
 use baton_model::send::Send;

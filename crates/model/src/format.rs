@@ -17,7 +17,8 @@ use std::fmt;
 ///    providers gave. Shards keep figures, and customers their places in experiments.
 /// 8. The cluster has a suppression list. Statistics count unknown outcomes separately. Failed messages can be retried. Inbox keys name
 ///    the API key that issued them. A restored cluster can catch up, keeps its send ids, and may have another number of shards. Offsets of
-///    sources name their topic.
+///    sources name their topic. Customers store the state of rules, and sends what they were rendered from. Only the audience of a schedule
+///    has timers for it. Documents can be deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Format(pub u32);
 
@@ -96,8 +97,8 @@ impl Format {
     pub const SOURCE_IDENTITIES: Self = Self(8);
     /// From here on customers store the incremental state of rules.
     pub const RULE_STATE: Self = Self(8);
-    /// From here on shards have an index of the members of segments.
-    pub const SEGMENT_INDEX: Self = Self(8);
+    /// From here on only customers who can be in the audience of a schedule have a timer for it.
+    pub const AUDIENCE_TIMERS: Self = Self(8);
     /// From here on documents can be deleted.
     pub const DELETED_DOCUMENTS: Self = Self(8);
     /// From here on each send stores what its text was rendered from.

@@ -106,7 +106,7 @@ impl ShardActor {
         let after = reached.map(|(_, customer)| customer.clone());
         self.adoption.segments = match concerned {
             // Below this format every customer needs a timer for every schedule.
-            Concerned::Members(segments) if context.format() >= Format::SEGMENT_INDEX => Some(segments),
+            Concerned::Members(segments) if context.format() >= Format::AUDIENCE_TIMERS => Some(segments),
             _ => None,
         };
         self.adoption.in_progress = Some(version);

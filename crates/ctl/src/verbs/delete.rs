@@ -13,7 +13,7 @@ use crate::{Answer, Connection, Failure};
 /// Delete documents.
 #[derive(Debug, clap::Args)]
 pub struct Delete {
-    /// Such as `journey`
+    /// The kind of the documents, such as `journey`
     #[arg(value_parser = kind)]
     kind: String,
     /// The ids of the documents
@@ -25,10 +25,10 @@ pub struct Delete {
     /// Report what would happen, and delete nothing
     #[arg(long)]
     dry_run: bool,
-    /// Do not wait until every shard decides under the new version
+    /// Do not wait until every shard uses the new version
     #[arg(long)]
     no_wait: bool,
-    /// Who asks
+    /// Your name, for the audit log
     #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
@@ -62,7 +62,7 @@ impl Delete {
             connection.client().ask(request, async |node, request| node.definitions().delete(request).await).await;
         let response = response.map_err(|status| advise(&kind, failure(status)))?;
         let text = if response.deleted.is_empty() {
-            format!("already deleted: version {} stays", response.version)
+            format!("already deleted; the current version is still {}", response.version)
         } else {
             text(&response, dry_run, running)
         };

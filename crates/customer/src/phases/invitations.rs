@@ -170,7 +170,7 @@ fn next_as_candidate(turn: &mut Turn<'_>, journey: &Journey, served: DateTime, a
 /// Whether the schedule may admit the customer without another input. Nodes of earlier releases do not notice that a customer becomes a
 /// candidate, so everybody is one while they may lead.
 fn is_candidate(turn: &mut Turn<'_>, journey: &Journey) -> bool {
-    if turn.environment.settings.format < Format::SEGMENT_INDEX {
+    if turn.environment.settings.format < Format::AUDIENCE_TIMERS {
         return true;
     }
     let view = View { journey: Some(journey), ..View::default() };

@@ -1,5 +1,7 @@
 //! Why something about a customer is as it is: the decisions about it, and what rules say now.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use baton_customer::{Customer, Environment};
 use baton_journey::library::Library;
 use baton_journey::nearest::nearest;
@@ -12,7 +14,6 @@ use baton_ports::record_store::Records;
 use baton_storage::records::{ReadError, attempts, decision_records, inputs};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use std::collections::{BTreeMap, BTreeSet};
 
 use super::Gateway;
 

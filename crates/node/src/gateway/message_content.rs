@@ -17,6 +17,7 @@ use jiff::Timestamp;
 
 use super::Gateway;
 use super::journeys::without_holds;
+use super::outlines::internal;
 
 /// The field of the request that is at fault.
 const FIELD: &str = "message_id";
@@ -113,7 +114,7 @@ impl Gateway {
         let send = recorded.rename_sends(customer, cluster, &settings, send);
         let live = move || permit_then(recorded, send, versions, cluster, &settings);
         // Thousands of decisions, and nobody else on these threads.
-        let permit = tokio::task::spawn_blocking(live).await.map_err(|error| internal(&error))?;
+        let permit = tokio::task::spawn_blocking(live).await.map_err(internal)?;
         permit.map_err(|_| AskError::Invalid { field: FIELD, message: "is of a life with too many events".to_owned() })
     }
 
@@ -126,7 +127,7 @@ impl Gateway {
             let permitted = customer.permit_now(send, &environment);
             permitted.map(|permitted| (customer.id().clone(), permitted, library.current().clone()))
         };
-        let looked = tokio::task::spawn_blocking(look).await.map_err(|error| internal(&error))?;
+        let looked = tokio::task::spawn_blocking(look).await.map_err(internal)?;
         let Some((customer, permitted, documents)) = looked else {
             return Err(AskError::NotFound { what: "message", id: send.to_string() });
         };
@@ -167,8 +168,4 @@ impl Gateway {
 
 fn channel_kind(documents: &Definitions, permitted: &Permitted) -> Option<ChannelKind> {
     documents.catalogue.channels.get(&permitted.channel).map(|channel| channel.kind)
-}
-
-fn internal(error: &tokio::task::JoinError) -> AskError {
-    AskError::Internal { detail: error.to_string() }
 }

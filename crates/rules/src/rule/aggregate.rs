@@ -6,7 +6,6 @@ use std::fmt;
 use std::ops::Range;
 
 use baton_model::explain::{Explain, Misfit};
-
 use baton_model::value::{Kind, Value};
 use jiff::Timestamp;
 

@@ -11,7 +11,6 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 
 use super::customer::{Reading, each_row_at_rest, each_section};
-
 use super::history::{self, LookedOver};
 use super::key::CustomerPart;
 use super::layout::{Malformed, read_row, row};
