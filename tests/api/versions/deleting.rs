@@ -108,7 +108,7 @@ async fn customers_finish_a_deleted_journey_and_its_statistics_remain() {
         .post("/baton.v1.DefinitionService/Delete", r#"{"names": ["Journey/course"], "by": "eve"}"#)
         .await;
     assert_eq!(deleted.status, 200, "{}", deleted.body);
-    has(&operator(&node).does("delete journey course").await, "already deleted: version 2 stays");
+    has(&operator(&node).does("delete journey course").await, "the current version is still 2");
     operator(&node).does("delete template note footer").await;
     enrol(&node, "bob").await;
     node.kill().await;
