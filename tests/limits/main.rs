@@ -1,8 +1,9 @@
-//! Memory and work stay within their limits for generated requests, payloads, templates and rules.
+//! Memory and work stay within their limits for generated requests, payloads, documents, templates and rules.
 //!
 //! A counting allocator measures the calling thread, so the results do not depend on the machine or its load. The number of allocations
 //! stands for the work that was done.
 
+mod documents;
 mod json;
 mod payloads;
 mod requests;

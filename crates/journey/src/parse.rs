@@ -11,6 +11,9 @@ use crate::source::deserializer::{ReadError, WrongField, read_fields};
 use crate::source::node::{Data, Node};
 use crate::source::path::Path;
 use crate::source::{Position, Source, yaml};
+use size::Size;
+
+mod size;
 
 /// The kinds of the language that this version does not have.
 const KINDS_TO_COME: [&str; 1] = ["Proposal"];
@@ -18,11 +21,15 @@ const KINDS_TO_COME: [&str; 1] = ["Proposal"];
 /// Parses one text: YAML with any number of documents, or JSON. Either all of them have the right form, or every error of
 /// every document is told, at most 100.
 pub fn parse(source: &Source) -> Result<Vec<Document>, Vec<DocumentError>> {
-    parse_all(std::slice::from_ref(source))
+    parse_within(std::slice::from_ref(source), None)
 }
 
-/// Parses several texts, as [`parse`] does one.
+/// Parses the files of a request, as [`parse`] does one text, and refuses them if compiling them would take too much memory.
 pub fn parse_all(sources: &[Source]) -> Result<Vec<Document>, Vec<DocumentError>> {
+    parse_within(sources, Some(Size::default()))
+}
+
+fn parse_within(sources: &[Source], mut size: Option<Size>) -> Result<Vec<Document>, Vec<DocumentError>> {
     let mut faults = Faults::default();
     let mut documents = Vec::new();
     for source in sources {
@@ -35,7 +42,23 @@ pub fn parse_all(sources: &[Source]) -> Result<Vec<Document>, Vec<DocumentError>
             faults.push(whole(source, Position { line: 1, column: 1 }, message));
             continue;
         }
-        documents.extend(yaml::cut(source).iter().filter_map(|text| document(text, &mut faults)));
+        for text in yaml::cut(source) {
+            if faults.len() == Faults::MAX {
+                return faults.finish(documents);
+            }
+            let tree = match yaml::parse(&text) {
+                Ok(tree) => tree,
+                Err(error) => {
+                    faults.push(whole(&text, error.at, error.message));
+                    continue;
+                }
+            };
+            if let Some(Err(message)) = size.as_mut().map(|size| size.add(&tree)) {
+                faults.push(whole(&text, tree.at, message));
+                return faults.finish(documents);
+            }
+            documents.extend(document(&text, tree, &mut faults));
+        }
     }
     faults.finish(documents)
 }
@@ -46,14 +69,7 @@ fn whole(source: &Source, at: Position, message: String) -> DocumentError {
 }
 
 /// One document, if nothing is wrong with its form.
-fn document(source: &Source, faults: &mut Faults) -> Option<Document> {
-    let tree = match yaml::parse(source) {
-        Ok(tree) => tree,
-        Err(error) => {
-            faults.push(whole(source, error.at, error.message));
-            return None;
-        }
-    };
+fn document(source: &Source, tree: Node, faults: &mut Faults) -> Option<Document> {
     let mut reporter = Reporter { file: &source.name, tree: &tree, faults };
     let kind = kind(&tree, &mut reporter)?;
     let body = body(kind, &tree.without(&["kind"]), &mut reporter)?;

@@ -69,6 +69,8 @@ pub(crate) struct DefinitionStore {
     templates: Arc<Templates>,
     /// Held to replace the library.
     loading: Mutex<()>,
+    /// Held to check a request, so that the memory for compiling is taken by one request at a time.
+    checking: Arc<Mutex<()>>,
     /// Told when there is something new.
     loaded: Notify,
     settings: OnceLock<Arc<SettingsKeeper>>,
@@ -112,6 +114,7 @@ impl DefinitionStore {
             source_means,
             library,
             loading: Mutex::new(()),
+            checking: Arc::default(),
             loaded: Notify::new(),
             settings: OnceLock::new(),
         })
@@ -237,15 +240,18 @@ impl DefinitionStore {
         let deleted = deleted.into_iter().map(|change| change.name).collect();
         let (unchanged, warnings) = (checked.unchanged, checked.warnings);
         let report = |version| ApplyReport { version, changed, deleted, unchanged, pending: Vec::new(), warnings };
-        let Some(writer) = writer.as_mut().filter(|_| !request.dry_run && !rows.is_empty()) else {
+        let Some(writer) = writer.as_mut().filter(|_| !request.dry_run) else { return Ok(report(version)) };
+        // A catalog that is published again must not get the items that an interrupted deletion left.
+        self.remove_items(writer).await?;
+        if rows.is_empty() {
             return Ok(report(version));
-        };
-        self.remove_items(writer, &checked.deleted).await?;
+        }
         let verb = if matches!(request.delete, Deleting::Named(_)) { "delete" } else { "apply" };
         let entry = self.system.entry(Call::new(verb, &request.by), changes).await;
         rows.extend(audit_write(&entry.map_err(|error| unavailable(&error))?));
         writer.write(rows, next).await.map_err(|error| unavailable(&error))?;
         self.load().await.map_err(|error| unavailable(&error))?;
+        self.remove_items(writer).await?;
         Ok(report(next))
     }
 

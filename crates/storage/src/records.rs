@@ -129,7 +129,7 @@ pub use figures::{
     journal_write, lacking, old_pages, recount,
 };
 pub use history::{outcome, read_outcome};
-pub use items::{all_item_count, item, item_count, item_count_write, item_write, items};
+pub use items::{item, item_count, item_count_write, item_counts, item_write, items};
 pub use join_token::{JoinTokenRecord, join_token, join_token_write};
 pub use key::{CustomerPart, MalformedKey, customer_row};
 pub use keyring::{keyring, keyring_in, keyring_rows, keyring_write};

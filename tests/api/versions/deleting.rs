@@ -265,3 +265,28 @@ async fn an_exit_cancels_a_waiting_retry_and_no_other_is_accepted() {
     message(&node, "cancelled").await;
     has(&operator.tries(&retry).await.unwrap_err(), "journey `course` was deleted");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_catalog_has_all_its_items_until_it_is_deleted_and_none_after_a_crash() {
+    const CATALOG: &str = "{kind: Catalog, id: teas}";
+    const ITEMS: u32 = 20_000;
+    let count = async |node: &Node| {
+        let request = pb::ListItemsRequest { catalog: "teas".to_owned(), page_size: 1, ..Default::default() };
+        let page = node.connection().client().ask(request, async |node, request| node.catalogs().list(request).await);
+        page.await.map(|page| page.item_count)
+    };
+    let mut node = start().await;
+    apply(&node, CATALOG).await;
+    let file = node.sink().with_file_name("teas.csv");
+    std::fs::write(&file, (0..ITEMS).fold("id,name\n".to_owned(), |rows, id| rows + &format!("t{id},Tea\n"))).unwrap();
+    operator(&node).does(&format!("catalog upload teas {}", file.display())).await;
+
+    let _deleting = node.begin(&["delete", "catalog", "teas"]);
+    let has_changed = async || (count(&node).await.ok() != Some(ITEMS)).then_some(());
+    eventually("the deletion begins", has_changed).await;
+    node.kill().await;
+    node.start_again().await;
+    has(&operator(&node).tries("get catalog teas").await.unwrap_err(), "deleted");
+    apply(&node, CATALOG).await;
+    assert_eq!(count(&node).await.unwrap(), 0);
+}

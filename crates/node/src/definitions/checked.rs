@@ -1,6 +1,8 @@
 //! Whether a set may be published. Whoever publishes asks here, and so does whoever wants to know what a publish would do, so that
 //! nobody is shown what is refused later.
 
+use std::sync::Arc;
+
 use baton_content::TemplateSet;
 use baton_journey::document::{Document, Kind, overlay};
 use baton_journey::parse::parse_all;
@@ -8,6 +10,7 @@ use baton_journey::publish::{check_dates, check_format, check_migrations};
 use baton_journey::source::Source;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::gateway::{ApplyRequest, DefinitionsError, DocumentSource};
+use tokio::sync::OwnedMutexGuard;
 
 use super::deleting::{Name, refusal};
 use super::template_faults::template_faults;
@@ -37,6 +40,7 @@ impl DefinitionStore {
         version: DefinitionsVersion,
         request: &ApplyRequest,
     ) -> Result<Checked, DefinitionsError> {
+        let turn = Arc::new(Arc::clone(&self.checking).lock_owned().await);
         let next = DefinitionsVersion(self.version().0 + 1);
         let read =
             self.blocking(move |library, archive| Ok((library.load(version)?.cloned(), archive.documents(version)?)));
@@ -44,12 +48,13 @@ impl DefinitionStore {
         let before = &before
             .ok_or_else(|| DefinitionsError::NotFound { kind: "version".to_owned(), id: version.to_string() })?;
         let sources: Vec<Source> = request.sources.iter().map(|file| Source::new(&file.name, &file.text)).collect();
-        let changes = parse_all(&sources).map_err(|errors| invalid(&errors))?;
+        let changes = in_turn(&turn, move || parse_all(&sources)).await?.map_err(|errors| invalid(&errors))?;
         let (changed, unchanged) = changed_documents(&base, &changes);
         let deleted = self.to_delete(request, (&base, &changes), before).await?;
         let whole = overlay(without(base, &deleted), changes);
         let history = self.history().await.map_err(|error| unavailable(&error))?;
-        let compiled = Self::compile(&whole, next, history).map_err(|faults| refusal(faults, &deleted))?;
+        let (compiled, whole) = in_turn(&turn, move || (Self::compile(&whole, next, history), whole)).await?;
+        let compiled = compiled.map_err(|faults| refusal(faults, &deleted))?;
         if !compiled.templates.errors().is_empty() {
             let known = TemplateSet::compile(template_sources(before));
             let faults = template_faults(compiled.templates.errors(), known.errors(), &whole, &changed);
@@ -68,6 +73,16 @@ impl DefinitionStore {
         warnings.extend(self.item_warnings(&deleted).await?);
         Ok(Checked { compiled, next, changed, deleted, unchanged, warnings })
     }
+}
+
+/// Runs a job on a thread that may block. The job keeps the turn until it ends, even if the call is cancelled.
+async fn in_turn<T: Send + 'static>(
+    turn: &Arc<OwnedMutexGuard<()>>,
+    job: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, DefinitionsError> {
+    let turn = Arc::clone(turn);
+    let done = tokio::task::spawn_blocking(move || (job(), turn)).await;
+    done.map(|(result, _)| result).map_err(|error| unavailable(&error))
 }
 
 /// The documents that are not deleted. They are renamed to `Kind/id`, because references mean more by that name than by a past file.

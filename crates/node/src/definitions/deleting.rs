@@ -11,7 +11,7 @@ use baton_model::text_id::{CatalogId, JourneyId};
 use baton_ports::gateway::{ApplyRequest, DefinitionsError, Deleting, DocumentFault};
 use baton_ports::record_store::Records;
 use baton_shard::entry::RowWrite;
-use baton_storage::records::{ReadError, item_count, item_count_write, item_write, items, revision_at};
+use baton_storage::records::{ReadError, item_count, item_count_write, item_counts, item_write, items, revision_at};
 
 use super::{DefinitionStore, fault, unavailable};
 use crate::sole_writer::Writer;
@@ -86,11 +86,14 @@ impl DefinitionStore {
                 let Some(set) = library.load(*version)? else { continue };
                 let document = archive.document(Kind::Journey, id.as_str(), *version)?;
                 let errors = revise(set, *version, &deleted, &document).err().unwrap_or_default();
-                let used: BTreeSet<_> = errors.iter().filter_map(|error| missed(&fault(error), &deleted)).collect();
+                // The version compiles with the documents, so every error refuses the deletion, even if it names none of them.
+                let name = |fault: DocumentFault| match missed(&fault, &deleted) {
+                    Some((kind, id)) => format!("{kind}/{id}"),
+                    None => format!("a deleted document ({})", fault.message),
+                };
+                let used: BTreeSet<_> = errors.iter().map(fault).map(name).collect();
                 let user = format!("running enrolments of Journey/{id}");
-                references.extend(
-                    used.into_iter().map(|(kind, id)| format!("{kind}/{id} is used by {user}, version {version}")),
-                );
+                references.extend(used.into_iter().map(|name| format!("{name} is used by {user}, version {version}")));
                 // Enrolments are counted by the version of their journey, but may have begun after an edit of a template.
                 let catalogs = catalog_ids(&deleted);
                 if let Some(journey) = set.journeys.get(id).filter(|_| !catalogs.is_empty()) {
@@ -122,24 +125,17 @@ impl DefinitionStore {
         Ok(warnings)
     }
 
-    /// Removes the uploaded items of catalogs that are about to be deleted. If that is interrupted, the catalog is still published, so a
-    /// repeated request removes the rest.
-    pub(super) async fn remove_items(&self, writer: &mut Writer<'_>, deleted: &[Name]) -> Result<(), DefinitionsError> {
-        for catalog in catalog_ids(deleted) {
-            loop {
-                let id = catalog.clone();
-                let writes = self
-                    .system
-                    .read(move |records| removals(records, &id))
-                    .await
-                    .map_err(|error| unavailable(&error))?;
-                if writes.is_empty() {
-                    break;
-                }
-                writer.write(writes, writer.version()).await.map_err(|error| unavailable(&error))?;
+    /// Removes the uploaded items of all deleted catalogs, including those that an interrupted deletion left.
+    pub(super) async fn remove_items(&self, writer: &mut Writer<'_>) -> Result<(), DefinitionsError> {
+        let version = writer.version();
+        loop {
+            let writes = self.system.read(move |records| removals(records, version)).await;
+            let writes = writes.map_err(|error| unavailable(&error))?;
+            if writes.is_empty() {
+                return Ok(());
             }
+            writer.write(writes, version).await.map_err(|error| unavailable(&error))?;
         }
-        Ok(())
     }
 
     async fn check_deletable(&self) -> Result<(), DefinitionsError> {
@@ -167,6 +163,7 @@ pub(super) fn refusal(faults: Vec<DocumentFault>, deleted: &[Name]) -> Definitio
 }
 
 /// The deleted document whose absence a fault reports. Every such message names the kind, and then quotes the id before anything else.
+/// This only chooses the wording of a refusal, never whether to refuse.
 fn missed<'a>(fault: &DocumentFault, deleted: &'a [Name]) -> Option<&'a Name> {
     let mut parts = fault.message.split('`');
     let (words, quoted) = (parts.next()?, parts.next()?);
@@ -177,13 +174,17 @@ fn catalog_ids(names: &[Name]) -> Vec<CatalogId> {
     names.iter().filter(|(kind, _)| *kind == Kind::Catalog).filter_map(|(_, id)| CatalogId::new(id).ok()).collect()
 }
 
-/// The rows that remove the first items of a catalog; none if it has no items.
-fn removals(records: &dyn Records, catalog: &CatalogId) -> Result<Vec<RowWrite>, ReadError> {
-    let first = items(records, catalog, None).take(ITEMS_AT_ONCE);
-    let mut writes =
-        first.map(|item| Ok(item_write(catalog, &item?.0, None))).collect::<Result<Vec<_>, ReadError>>()?;
-    if !writes.is_empty() {
-        writes.push(item_count_write(catalog, item_count(records, catalog)?.saturating_sub(writes.len() as u64)));
+/// The rows that remove the first items of a catalog that is deleted at `version`; none if no such catalog has items.
+fn removals(records: &dyn Records, version: DefinitionsVersion) -> Result<Vec<RowWrite>, ReadError> {
+    for (catalog, count) in item_counts(records)?.into_iter().filter(|(_, count)| *count > 0) {
+        if revision_at(records, Kind::Catalog.name(), catalog.as_str(), version)?.is_some_and(|row| row.is_deletion()) {
+            let first = items(records, &catalog, None).take(ITEMS_AT_ONCE);
+            let mut writes =
+                first.map(|item| Ok(item_write(&catalog, &item?.0, None))).collect::<Result<Vec<_>, ReadError>>()?;
+            let left = if writes.len() < ITEMS_AT_ONCE { 0 } else { count.saturating_sub(writes.len() as u64) };
+            writes.push(item_count_write(&catalog, left));
+            return Ok(writes);
+        }
     }
-    Ok(writes)
+    Ok(Vec::new())
 }

@@ -7,7 +7,7 @@ use baton_model::value::{Fields, Packed, Value};
 use baton_ports::gateway::{AskError, Catalogs, ClusterError, ItemChange, ItemPage, Uploaded};
 use baton_ports::record_store::Records;
 use baton_shard::entry::RowWrite;
-use baton_storage::records::{ReadError, all_item_count, item, item_count, item_count_write, item_write, items};
+use baton_storage::records::{ReadError, item, item_count, item_count_write, item_counts, item_write, items};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
@@ -82,7 +82,7 @@ fn merge(
     changes: Vec<(ItemId, ItemChange)>,
 ) -> Result<(Vec<Vec<RowWrite>>, Uploaded), ReadError> {
     let mut uploaded = Uploaded { count: item_count(records, catalog)?, rejected: Vec::new() };
-    let in_others = all_item_count(records)? - uploaded.count;
+    let in_others = item_counts(records)?.iter().map(|(_, count)| count).sum::<u64>() - uploaded.count;
     let (mut changed, mut entries) = (BTreeMap::<ItemId, Option<Packed>>::new(), Vec::new());
     let (mut writes, mut bytes) = (BTreeMap::new(), 0);
     let mut changes = changes.into_iter().enumerate().peekable();

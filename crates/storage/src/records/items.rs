@@ -41,20 +41,20 @@ pub fn item_count(records: &dyn Records, catalog: &CatalogId) -> Result<u64, Rea
     records.get(&key)?.map_or(Ok(0), |value| read(&key, &value))
 }
 
-/// How many items all catalogs have. It reads one row of each: the count comes first.
-pub fn all_item_count(records: &dyn Records) -> Result<u64, ReadError> {
-    let (mut rest, mut count) = (KeyRange::prefix(key::prefix(Kind::Item)), 0);
+/// How many items each catalog has that ever had any. It reads one row of each: the count comes first.
+pub fn item_counts(records: &dyn Records) -> Result<Vec<(CatalogId, u64)>, ReadError> {
+    let (mut rest, mut counts) = (KeyRange::prefix(key::prefix(Kind::Item)), Vec::new());
     while let Some(first) = records.range(rest.clone()).next().transpose()? {
-        let start = key::prefix(Kind::Item).len();
-        let length = first.key[start..].iter().position(|byte| *byte == 0);
-        let end = start + length.ok_or_else(|| MalformedKey::new("item", &first.key))? + 1;
+        let (start, malformed) = (key::prefix(Kind::Item).len(), || MalformedKey::new("item", &first.key));
+        let end = start + first.key[start..].iter().position(|byte| *byte == 0).ok_or_else(malformed)? + 1;
         if first.key.len() == end {
-            count += read::<u64>(&first.key, &first.value)?;
+            let catalog = str::from_utf8(&first.key[start..end - 1]).ok().and_then(|id| id.parse().ok());
+            counts.push((catalog.ok_or_else(malformed)?, read(&first.key, &first.value)?));
         }
         // No id has this byte.
         rest = rest.after([&first.key[..end], &[u8::MAX]].concat());
     }
-    Ok(count)
+    Ok(counts)
 }
 
 /// The row of an item; without fields it is removed.
