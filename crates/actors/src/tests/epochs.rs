@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_ports::channel::Outcome;
+use baton_model::ids::DefinitionsVersion;
+use baton_ports::channel::{Outcome, RenderError};
 use baton_ports::gateway::{EventAnswer, RetryReason};
 use baton_ports::replica::Leadership;
 use tokio::sync::oneshot;
@@ -128,6 +129,15 @@ fn a_send_about_which_nobody_could_be_asked_does_not_die_of_it() {
     let ana = world.stored("ana").unwrap();
     let states: Vec<&str> = ana.sections().ledger.sends().iter().map(|send| send.state.name()).collect();
     assert_eq!(states, ["accepted"]);
+}
+
+#[test]
+fn a_send_waits_while_its_version_cannot_be_loaded() {
+    let world = World::with(ActorsConfig { attempts_max: 3, ..config() }, DOCUMENTS);
+    *world.templates.errors.lock().unwrap() = vec![RenderError::UnknownVersion { version: DefinitionsVersion(1) }; 5];
+    world.ingest(&[("ana", "m1")]);
+    assert_eq!(world.until_attempts(1)[0].attempt, 1);
+    assert!(world.templates.errors.lock().unwrap().is_empty());
 }
 
 #[test]

@@ -79,6 +79,7 @@ pub(super) struct World {
     pub(super) observer: Arc<Counts>,
     pub(super) memory: Arc<CustomerMemory>,
     pub(super) others: Arc<Others>,
+    pub(super) templates: Arc<Plain>,
 }
 
 impl World {
@@ -95,7 +96,7 @@ impl World {
         let replica = Arc::<TestReplica>::default();
         replica.write(&[records::indexed_write(Some(&records::Indexed::Everybody))]);
         replica.write(&[records::counting_write(Some(records::Counting::Everybody))]);
-        let others = Arc::<Others>::default();
+        let (others, templates) = (Arc::<Others>::default(), Arc::<Plain>::default());
         let runtime = Runtime::new().unwrap();
         let arbiters = Arbiters::start(1).unwrap();
         let clock = Arc::new(StepClock { now: Mutex::new(START.parse().unwrap()), started: Instant::now() });
@@ -117,9 +118,9 @@ impl World {
             replica: replica.clone(),
             others: others.clone(),
             clock: clock.clone(),
-            renderer: Arc::new(Plain),
-            items: Arc::new(Plain),
-            links: Arc::new(Plain),
+            renderer: templates.clone(),
+            items: templates.clone(),
+            links: templates.clone(),
             courier: Arc::new(Post(courier.clone())),
             library: library.clone(),
             settings: Arc::clone(&settings),
@@ -142,6 +143,7 @@ impl World {
             observer,
             memory,
             others,
+            templates,
         };
         world.until("the shard decides", || world.shard.status().leading);
         world
@@ -411,10 +413,17 @@ impl OtherReplicas for Others {
     }
 }
 
-struct Plain;
+#[derive(Default)]
+pub(super) struct Plain {
+    /// The errors of the next renderings.
+    pub(super) errors: Mutex<Vec<RenderError>>,
+}
 
 impl Renderer for Plain {
     fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
+        if let Some(error) = self.errors.lock().unwrap().pop() {
+            return Err(error);
+        }
         let to = request.to.clone();
         Ok(Rendered::Note(Note { to, title: None, body: "Hello".to_owned(), data: Fields::new(), held: None }))
     }

@@ -16,7 +16,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::suppression::{Destination, Subject};
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Delivery, Form, Note, Outcome, RenderRequest, Rendered, Request, Variables};
+use baton_ports::channel::{Delivery, Form, Note, Outcome, RenderError, RenderRequest, Rendered, Request, Variables};
 use baton_ports::clock::MachineTime;
 use baton_ports::courier::{self, Admission, BRIEFLY, Obstacle, Screening};
 use baton_ports::items::ItemsError;
@@ -203,6 +203,10 @@ impl Job {
                 return Err(outcome);
             }
             Ok(message) => message,
+            // This is a fault of the node, not of the message, so the message waits.
+            Err(error @ RenderError::UnknownVersion { .. }) => {
+                return Err(AttemptOutcome::NotAsked(provider(error.to_string())));
+            }
             Err(error) => return Err(AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, error.to_string()))),
         };
         let (epoch, customer_id, attempted_at) = (*epoch, customer.clone(), ports.clock.wall_now());
