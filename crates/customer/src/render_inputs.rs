@@ -197,22 +197,9 @@ fn context_read_by_step(message: &Message) -> Selection {
     }
     let mut selection = Selection::default();
     for binding in message.vars.values() {
-        if let Binding::Expression(expression) = binding
-            && expression.reads().context
-        {
-            // Any use other than `context.NAME` selects everything.
-            for after in expression.source().split("context").skip(1) {
-                selection.add(field_name(after));
-            }
+        if let Binding::Expression(expression) = binding {
+            expression.select_context(&mut selection);
         }
     }
     selection
-}
-
-/// The name of the field that a piece of CEL begins by selecting. A method is not a field.
-fn field_name(source: &str) -> Option<&str> {
-    let source = source.strip_prefix('.')?;
-    let end = source.find(|char: char| !char.is_ascii_alphanumeric() && char != '_').unwrap_or(source.len());
-    let (name, rest) = source.split_at(end);
-    (!name.is_empty() && !rest.trim_start().starts_with('(')).then_some(name)
 }

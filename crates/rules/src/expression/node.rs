@@ -1,5 +1,6 @@
 //! A compiled expression as a tree.
 
+use baton_model::selection::Selection;
 use baton_model::value::Value;
 use jiff::{SignedDuration, Timestamp};
 use regex::Regex;
@@ -100,15 +101,28 @@ impl PartialEq for Pattern {
 impl Expression {
     /// Calls `each` for every path below `event.context` (true) or `event.properties` (false), with its first field if it has one.
     pub(crate) fn event_fields(&self, each: &mut dyn FnMut(bool, Option<&str>)) {
+        self.paths(&mut |path| {
+            if matches!(path.root, Root::EventProperties | Root::EventContext) {
+                each(path.root == Root::EventContext, path.fields.first().map(String::as_str));
+            }
+        });
+    }
+
+    /// Adds the fields of `context` that it may read to a selection.
+    pub fn select_context(&self, selection: &mut Selection) {
+        self.paths(&mut |path| {
+            if path.root == Root::Context {
+                selection.add(path.fields.first().map(String::as_str));
+            }
+        });
+    }
+
+    fn paths(&self, each: &mut dyn FnMut(&Path)) {
         let mut nodes = vec![&self.node];
         while let Some(node) = nodes.pop() {
             match node {
                 Node::Literal(_) | Node::Instant(_) | Node::Duration(_) => {}
-                Node::Path(path) | Node::Has(path) => {
-                    if matches!(path.root, Root::EventProperties | Root::EventContext) {
-                        each(path.root == Root::EventContext, path.fields.first().map(String::as_str));
-                    }
-                }
+                Node::Path(path) | Node::Has(path) => each(path),
                 Node::Field { operand, .. }
                 | Node::HasField { operand, .. }
                 | Node::Not(operand)
