@@ -42,7 +42,10 @@ async fn who_never_entered_learns_why() {
     let rich = explain(&node, "ana", segment("rich")).await.unwrap();
     assert_eq!(misfits(&rich), ["customer.traits.amount is the text \"90000\", not a number"]);
     let cart = explain(&node, "ana", Subject::Journey("cart".to_owned())).await.unwrap();
-    assert_eq!((cart.checks[0].passed, cart.checks[0].detail.as_str()), (false, "no event `Cart Updated` came"));
+    assert_eq!(
+        (cart.checks[0].passed, cart.checks[0].detail.as_str()),
+        (false, "the stored history has no event `Cart Updated`")
+    );
 
     let moved =
         vec![identify("ana", "m-2", &json!({"country": "DE"})), track("ana", "m-3", "Cart Updated", &json!({}))];

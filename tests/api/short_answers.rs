@@ -181,7 +181,7 @@ async fn a_segment_and_a_journey_are_explained_in_one_sentence() {
     let (segment, journey) = (|id: &str| Subject::Segment(id.to_owned()), |id: &str| Subject::Journey(id.to_owned()));
     check(segment("known"), "In the segment since 3 March 09:00 in Berlin").await;
     check(segment("pros"), "Not in the segment: customer.traits.plan is missing").await;
-    check(journey("orders"), "Not in the journey: no event Order Completed came").await;
+    check(journey("orders"), "Not in the journey: the stored history has no event Order Completed").await;
     happen(&node, &[("Order Completed", json!({})), ("Cart Updated", json!({"value": 7})), ("News", json!({}))]).await;
     check(journey("orders"), "In the journey since 3 March 09:00 in Berlin, at wait").await;
     let small = "event.properties.value > 20 is false, event.properties.value = 7";

@@ -95,7 +95,7 @@ fn an_entry_says_what_keeps_the_customer_out() {
     let check =
         |bench: &Bench, journey: &str, expected: &[&str]| assert_eq!(bench.entry(journey), expected, "{journey}");
     let plan = "audience false customer.traits.plan is missing";
-    check(&bench, "cart", &["entry false no event `Cart Updated` came", plan]);
+    check(&bench, "cart", &["entry false the stored history has no event `Cart Updated`", plan]);
     check(&bench, "called", &["entry false nobody started `called` for the customer"]);
     check(&bench, "news", &[plan, "entry false by its schedule not before 2024-01-08T12:00:00Z"]);
     let outside = "entry false the customer is not in segment `abroad`customer.traits.country is missing";

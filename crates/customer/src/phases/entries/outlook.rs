@@ -23,7 +23,9 @@ const ENTRY: &str = "entry";
 /// be said of the customer alone.
 pub(crate) fn outlook(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check> {
     let event = match &journey.entry.on {
-        Trigger::Event(name) => newest(turn, name, |_| true).ok_or_else(|| format!("no event `{name}` came")),
+        Trigger::Event(name) => {
+            newest(turn, name, |_| true).ok_or_else(|| format!("the stored history has no event `{name}`"))
+        }
         Trigger::Started(id) => {
             let name = JOURNEY_STARTED.parse::<EventName>();
             let event = name.ok().and_then(|name| newest(turn, &name, |event| starts(event, journey)));
