@@ -1,8 +1,9 @@
 //! A provider that fails is told of wherever operators look: with its last answer, and how many messages wait.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 
 use baton_channels::sink::MailSink;
+use baton_local_cluster::Port;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
@@ -25,9 +26,6 @@ entry: {event: Asked}
 steps:
   - {id: note, message: {channel: email, template: note}}
 ";
-
-/// Ports that the system gives to nobody, so that a relay that is down finds its own free.
-const PORTS: std::ops::Range<u16> = 20_000..30_000;
 
 const CUSTOMERS: [&str; 3] = ["ada", "ben", "cleo"];
 
@@ -79,9 +77,8 @@ fn logged(node: &Node, message: &str) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_that_is_down_is_told_of_until_it_is_back() {
-    let free = PORTS.rev().find_map(|port| TcpListener::bind(("127.0.0.1", port)).ok()).unwrap();
-    let address = free.local_addr().unwrap();
-    drop(free);
+    let port = Port::reserve().unwrap();
+    let address = port.address();
     let node = node(address, "").await;
     let finding = failing(&node).await;
     assert!(finding.starts_with("provider relay: connection refused (since 20"), "{finding}");

@@ -51,7 +51,8 @@ const CALM: Duration = Duration::from_secs(1);
 /// What nodes sign with.
 pub(crate) const SECRET: &str = "whsec_YmF0b24gdGVzdHMsIG5vdCBhIHNlY3JldCBhdCBhbGw=";
 
-/// Three nodes would fight with three others for a small machine, and lose elections.
+/// `cargo test` does not know which tests are sensitive to load, so it runs one cluster at a time. Under nextest each test has its own
+/// process, and this has no effect.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
 
 /// A running cluster, and what is outside of it.
@@ -204,7 +205,7 @@ impl Drop for Arena {
     }
 }
 
-/// Waits until no other cluster of these tests runs, and keeps others waiting.
+/// Waits until no other cluster of this process runs, and keeps others waiting.
 pub(crate) async fn turn() -> MutexGuard<'static, ()> {
     ONE_AT_A_TIME.lock().await
 }

@@ -8,7 +8,8 @@
 //!
 //! A test is an [`Arena`](arena::Arena) and some phases. After each phase the clients, the nodes and the sink must agree; at
 //! the end of a test the replicas on all three disks must hold the same rows. A phase whose fault did not happen fails.
-//! A test that fails keeps the folder of its cluster and says where. Tests run one at a time: each needs the machine.
+//! A test that fails keeps the folder of its cluster and says where. `cargo test` runs them one at a time; `.config/nextest.toml`
+//! says which ones nextest runs in parallel.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 #![expect(clippy::print_stdout, reason = "a run tells what happened in it")]

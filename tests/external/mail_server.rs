@@ -1,10 +1,10 @@
 //! A real mail server, Exim from Debian's packages, that greylists, closes idle connections, takes its time to greet and to answer, and knows
 //! one customer no more: each mail arrives once, or its message says why not.
 
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+use baton_local_cluster::Port;
 use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 
@@ -16,9 +16,6 @@ const CONFIG: &str = include_str!("mail_server/exim.conf");
 
 /// Longer than Baton waits for a connection, and far less than RFC 5321 has us wait for a greeting.
 const GREETING: &str = "6s";
-
-/// Ports that the system gives to nobody.
-const PORTS: std::ops::Range<u16> = 20_000..30_000;
 
 /// Those whom the server knows. More than Baton takes failures in a row from a relay that does not work.
 const CUSTOMERS: [&str; 6] = ["ada", "ben", "cleo", "dan", "eve", "finn"];
@@ -108,6 +105,7 @@ struct MailServer {
     folder: tempfile::TempDir,
     port: u16,
     _process: Child,
+    _reserved: Port,
 }
 
 impl MailServer {
@@ -125,13 +123,14 @@ impl MailServer {
             let said = String::from_utf8_lossy(&prepared.stderr).trim().to_owned();
             return Err(Skipped(format!("Exim takes a configuration from root alone; {said}")));
         }
-        let port = PORTS.into_iter().find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap();
+        let reserved = Port::reserve().unwrap();
+        let port = reserved.address().port();
         let path = folder.path().join("exim.conf");
         let own = format!("FOLDER = {}\nPORT = {port}\nGREETING = {GREETING}\n", folder.path().display());
         std::fs::write(&path, own + CONFIG).unwrap();
         let mut command = Command::new(exim);
         command.arg("-C").arg(&path).arg("-bdf").stdin(Stdio::null()).kill_on_drop(true);
-        let server = Self { port, _process: command.spawn().unwrap(), folder };
+        let server = Self { port, _process: command.spawn().unwrap(), _reserved: reserved, folder };
         eventually("the mail server serves", async || server.log().contains("listening").then_some(())).await;
         Ok(server)
     }

@@ -100,12 +100,20 @@ const CASES: [Case; 26] = [
 
 fn main() -> anyhow::Result<ExitCode> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let is_required = arguments.iter().any(|argument| argument == "--require-external");
+    let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
     let wanted: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with('-')).collect();
-    let runtime = tokio::runtime::Runtime::new()?;
+    let matches = |name: &str, wanted: &str| if has("--exact") { name == wanted } else { name.contains(wanted) };
     let mut out = std::io::stdout();
+    // nextest lists the cases, and then runs each in a process of its own.
+    if has("--list") {
+        if !has("--ignored") {
+            CASES.iter().try_for_each(|(name, _)| writeln!(out, "{name}: test"))?;
+        }
+        return Ok(ExitCode::SUCCESS);
+    }
+    let runtime = tokio::runtime::Runtime::new()?;
     let mut skipped = 0;
-    for (name, case) in CASES.iter().filter(|(name, _)| wanted.iter().all(|wanted| name.contains(wanted.as_str()))) {
+    for (name, case) in CASES.iter().filter(|(name, _)| wanted.iter().all(|wanted| matches(name, wanted))) {
         match runtime.block_on(case()) {
             Ok(told) => writeln!(out, "{name} passed: {told}")?,
             Err(Skipped(why)) => {
@@ -115,5 +123,5 @@ fn main() -> anyhow::Result<ExitCode> {
         }
     }
     writeln!(out, "skipped: {skipped}")?;
-    Ok(if is_required && skipped > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(if has("--require-external") && skipped > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

@@ -1,13 +1,13 @@
 //! A real Prometheus, from Debian's packages, with the rules and the dashboard of `cluster/observability` and the configuration of the
 //! manual, over three nodes that work.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_local_cluster::{Config, Elections, LocalCluster, Port};
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::binary::baton;
@@ -90,6 +90,7 @@ struct Prometheus {
     address: String,
     _folder: tempfile::TempDir,
     _process: Child,
+    _reserved: Port,
 }
 
 impl Prometheus {
@@ -106,15 +107,14 @@ impl Prometheus {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("prometheus.yml"), format!("{OFTEN}{config}")).unwrap();
         std::fs::copy(Path::new(FOLDER).join("alerts.yaml"), folder.path().join("alerts.yaml")).unwrap();
-        let free = (20_000..30_000).find_map(|port| TcpListener::bind(("127.0.0.1", port)).ok()).unwrap();
-        let address = free.local_addr().unwrap().to_string();
-        drop(free);
+        let port = Port::reserve().unwrap();
+        let address = port.address();
         let mut command = Command::new("prometheus");
         command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
         command.arg(format!("--web.listen-address={address}")).current_dir(folder.path());
         let log = std::fs::File::create(folder.path().join("log")).unwrap();
         let process = command.stdout(Stdio::null()).stderr(log).kill_on_drop(true).spawn().unwrap();
-        Self { address: format!("http://{address}"), _folder: folder, _process: process }
+        Self { address: format!("http://{address}"), _folder: folder, _process: process, _reserved: port }
     }
 
     /// Each query of the dashboard gives something, but those of what is wrong.

@@ -3,11 +3,11 @@
 mod strict_proxy;
 
 use std::fs;
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
+use baton_local_cluster::Port;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::binary::baton;
@@ -16,9 +16,6 @@ use tokio::process::{Child, Command};
 
 use crate::Skipped;
 use crate::harness::{Node, accepted, apply, eventually, track};
-
-/// Ports that the system gives to nobody.
-const PORTS: std::ops::Range<u16> = 20_000..30_000;
 
 const SECRET: &str = "of-baton-and-nobody-else";
 
@@ -124,6 +121,7 @@ struct S3Server {
     /// The port of the S3 API without TLS.
     plain: u16,
     _process: Child,
+    _reserved: Vec<Port>,
 }
 
 impl S3Server {
@@ -138,8 +136,8 @@ impl S3Server {
         fs::write(folder.path().join("users.json"), USERS).unwrap();
         fs::create_dir_all(folder.path().join("data")).unwrap();
         fs::create_dir_all(folder.path().join(".aws")).unwrap();
-        let mut free = PORTS.filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
-        let mut port = || free.next().unwrap();
+        let mut reserved = Vec::new();
+        let mut port = || reserved.push_mut(Port::reserve().unwrap()).address().port();
         let (master, master_grpc, filer, https, plain) = (port(), port(), port(), port(), port());
         let ports = [
             ("master.port", master),
@@ -160,7 +158,7 @@ impl S3Server {
         command.args(ports.map(|(name, port)| format!("-{name}={port}"))).current_dir(folder.path());
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
         let endpoint = format!("https://127.0.0.1:{https}");
-        let server = Self { endpoint, filer, plain, _process: command.spawn().unwrap(), folder };
+        let server = Self { endpoint, filer, plain, _process: command.spawn().unwrap(), _reserved: reserved, folder };
         server.profile("baton", SECRET);
         eventually("the bucket is made", async || {
             let master = format!("-master=127.0.0.1:{master}.{master_grpc}");

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
 use baton_client::{Client, ClientConfig};
-use baton_local_cluster::{Config, Elections, LocalCluster, get};
+use baton_local_cluster::{Config, Elections, LocalCluster, Port, get};
 use baton_wire::json::from_pb;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
@@ -52,7 +52,8 @@ pub(crate) async fn each_event_is_there_once() -> Result<String, Skipped> {
     config.every_node.settings = "telemetry.json = true\npublic.listen = '127.0.0.1:0'".parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
-    let (balancer, page) = (free_port(), free_port());
+    let ports = [Port::reserve().unwrap(), Port::reserve().unwrap()];
+    let [balancer, page] = ports.each_ref().map(Port::address);
     let _balancer = balance(folder.path(), balancer, &cluster).await;
     let operator = Caller::to(cluster.node(1).socket());
     let key = operator.does("key create shop --role ingest").await;
@@ -111,10 +112,6 @@ async fn install(folder: &Path) -> Result<(), Skipped> {
         return Ok(());
     }
     Err(Skipped(format!("the libraries are not installed: {}", String::from_utf8_lossy(&installed.stderr))))
-}
-
-fn free_port() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
 
 /// HAProxy before all nodes. It sends no request again: that is left to the libraries.

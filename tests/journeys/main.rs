@@ -15,11 +15,23 @@ const README: &str = include_str!("README.md");
 /// Says how each of them is written.
 const LANGUAGE: &str = include_str!("../../docs/journeys.md");
 
+/// The name under which nextest runs all scenarios as one test.
+const ALL: &str = "all_scenarios";
+
 fn main() -> anyhow::Result<ExitCode> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
+    let mut out = std::io::stdout();
+    if has("--list") {
+        if !has("--ignored") {
+            writeln!(out, "{ALL}: test")?;
+        }
+        return Ok(ExitCode::SUCCESS);
+    }
     check_readme()?;
     check_language()?;
-    let wanted: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let mut out = std::io::stdout();
+    let wanted: Vec<String> =
+        arguments.into_iter().filter(|argument| !argument.starts_with('-') && argument != ALL).collect();
     let (mut passed, mut failed) = (0, 0);
     for path in scenarios(&wanted)? {
         match play(&Scenario::load(&path)?) {

@@ -33,6 +33,7 @@ pub use config::{Config, Elections, NodeOptions};
 pub use error::{NodeError, StartError};
 pub use links::Links;
 pub use node::Node;
+pub use port::{NoPort, Port};
 pub use probe::{Answer, get};
 pub use relay::{Counts, Direction, Flow, Mode, Relay};
 pub use sources::{BUILT, NoBinary, binary_beside, binary_of_sources};

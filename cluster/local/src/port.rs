@@ -17,7 +17,7 @@ const STRIDE: u32 = 61;
 
 /// A port nobody else takes while this value lives.
 #[derive(Debug)]
-pub(crate) struct Port {
+pub struct Port {
     number: u16,
     _mark: UdpSocket,
 }
@@ -28,13 +28,15 @@ pub(crate) struct Port {
 pub struct NoPort;
 
 impl Port {
-    pub(crate) fn reserve() -> Result<Self, NoPort> {
+    /// Reserves a free port, also against other processes.
+    pub fn reserve() -> Result<Self, NoPort> {
         let start = u16::try_from(std::process::id().wrapping_mul(STRIDE) % u32::from(COUNT)).unwrap_or_default();
         let candidates = (0..COUNT).map(|step| FIRST + (start + step) % COUNT);
         candidates.into_iter().find_map(Self::take).ok_or(NoPort)
     }
 
-    pub(crate) fn address(&self) -> SocketAddr {
+    /// Its address on 127.0.0.1.
+    pub fn address(&self) -> SocketAddr {
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.number))
     }
 

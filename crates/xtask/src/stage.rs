@@ -32,6 +32,11 @@ pub fn run(cargo: &mut Command) -> anyhow::Result<bool> {
     Ok(cargo.status().context("cargo cannot be started")?.success())
 }
 
+/// Whether `cargo <subcommand>` is installed.
+pub fn is_installed(root: &Path, subcommand: &str) -> bool {
+    cargo_in(root).args([subcommand, "--version"]).output().is_ok_and(|asked| asked.status.success())
+}
+
 /// Cargo in `root`, as if somebody had typed it. Cargo tells this program about its package, and build scripts of dependencies look at
 /// that: they would run again, with all that depends on them, for whoever builds next without it.
 pub fn cargo_in(root: &Path) -> Command {

@@ -23,6 +23,9 @@ fn main() {
     match words.iter().map(String::as_str).collect::<Vec<&str>>().as_slice() {
         ["serve", "--config", path] => stand_in::serve(path),
         ["cluster", "init", options @ ..] => stand_in::init(options),
+        // nextest runs all cases as one test.
+        ["--list", .., "--ignored"] => {}
+        ["--list", ..] => println!("all_cases: test"),
         _ => tests(),
     }
 }

@@ -3,14 +3,13 @@
 
 use std::path::Path;
 
-use crate::stage::{Outcome, cargo, cargo_in, command, timed};
+use crate::stage::{Outcome, cargo, command, is_installed, timed};
 
 const CHECK: [&str; 6] = ["deny", "--locked", "check", "licenses", "sources", "bans"];
 
 /// Runs the stage.
 pub fn run(root: &Path) -> anyhow::Result<Outcome> {
-    let is_installed = cargo_in(root).args(["deny", "--version"]).output().is_ok_and(|asked| asked.status.success());
-    if is_installed {
+    if is_installed(root, "deny") {
         return cargo(root, &CHECK);
     }
     missing(std::env::var_os("CI").is_some_and(|value| !value.is_empty()))

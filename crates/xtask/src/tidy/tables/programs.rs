@@ -13,5 +13,5 @@ pub const XTASK: Program = Program { name: "cargo xtask", folders: &["crates/xta
 /// Cargo's own verbs and the plug-ins that the documents may quote.
 pub const CARGO_VERBS: &[&str] = &[
     "add", "bench", "build", "check", "clean", "clippy", "deny", "doc", "fetch", "fmt", "fuzz", "install", "metadata",
-    "miri", "run", "test", "tree", "update", "vendor",
+    "miri", "nextest", "run", "test", "tree", "update", "vendor",
 ];
