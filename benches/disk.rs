@@ -51,11 +51,14 @@ struct Shape {
     messages: u64,
 }
 
-const SHAPES: [Shape; 4] = [
+/// The constants were fitted to the first four. The others are an independent check.
+const SHAPES: [Shape; 6] = [
     Shape { name: "profiles", customers: 40_000, traits: 400, events: 0, properties: 0, messages: 0 },
     Shape { name: "page views", customers: 1_000, traits: 200, events: 100, properties: 300, messages: 0 },
     Shape { name: "receipts", customers: 2_000, traits: 200, events: 10, properties: 100, messages: 10 },
     Shape { name: "a shop", customers: 1_000, traits: 1_000, events: 50, properties: 1_000, messages: 5 },
+    Shape { name: "alerts", customers: 300, traits: 3_000, events: 80, properties: 50, messages: 60 },
+    Shape { name: "telemetry", customers: 100, traits: 80, events: 2_000, properties: 60, messages: 2 },
 ];
 
 /// The bytes of the name and the order, which the template reads.
