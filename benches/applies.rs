@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordStore};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::engine::Engine;
 use bytes::Bytes;
 use clap::Parser;

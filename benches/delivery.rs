@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use baton_channels::sink::MailSink;
 use baton_client::{Answer, Client};
 use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_providers::sink::MailSink;
 use baton_wire::pb::v1 as pb;
 use benches::process::processor_seconds;
 use clap::Parser;

@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_model::catalogue::Catalogue;
 use baton_model::event::EventKind;
 use baton_model::history::{History, InputNumber, StoredEvent};
 use baton_model::profile::Profile;
 use baton_model::sends::Sends;
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CustomerId, EventName, JourneyId, MessageId, SegmentId};
 use baton_model::value::{Fields, Packed, Value};
 use baton_rules::{Facts, Names, Rule, RulePlace};
@@ -29,7 +29,7 @@ pub struct Known {
     sends: Sends,
     segments: BTreeMap<SegmentId, Timestamp>,
     journeys: BTreeSet<JourneyId>,
-    catalogue: Catalogue,
+    taxonomy: Taxonomy,
     zone: TimeZone,
     /// When rules are asked.
     pub now: Timestamp,
@@ -52,7 +52,7 @@ impl Known {
             sends: Sends::default(),
             segments: BTreeMap::new(),
             journeys: BTreeSet::new(),
-            catalogue: Catalogue::default(),
+            taxonomy: Taxonomy::default(),
             zone: baton_model::time::zone("Europe/Berlin").expect("the database has it"),
             now,
         }
@@ -68,7 +68,7 @@ impl Known {
             segments: &self.segments,
             undecided: &[],
             live_journeys: &self.journeys,
-            catalogue: &self.catalogue,
+            taxonomy: &self.taxonomy,
             zone: &self.zone,
         }
     }
@@ -101,8 +101,8 @@ fn fields(object: &serde_json::Value) -> Fields {
 /// Compiles a rule that names no segment and no journey.
 pub fn rule(document: &serde_json::Value, place: RulePlace) -> Rule {
     let document = serde_json::from_value(document.clone()).expect("the rule is well formed");
-    let (segments, journeys, catalogue) = (BTreeSet::new(), BTreeMap::new(), Catalogue::default());
-    let names = Names { segments: &segments, journeys: &journeys, catalogue: &catalogue };
+    let (segments, journeys, taxonomy) = (BTreeSet::new(), BTreeMap::new(), Taxonomy::default());
+    let names = Names { segments: &segments, journeys: &journeys, taxonomy: &taxonomy };
     Rule::compile(&document, place, &names).expect("the rule compiles")
 }
 

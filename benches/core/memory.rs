@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use baton_model::format::Format;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row, Rows};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::decision_writes;
 use bytes::Bytes;
 

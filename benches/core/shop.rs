@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_customer::{Answer, Command, Customer, Decision, Environment, IngestAnswer, Settings, TimerChange};
 use baton_journey::document::overlay;
 use baton_journey::library::Library;
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
 use baton_model::text_id::{CustomerId, EventName, MessageId};

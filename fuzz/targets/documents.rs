@@ -2,7 +2,7 @@
 
 #![no_main]
 
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 use baton_journey::{parse, publish};
 use baton_model::ids::DefinitionsVersion;
 

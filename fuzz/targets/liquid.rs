@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-use baton_content::{TemplateSet, TemplateSource};
+use baton_templates::{TemplateSet, TemplateSource};
 use baton_journey::template::Texts;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::value::Value;

@@ -15,7 +15,7 @@ mod verdict;
 
 use std::time::Duration;
 
-use baton_channels::sink::Answer;
+use baton_providers::sink::Answer;
 use tests::enrolments::{self, TEMPLATE};
 
 use crate::harness::{FILE_SINK, Node, Sinks, accepted, apply};

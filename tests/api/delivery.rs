@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use baton_channels::sink::Answer;
 use baton_model::ids::SendId;
+use baton_providers::sink::Answer;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;

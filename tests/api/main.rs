@@ -4,6 +4,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+mod any_node;
 mod approval;
 mod attempts;
 mod backup;
@@ -32,12 +33,14 @@ mod message_text;
 mod odd_events;
 mod outcomes;
 mod overload;
+mod pages;
 mod personal_data;
 mod provider_health;
 mod providers;
 mod publishing;
 mod released;
 mod rendering;
+mod requests;
 mod retention;
 mod roles;
 mod segment_api;

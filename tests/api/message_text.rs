@@ -2,7 +2,7 @@
 
 use std::process::Output;
 
-use baton_channels::file::read;
+use baton_providers::file::read;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;

@@ -1,6 +1,6 @@
 //! What people send is taken as they mean it, or they hear what is odd: long numbers, spaces around ids, names that are almost special.
 
-use baton_channels::file::read;
+use baton_providers::file::read;
 use baton_wire::pb::google::{self, Kind, Struct};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;

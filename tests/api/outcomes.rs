@@ -1,6 +1,6 @@
 //! Unknown, bounced and failed messages: how they are counted and listed, and how failed ones are retried.
 
-use baton_channels::sink::Answer;
+use baton_providers::sink::Answer;
 use serde_json::{Value, json};
 use tests::curl::curl;
 

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use baton_channels::sink::MailSink;
 use baton_local_cluster::Port;
+use baton_providers::sink::MailSink;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 

@@ -85,7 +85,7 @@ async fn everybody_hears_of_a_publish() {
     let all = node.connection().journeys().get_stats(pb::GetStatsRequest::default()).await.unwrap().into_inner();
     let version = |journey: &str, version, sent, exited| {
         let (journey, entered) = (journey.to_owned(), CUSTOMERS);
-        pb::VersionStats { journey, version, entered, sent, goals: 0, exited }
+        pb::VersionStats { journey, version, entered, sent, exited, ..Default::default() }
     };
     assert_eq!(all.versions, [version("course", 1, 0, 0), version("welcome", 2, CUSTOMERS, CUSTOMERS)]);
     let segments = node.connection().customers().list_segments(pb::ListSegmentsRequest::default()).await.unwrap();

@@ -1,6 +1,6 @@
 //! A message whose text needs what the customer does not have: it ends, says why, and is not tried for ever.
 
-use baton_channels::file::read;
+use baton_providers::file::read;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 

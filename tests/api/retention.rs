@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_channels::file::read;
 use baton_model::source::{Leftover, LeftoverKind, PartitionId};
 use baton_ports::record_store::{KeyRange, Keyspace, Row};
+use baton_providers::file::read;
 use baton_storage::engine::Engine;
 use baton_storage::records::{self, CustomerPart, suppression_list};
 use baton_wire::json::to_struct;

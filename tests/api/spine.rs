@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_channels::file::read;
+use baton_providers::file::read;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use baton_wire::pb::v1::explain_request::Subject;
@@ -126,6 +126,7 @@ async fn a_node_describes_itself_and_says_how_it_is() {
         BTreeSet::from(
             [
                 "baton.admin.v1.AccessService",
+                "baton.admin.v1.BackupService",
                 "baton.admin.v1.ClusterService",
                 "baton.v1.ApprovalService",
                 "baton.v1.CatalogService",

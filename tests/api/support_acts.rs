@@ -1,6 +1,6 @@
 //! What support does for one customer: a journey ends, a message goes out again, a report says what became of one.
 
-use baton_channels::sink::Answer;
+use baton_providers::sink::Answer;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tonic::{Code, Status};

@@ -1,6 +1,6 @@
 //! What a customer gets in their language, what a preview shows of it beforehand, and a test of it that reaches nobody else.
 
-use baton_channels::file::read;
+use baton_providers::file::read;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use baton_channels::file::read;
-use baton_channels::sink::Answer as SinkAnswer;
+use baton_providers::file::read;
+use baton_providers::sink::Answer as SinkAnswer;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;

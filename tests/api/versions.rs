@@ -1,6 +1,6 @@
 //! Old versions of the documents are loaded on demand, and serve those who need them as before.
 
-use baton_channels::file::read;
+use baton_providers::file::read;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::caller::Caller;
@@ -98,13 +98,14 @@ async fn a_journey_that_no_customer_can_enter_any_more_has_ended() {
         journey("b-sale", "entry: {event: Came}, valid: {until: '2026-01-05T09:00:00Z'}"),
         journey("c-weekly", &format!("{weekly}, valid: {{until: '2026-01-10T00:00:00Z'}}")),
         journey("d-weekly", weekly),
+        journey("e-once", "entry: {schedule: {at: 2026-01-05, local_time: '09:00'}}"),
     ];
     apply(&node, &documents.concat()).await;
     for (instant, expected) in [
-        ("2026-01-05T08:00:00Z", ["running", "running", "running", "running"]),
+        ("2026-01-05T08:00:00Z", ["running", "running", "running", "running", "running"]),
         // It is not yet nine o'clock in America.
-        ("2026-01-05T10:00:00Z", ["running", "ended", "running", "running"]),
-        ("2026-01-06T00:00:00Z", ["ended", "ended", "ended", "running"]),
+        ("2026-01-05T10:00:00Z", ["running", "ended", "running", "running", "running"]),
+        ("2026-01-06T00:00:00Z", ["ended", "ended", "ended", "running", "ended"]),
     ] {
         operator(&node).does(&format!("cluster advance-clock {instant}")).await;
         let listed = operator(&node).does("list journeys").await;

@@ -1,7 +1,7 @@
 //! What is to wake an enrolment gets lost on the disk: nobody need ask for it to be noticed.
 
 use baton_ports::record_store::KeyRange;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::engine::Engine;
 use serde_json::{Value, json};
 

@@ -5,12 +5,12 @@ mod leaders;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use baton_channels::Secret;
-use baton_channels::sink::HttpSink;
 use baton_client::{Answer, Client, ClientConfig};
 use baton_local_cluster::{Config, Elections, LocalCluster};
 use baton_model::ids::{Slot, WorkspaceId};
 use baton_model::text_id::CustomerId;
+use baton_providers::Secret;
+use baton_providers::sink::HttpSink;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;

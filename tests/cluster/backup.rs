@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use baton_channels::sink::HttpSink;
 use baton_client::{Answer, Client, ClientConfig};
 use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_providers::sink::HttpSink;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
 use baton_local_cluster::{LocalCluster, Node, NodeError, get};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::engine::Engine;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;

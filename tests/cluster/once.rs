@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use baton_channels::sink::{Answer, HttpSink};
 use baton_client::{Client, ClientConfig};
 use baton_local_cluster::Config;
+use baton_providers::sink::{Answer, HttpSink};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::events::track;

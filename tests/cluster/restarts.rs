@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use baton_channels::sink::Answer;
 use baton_local_cluster::Config;
 use baton_model::format::Format;
+use baton_providers::sink::Answer;
 use baton_wire::pb::admin::v1 as admin;
 use tests::waiting::eventually;
 use toml::Table;

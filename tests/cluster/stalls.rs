@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_channels::sink::{Answer, Refused};
+use baton_providers::sink::{Answer, Refused};
 use serde_json::Value;
 use tests::waiting::eventually;
 

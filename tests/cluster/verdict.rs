@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use baton_channels::sink::{HttpSink, Receipt};
 use baton_client::{Answer, Client as Cluster};
 use baton_model::ids::Epoch;
+use baton_providers::sink::{HttpSink, Receipt};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;

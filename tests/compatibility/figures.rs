@@ -3,11 +3,11 @@
 use baton_customer::{
     Assignment, Customer, Enrolments, Experiments, SectionSet, Stored, StoredSections, Trial, TrialGoal,
 };
-use baton_figures::{Amount, By, Calendar, Fact, Figure, Grain, JournalEntry, Measure, Query, Subject, Variant};
 use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::send::MessageStatus;
 use baton_ports::record_store::Records;
+use baton_stats::{Amount, By, Calendar, Fact, Figure, Grain, JournalEntry, Measure, Query, Subject, Variant};
 use baton_storage::records::{self, Counting, Figures};
 use jiff::tz::TimeZone;
 

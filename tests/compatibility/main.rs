@@ -28,7 +28,7 @@ use baton_model::kill_switch::{KillSwitch, KillSwitches, Lifted, Scope};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::record_store::{Keyspace, KeyspaceName, RecordStore};
-use baton_shard::entry::{Batch, Entry, RowWrite};
+use baton_shard_protocol::entry::{Batch, Entry, RowWrite};
 use baton_storage::engine::fjall::FjallStore;
 use baton_storage::{entry, records};
 use jiff::Timestamp;

@@ -2,12 +2,12 @@
 
 use baton_customer::{Customer, SectionSet, Stored, StoredSections};
 use baton_governance::{AttemptOutcome, Contents};
-use baton_model::catalogue::ChannelKind;
 use baton_model::format::Format;
 use baton_model::ids::SendId;
 use baton_model::inbox::InboxMessage;
 use baton_model::opt_out::{Number, OptOut};
 use baton_model::send::Engagement;
+use baton_model::taxonomy::ChannelKind;
 use baton_model::value::{Packed, Value};
 use baton_storage::records;
 use jiff::{SignedDuration, Timestamp};

@@ -1,9 +1,9 @@
 //! What a send was rendered from, of format 8.
 
 use baton_customer::{HttpCall, Input, RenderInputs};
-use baton_model::catalogue::ChannelKind;
 use baton_model::format::Format;
 use baton_model::language::Language;
+use baton_model::taxonomy::ChannelKind;
 use baton_model::value::{Fields, Value};
 use baton_storage::records;
 

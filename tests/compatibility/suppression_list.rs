@@ -1,9 +1,9 @@
 //! The rows of the suppression list, of format 8, and the changes that nodes send each other.
 
-use baton_model::catalogue::ChannelKind;
 use baton_model::ids::ShardId;
 use baton_model::suppression::{Action, CanonicalAddress, Cause, Scope, Statement};
-use baton_shard::entry::RowWrite;
+use baton_model::taxonomy::ChannelKind;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::suppression_list::{self as rows, Change, ListKey, TokenOwner};
 use jiff::Timestamp;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use baton_journey::document::step::TYPE_KEYS;
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 use baton_testkit::scenario::{Scenario, play};
 
 /// Says for each word of the language where it is played.

@@ -1,7 +1,7 @@
 //! Files of documents that expand to far more than their size.
 
 use baton_journey::parse::{parse, parse_all};
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 
 use crate::{Limit, MIB};
 

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_content::{TemplateSet, TemplateSource};
 use baton_journey::template::Texts;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::channel::{Form, RenderRequest, Variables};
+use baton_templates::{TemplateSet, TemplateSource};
 use baton_testkit::seeded::Seeded;
 
 use crate::{Limit, MIB, for_seeds, pick};

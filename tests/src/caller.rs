@@ -5,10 +5,13 @@ use std::path::PathBuf;
 
 use baton_client::{Address, Channel, Client, ClientConfig};
 use baton_local_cluster::LocalCluster;
+use baton_wire::pb::admin::v1::GetClusterRequest;
+use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use tokio::process::Command;
 
 use crate::binary::baton;
 use crate::curl::{Reply, curl};
+use crate::waiting::eventually;
 
 /// Where somebody calls, and what they have.
 #[derive(Debug, Clone, Default)]
@@ -74,6 +77,20 @@ impl Caller {
     /// A new connection to the one endpoint.
     pub async fn channel(&self) -> Channel {
         self.client().channel(Address::parse(&self.endpoint).unwrap()).await.unwrap()
+    }
+
+    /// Waits until a new cluster has settled. Its nodes are ready earlier, while the shards are still being handed to their preferred
+    /// leaders and the suppression list elects one.
+    pub async fn until_settled(&self) {
+        let is_settled = async || {
+            let asked = ClusterServiceClient::new(self.channel().await).get_cluster(GetClusterRequest {}).await;
+            let cluster = asked.ok()?.into_inner();
+            let led = |node: u64| cluster.shards.iter().filter(|shard| shard.leader == node).count();
+            let share = cluster.shards.len().div_ceil(cluster.nodes.len());
+            cluster.nodes.iter().all(|node| led(node.id) <= share).then_some(())?;
+            self.tries("cluster health").await.ok()
+        };
+        eventually("leadership is even and the cluster is healthy", is_settled).await;
     }
 
     /// Status and body of a GET, by TLS if the endpoint is.

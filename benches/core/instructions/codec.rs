@@ -5,7 +5,7 @@ use baton_customer::Command;
 use baton_model::event::EventKind;
 use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
-use baton_shard::entry::{Batch, Entry};
+use baton_shard_protocol::entry::{Batch, Entry};
 use baton_storage::entry;
 use baton_storage::records::{decision_writes, load_customer};
 use baton_wire::event::CustomerEvent;

@@ -1,7 +1,7 @@
 //! What figures cost: the facts of one decision, and the row of a batch of 64.
 
-use baton_figures::JournalEntry;
 use baton_model::event::EventKind;
+use baton_stats::JournalEntry;
 use baton_storage::records::journal_write;
 use benches_core::shop::{Shop, event};
 use serde_json::json;

@@ -12,7 +12,7 @@ use baton_model::ids::SendId;
 use baton_model::redaction::without_values;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, CustomerRows};
 use jiff::Timestamp;
 use tokio::sync::oneshot;

@@ -22,6 +22,7 @@ mod memory;
 mod ports;
 mod shard;
 mod standby;
+mod waiting_sends;
 
 pub use arbiters::{Arbiters, StartArbitersError};
 pub use config::ActorsConfig;
@@ -29,6 +30,7 @@ pub use handle::{CommandError, Rest, ShardHandle, ShardStatus};
 pub use memory::CustomerMemory;
 pub use ports::{Bound, Observer, ShardPorts, Waiting};
 pub use shard::rendering;
+pub use waiting_sends::WaitingSends;
 
 #[cfg(test)]
 mod tests;

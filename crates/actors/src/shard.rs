@@ -43,9 +43,9 @@ use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message};
 use baton_customer::Command;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::{Position, RetryReason};
+use baton_ports::events::{Position, RetryReason};
 use baton_ports::replica::ApplyListener;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 use tokio::sync::{oneshot, watch};
 

@@ -22,7 +22,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
 use baton_ports::record_store::Records;
 use baton_ports::replica::{ApplyListener, read_rows_ahead};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, CustomerRows, ReadError};
 
 use crate::config::ActorsConfig;

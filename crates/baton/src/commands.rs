@@ -8,8 +8,8 @@ pub(crate) mod dev;
 pub(crate) mod provider;
 pub(crate) mod serve;
 
+use baton_config::TelemetryConfig;
 use baton_ctl::{Exit, Failure};
-use baton_node::config::TelemetryConfig;
 use baton_telemetry::log::{self, LogConfig, LogFormat};
 use tokio::signal::unix::{SignalKind, signal};
 

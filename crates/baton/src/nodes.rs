@@ -5,10 +5,11 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use baton_client::{Client, ClientConfig};
+use baton_config::Config;
+use baton_control::access::SOCKET_FILE;
 use baton_ctl::Failure;
 use baton_local_cluster::{LocalCluster, NodeOptions};
-use baton_node::config::Config;
-use baton_node::{Birth, Node, SOCKET_FILE};
+use baton_node::{Birth, Node};
 use baton_wire::pb::admin::v1 as admin;
 use tokio::sync::Mutex;
 use toml::{Table, Value};

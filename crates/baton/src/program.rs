@@ -2,8 +2,8 @@
 
 use std::ffi::OsString;
 
+use baton_control::clock::WallClock;
 use baton_ctl::{Credentials, Endpoints, Exit, Failure, Format, Surroundings, Verb};
-use baton_node::clock::WallClock;
 use baton_ports::clock::Clock;
 
 use crate::commands::{bench, completions, config, demo, dev, provider, serve};

@@ -26,8 +26,8 @@ use std::time::Duration;
 
 use baton_model::ids::{Epoch, ReplicaId};
 use baton_ports::record_store::{RecordError, Records};
-use baton_shard::entry::{Activate, Applied, Entry};
-use baton_shard::gate::Gate;
+use baton_shard_protocol::entry::{Activate, Applied, Entry};
+use baton_shard_protocol::gate::Gate;
 use baton_storage::entry::encode;
 use futures::FutureExt;
 use futures::future::BoxFuture;

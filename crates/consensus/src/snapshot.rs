@@ -10,7 +10,7 @@ pub mod local;
 pub(crate) mod outgoing;
 
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row, Rows};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 
 use self::chunk::{Chunk, ChunkError};
 use self::outgoing::Lent;

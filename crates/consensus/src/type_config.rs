@@ -7,7 +7,7 @@
 use std::fmt;
 
 use baton_model::ids::{Epoch, NodeId};
-use baton_shard::entry::Applied;
+use baton_shard_protocol::entry::Applied;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +29,7 @@ pub type Vote = openraft::alias::VoteOf<TypeConfig>;
 /// A log entry of this instantiation.
 pub type LogEntry = openraft::alias::EntryOf<TypeConfig>;
 
-/// The encoded [`baton_shard::entry::Entry`] of a log entry.
+/// The encoded [`baton_shard_protocol::entry::Entry`] of a log entry.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Payload(pub Bytes);
 

@@ -15,6 +15,7 @@ mod file_options;
 mod form;
 mod heading;
 mod ids;
+mod input;
 mod items;
 mod json_rows;
 mod json_texts;
@@ -25,7 +26,6 @@ mod preview;
 mod progress;
 mod reading;
 mod row;
-mod source;
 mod understanding;
 mod workbook;
 
@@ -38,6 +38,7 @@ use csv_table::CsvTable;
 pub use events::{Events, Imported};
 pub use file_options::FileOptions;
 use form::Form;
+use input::Source;
 pub use items::ImportedItem;
 use json_rows::JsonRows;
 pub use mapping::{Mapping, MappingError};
@@ -46,7 +47,6 @@ pub use progress::{Counts, Place, Progress, ProgressError};
 use reading::Proofs;
 use row::Said;
 pub use row::{Row, RowError};
-use source::Source;
 use workbook::Workbook;
 
 /// What is said about a file on the command line.

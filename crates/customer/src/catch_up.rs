@@ -8,10 +8,10 @@ mod preview;
 
 use baton_journey::step::call::CALL;
 use baton_model::address::Address;
-use baton_model::catalogue::{Catalogue, ChannelKind};
 use baton_model::catch_up::{CatchUp, Finish};
 use baton_model::event::Event;
 use baton_model::send::{Send, SendState};
+use baton_model::taxonomy::{ChannelKind, Taxonomy};
 use jiff::Timestamp;
 
 use crate::commands::ingest::place;
@@ -63,7 +63,7 @@ pub(crate) fn resolve(customer: &Customer, command: Command, environment: &Envir
         (Command::CatchUp { next }, Some(finish)) => {
             let at = next.as_deref().map_or(finish.at, as_of);
             let rest = || (next.map_or(Command::CatchUp { next: None }, Command::Ingest), at);
-            step_until(customer, at.min(finish.at), finish, &environment.library.current().catalogue)
+            step_until(customer, at.min(finish.at), finish, &environment.library.current().taxonomy)
                 .unwrap_or_else(rest)
         }
         (Command::SetAside { failed, dead_letter }, _) if matches!(*failed, Command::CatchUp { .. }) => {
@@ -79,12 +79,12 @@ fn step_until(
     customer: &Customer,
     until: Timestamp,
     finish: Finish,
-    catalogue: &Catalogue,
+    taxonomy: &Taxonomy,
 ) -> Option<(Command, Timestamp)> {
     let sections = customer.sections();
     let (at, ledger) = (sections.head.at, sections.ledger);
     let overdue = |send: &Send| {
-        let drop = can_be_dropped(send, catalogue) && finish.drop_before.is_some_and(|before| at < before);
+        let drop = can_be_dropped(send, taxonomy) && finish.drop_before.is_some_and(|before| at < before);
         let is_open = is_in_outbox(send) && !ledger.is_requested(send.id) && (drop || !ledger.is_overdue(send.id));
         (is_open && at <= finish.at).then_some((Command::Overdue { send: send.id, drop }, at))
     };
@@ -93,9 +93,9 @@ fn step_until(
 }
 
 /// A journey needs the response to a call, and an inbox message that the old cluster delivered was lost with that cluster.
-fn can_be_dropped(send: &Send, catalogue: &Catalogue) -> bool {
+fn can_be_dropped(send: &Send, taxonomy: &Taxonomy) -> bool {
     let channel = &send.kind.channel;
-    channel.as_str() != CALL && catalogue.channels.get(channel).is_none_or(|channel| channel.kind != ChannelKind::Inbox)
+    channel.as_str() != CALL && taxonomy.channels.get(channel).is_none_or(|channel| channel.kind != ChannelKind::Inbox)
 }
 
 /// The event with the time at which it happened as its timestamp.

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use baton_journey::library::Library;
-use baton_model::catalogue::Unkeyed;
 use baton_model::catch_up::CatchUp;
 use baton_model::format::Format;
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::kill_switch::{KillSwitch, Lifted};
 use baton_model::profile::Pause;
+use baton_model::taxonomy::Unkeyed;
 use baton_model::text_id::{ChannelId, JourneyId};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};

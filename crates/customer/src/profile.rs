@@ -75,7 +75,7 @@ pub(crate) fn take(turn: &mut Turn<'_>, mut profile: Profile) {
     if turn.environment.settings.format >= Format::SUPPRESSION_LIST {
         profile.keep_address_times(before);
     }
-    addresses::follow(before, &mut profile, &mut turn.state.ledger, &turn.current.catalogue);
+    addresses::follow(before, &mut profile, &mut turn.state.ledger, &turn.current.taxonomy);
     turn.touched.note_profile(before, &profile);
     turn.state.set_profile(profile);
 }

@@ -7,12 +7,12 @@ use baton_journey::binding::Binding;
 use baton_journey::library::Library;
 use baton_journey::step::StepKind;
 use baton_journey::step::message::Message;
-use baton_model::catalogue::ChannelKind;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::language::Language;
 use baton_model::selection::Selection;
 use baton_model::send::{Send, SendKind};
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{JourneyId, StepId, TemplateId};
 use baton_model::value::{Fields, Packed, Value};
 use jiff::Timestamp;
@@ -51,7 +51,7 @@ pub struct RenderInputs {
 impl RenderInputs {
     /// Takes from a permit what its template `reads`.
     pub fn of(permitted: &Permitted, reads: &Selection, library: &Library) -> Self {
-        let channel_kind = library.current().catalogue.channels.get(&permitted.channel).map(|channel| channel.kind);
+        let channel_kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
         let carried = permitted.carried.as_ref().filter(|_| permitted.call.is_none());
         let mut captured = Fields::new();
         if let Some(Carried { event, context: Some(_) }) = carried {

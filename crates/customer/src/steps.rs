@@ -25,7 +25,7 @@ use baton_model::value::Value;
 use baton_rules::Expression;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::phases::depart::{Way, depart};
+use crate::phases::depart::{Transition, depart};
 use crate::phases::exits::{Ending, complete, exit};
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
@@ -35,7 +35,7 @@ use crate::{Position, Waiting};
 #[derive(Debug, Clone)]
 pub(crate) enum Outcome {
     /// The enrolment goes on.
-    Go(Way),
+    Go(Transition),
     /// It waits; the instant is when the step ends by itself.
     Wait(Waiting, Option<Timestamp>),
     /// It has come to its end.
@@ -90,7 +90,7 @@ pub(crate) fn run(turn: &mut Turn<'_>, id: EnrolmentId) {
         StepKind::Approval(approval) => approval::enter(turn, visiting, approval),
         StepKind::Recommend(recommend) => recommend::enter(turn, visiting, recommend),
         StepKind::Call(call) => call::enter(turn, visiting, call),
-        StepKind::Goto(target) => Outcome::Go(Way::to(*target, "goto", position.base)),
+        StepKind::Goto(target) => Outcome::Go(Transition::to(*target, "goto", position.base)),
         StepKind::Exit(end) => Outcome::Complete(Ending::natural(end.reason.as_str(), end.goal)),
     };
     let has_failed = turn.budget.failures() > failures;
@@ -135,8 +135,8 @@ pub(crate) fn try_again(turn: &mut Turn<'_>, id: EnrolmentId) {
 }
 
 /// The way on of a step that ended by its deadline: lateness is not handed on, and a deadline before the base is none.
-pub(crate) fn elapsed(visiting: Visiting<'_>, by: &str, deadline: Timestamp) -> Way {
-    Way::to(visiting.step.next, by, deadline.max(visiting.position.base))
+pub(crate) fn elapsed(visiting: Visiting<'_>, by: &str, deadline: Timestamp) -> Transition {
+    Transition::to(visiting.step.next, by, deadline.max(visiting.position.base))
 }
 
 /// Whether a deadline ends a step on arrival: it lies before what is `due` just now, or adds nothing to the base. At the very instant
@@ -157,8 +157,8 @@ fn text_of(turn: &mut Turn<'_>, visiting: Visiting<'_>, expression: &Expression)
 fn on_error(turn: &Turn<'_>, visiting: Visiting<'_>, why: &str) -> Outcome {
     let (step, position) = (visiting.step, visiting.position);
     match &step.on_error {
-        OnError::Continue => Outcome::Go(Way::to(step.next, format!("error: {why}"), position.base)),
-        OnError::Goto(target) => Outcome::Go(Way::to(*target, format!("error: {why}"), position.base)),
+        OnError::Continue => Outcome::Go(Transition::to(step.next, format!("error: {why}"), position.base)),
+        OnError::Goto(target) => Outcome::Go(Transition::to(*target, format!("error: {why}"), position.base)),
         OnError::Retry(retry) if position.tries < retry.max => {
             let deadline = saturating_add(turn.at, backoff(retry, position.tries));
             Outcome::Wait(Waiting::Retry { deadline }, Some(deadline))

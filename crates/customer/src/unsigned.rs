@@ -9,12 +9,12 @@ use std::sync::LazyLock;
 use baton_governance::country_of;
 use baton_journey::journey::JOURNEY_STARTED;
 use baton_journey::step::statement::LISTS;
-use baton_model::catalogue::{Catalogue, Channel, ChannelKind};
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
 use baton_model::format::Format;
 use baton_model::inbox;
 use baton_model::profile::Profile;
 use baton_model::reason::ReasonCode;
+use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{ChannelId, MessageId};
 use baton_model::value::{Fields, Value};
 
@@ -57,7 +57,7 @@ static BUILT_IN: LazyLock<[Channel; 3]> = LazyLock::new(|| {
 });
 
 /// Marks the event as unsigned and removes what a stranger may not set. Returns the removed fields.
-pub fn restrict_unsigned(event: &mut Event, catalogue: &Catalogue) -> Result<Vec<String>, Rejection> {
+pub fn restrict_unsigned(event: &mut Event, taxonomy: &Taxonomy) -> Result<Vec<String>, Rejection> {
     let refuse = |field: &str, detail| Rejection { reason: ReasonCode::InvalidEvent, field: field.to_owned(), detail };
     if event.kind == EventKind::Alias || RESERVED.contains(&event.name.as_str()) || profile::reserved(event).is_some() {
         let advice = "write the signature of the user id as `context.userHash`, or send it from a server";
@@ -66,7 +66,7 @@ pub fn restrict_unsigned(event: &mut Event, catalogue: &Catalogue) -> Result<Vec
     event.message_id = MessageId::new(&format!("{ID_PREFIX}{}", event.message_id.as_str()))
         .map_err(|error| refuse("message_id", error.to_string()))?;
     event.historical = true;
-    let mut left_out = remove_guarded_traits(event, catalogue);
+    let mut left_out = remove_guarded_traits(event, taxonomy);
     left_out.extend(device::remove_token(&mut event.context));
     Ok(left_out)
 }
@@ -80,13 +80,13 @@ pub(crate) fn is_unsigned(event: &Event) -> bool {
 /// the history records only what was applied.
 pub(crate) fn profile_after(turn: &Turn<'_>, event: &mut Event, moment: Moment) -> Result<Option<Profile>, Rejection> {
     let before = &*turn.state.profile;
-    let removals: [fn(&mut Event, &Catalogue); 3] = [
-        |event, catalogue| drop(remove_guarded_traits(event, catalogue)),
+    let removals: [fn(&mut Event, &Taxonomy); 3] = [
+        |event, taxonomy| drop(remove_guarded_traits(event, taxonomy)),
         |event, _| remove_country(event),
         |event, _| event.traits.clear(),
     ];
     for remove in removals {
-        remove(event, &turn.current.catalogue);
+        remove(event, &turn.current.taxonomy);
         let Some(mut after) = profile::after(before, event, moment, turn.log)? else { break };
         if mark_and_compare(turn, before, &mut after) {
             return Ok((after != *before).then_some(after));
@@ -100,11 +100,11 @@ pub(crate) fn mark_and_compare(turn: &Turn<'_>, before: &Profile, after: &mut Pr
     if turn.environment.settings.format >= Format::UNSIGNED_VALUES {
         after.mark_unsigned_since(before);
     }
-    same_addresses(before, after, &turn.current.catalogue)
+    same_addresses(before, after, &turn.current.taxonomy)
 }
 
-fn same_addresses(before: &Profile, after: &Profile, catalogue: &Catalogue) -> bool {
-    let mut channels = catalogue.channels.values().chain(&*BUILT_IN);
+fn same_addresses(before: &Profile, after: &Profile, taxonomy: &Taxonomy) -> bool {
+    let mut channels = taxonomy.channels.values().chain(&*BUILT_IN);
     channels.all(|channel| channel.address(before) == channel.address(after))
         && (!after.has_national_phone() || same_country(before, after))
         && keeps_stated_country(before, after)
@@ -128,7 +128,7 @@ fn same_country(before: &Profile, after: &Profile) -> bool {
 
 /// Removes the traits from which a channel reads its address, whatever their values are: even repeating the current address would make
 /// it the newest statement, and a trusted change that arrives late would be ignored.
-fn remove_guarded_traits(event: &mut Event, catalogue: &Catalogue) -> Vec<String> {
+fn remove_guarded_traits(event: &mut Event, taxonomy: &Taxonomy) -> Vec<String> {
     // The traits of a group call describe the group.
     if event.kind == EventKind::Group {
         return Vec::new();
@@ -136,7 +136,7 @@ fn remove_guarded_traits(event: &mut Event, catalogue: &Catalogue) -> Vec<String
     let empty = Profile::default();
     let is_guarded = |name: &&String| {
         let probe = Profile { traits: Fields::from_iter([((*name).clone(), Value::from("probe"))]), ..empty.clone() };
-        GUARDED_TRAITS.contains(&name.as_str()) || !same_addresses(&empty, &probe, catalogue)
+        GUARDED_TRAITS.contains(&name.as_str()) || !same_addresses(&empty, &probe, taxonomy)
     };
     let guarded: Vec<String> = event.traits.keys().filter(is_guarded).cloned().collect();
     event.traits.retain(|name, _| !guarded.contains(name));
@@ -183,14 +183,14 @@ mod tests {
     fn no_kind_of_call_says_where_messages_go() {
         for kind in [EventKind::Identify, EventKind::Track, EventKind::Page, EventKind::Screen] {
             let mut event = event(kind, "Seen");
-            let left_out = restrict_unsigned(&mut event, &Catalogue::default()).unwrap();
+            let left_out = restrict_unsigned(&mut event, &Taxonomy::default()).unwrap();
             assert_eq!(left_out[..3], ["traits.email", "traits.lists", "traits.phone"]);
             assert_eq!(left_out[3..], DEVICE);
             assert_eq!(event.traits, fields(r#"{"plan": "pro"}"#));
             assert_eq!(event.context.to_fields(), fields(r#"{"locale": "de", "device": {"type": "ios"}}"#));
             assert_eq!((event.historical, event.message_id.as_str()), (true, "unsigned:order-1"));
         }
-        assert_eq!(restrict_unsigned(&mut event(EventKind::Group, "group"), &Catalogue::default()).unwrap(), DEVICE);
+        assert_eq!(restrict_unsigned(&mut event(EventKind::Group, "group"), &Taxonomy::default()).unwrap(), DEVICE);
     }
 
     #[test]
@@ -207,7 +207,7 @@ mod tests {
             (EventKind::Track, "Message Received"),
             (EventKind::Page, "Journey Started"),
         ] {
-            let rejection = restrict_unsigned(&mut event(kind, name), &Catalogue::default()).unwrap_err();
+            let rejection = restrict_unsigned(&mut event(kind, name), &Taxonomy::default()).unwrap_err();
             assert!(rejection.detail.contains(name), "{name}");
         }
     }

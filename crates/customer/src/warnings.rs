@@ -6,8 +6,8 @@ use std::fmt::Display;
 
 use baton_journey::journey::JOURNEY_STARTED;
 use baton_journey::nearest::{edits, nearest};
-use baton_model::catalogue::Catalogue;
 use baton_model::event::{Event, EventKind, EventWarning};
+use baton_model::taxonomy::Taxonomy;
 use baton_model::value::{Packed, Value};
 
 use crate::profile::{consent, device, subscription, ticket};
@@ -28,14 +28,14 @@ const SPECIAL: [(&str, &str); 8] = [
 const NAME_BYTES_MAX: usize = 40;
 
 /// What its sender should look at, if anything.
-pub fn warnings(event: &Event, catalogue: &Catalogue) -> Vec<EventWarning> {
+pub fn warnings(event: &Event, taxonomy: &Taxonomy) -> Vec<EventWarning> {
     let mut warnings = Vec::new();
     if event.kind == EventKind::Track {
         warnings.extend(name(event.name.as_str()));
         match event.name.as_str() {
-            consent::CHANGED => warnings.extend(unpublished(&event.properties, "purpose", catalogue.purposes.keys())),
+            consent::CHANGED => warnings.extend(unpublished(&event.properties, "purpose", taxonomy.purposes.keys())),
             subscription::CHANGED if event.properties.text("topic") == Some(baton_model::profile::ALL_TOPICS) => {}
-            subscription::CHANGED => warnings.extend(unpublished(&event.properties, "topic", catalogue.topics.keys())),
+            subscription::CHANGED => warnings.extend(unpublished(&event.properties, "topic", taxonomy.topics.keys())),
             device::REMOVED | device::DELETED => warnings.extend(no_token(event)),
             _ => {}
         }

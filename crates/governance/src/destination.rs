@@ -4,8 +4,8 @@
 //! and removes a trunk prefix that was left after the country code.
 
 use baton_model::address::{Address, AddressKind};
-use baton_model::catalogue::ChannelKind;
 use baton_model::suppression::{CanonicalAddress, Destination};
+use baton_model::taxonomy::ChannelKind;
 use baton_model::value::{Fields, Value};
 use phonenumber::country::Id;
 use phonenumber::metadata::DATABASE;

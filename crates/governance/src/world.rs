@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::catalogue::{Catalogue, Unkeyed};
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::profile::{Pause, Profile};
 use baton_model::send::Send;
+use baton_model::taxonomy::{Taxonomy, Unkeyed};
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId};
 use baton_rules::{Facts, Recall};
 use jiff::Timestamp;
@@ -31,7 +31,7 @@ pub struct World<'a> {
     /// The journeys the customer is in.
     pub live_journeys: &'a BTreeSet<JourneyId>,
     /// The topics, purposes and channels of the current version.
-    pub catalogue: &'a Catalogue,
+    pub taxonomy: &'a Taxonomy,
     /// The policies of the current version: a new cap binds the sends of every version at once.
     pub policies: &'a Policies,
     /// The message steps of the versions in use.
@@ -79,7 +79,7 @@ impl<'a> World<'a> {
             segments: self.segments,
             undecided: self.undecided,
             live_journeys: self.live_journeys,
-            catalogue: self.catalogue,
+            taxonomy: self.taxonomy,
             zone: self.zone,
         }
     }

@@ -7,8 +7,8 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, X_CONTENT_TYP
 use axum::response::{IntoResponse, Response};
 use baton_model::access::Refusal;
 use baton_model::printable::one_line;
+use baton_ports::events::EventAnswer;
 use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper};
-use baton_ports::gateway::EventAnswer;
 use baton_ports::webhooks::WebhookError;
 use serde_json::{Value, json};
 

@@ -21,6 +21,7 @@ use axum::routing::post;
 use baton_net::Origin;
 use baton_ports::callbacks::{Callback, Callbacks, Receipt};
 use baton_ports::gatekeeper::Gatekeeper;
+use baton_ports::public_paths::PROVIDERS;
 use encoding_rs::{Encoding, UTF_8};
 
 use crate::answer::Refused;
@@ -28,9 +29,6 @@ use crate::body::Budget;
 use crate::guard::Caller;
 use crate::webhook::{url_of, without_credentials};
 use crate::write_key;
-
-/// What the addresses of providers begin with, behind the public URL.
-pub const PROVIDERS: &str = "/providers/";
 
 /// The largest request; a larger one is answered 400. Providers post inbound mail of up to 30 MB with its attachments. All requests
 /// together stay within the [`Budget`].

@@ -1,5 +1,5 @@
 //! What a node says over HTTP, plain or within TLS: to load balancers, orchestrators and Prometheus, and on a listener of its own to the
-//! world: pages for customers ([`LINKS`]), tracked links ([`TRACK`]), inboxes, the Segment HTTP API, and the webhooks of sources and of providers.
+//! world: pages for customers, tracked links, inboxes, the Segment HTTP API, and the webhooks of sources and of providers.
 //!
 //! | path | answer |
 //! |---|---|
@@ -22,8 +22,5 @@ mod track;
 mod webhook;
 mod write_key;
 
-pub use callback::PROVIDERS;
 pub use guard::HttpEntrance;
-pub use public::{LINKS, TEST};
 pub use server::{BindError, HttpServer, Public};
-pub use track::TRACK;

@@ -26,14 +26,9 @@ use axum::response::{Html, IntoResponse, Response};
 use axum::routing::get;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_ports::preferences::{Preferences, PreferencesError, Wish};
+use baton_ports::public_paths::{LINKS, TEST};
 use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
-
-/// The path of links, below the address of the pages.
-pub const LINKS: &str = "/unsubscribe/";
-
-/// The link of messages that go out to try a template: it names nobody.
-pub const TEST: &str = "test";
 
 /// The most bytes of a form: each of several hundred topics, twice.
 const FORM_BYTES_MAX: usize = 128 * 1024;

@@ -13,11 +13,9 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, LOCATION, REFERRER_POLICY}
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use baton_ports::public_paths::TRACK;
 use baton_ports::tracker::{Followed, Tracker};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
-
-/// The path of tracked links, below the public URL.
-pub const TRACK: &str = "/track/";
 
 /// A GIF of one transparent pixel.
 const PIXEL: &[u8] =

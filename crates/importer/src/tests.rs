@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::{env, fs};
 
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 use baton_model::ids::DefinitionsVersion;
 
 use super::{SourceFile, import};

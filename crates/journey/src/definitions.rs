@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_governance::Policies;
-use baton_model::catalogue::Catalogue;
 use baton_model::ids::DefinitionsVersion;
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CatalogId, JourneyId, SourceId, TemplateId, TopicId};
 use baton_rules::Selectors;
 
@@ -34,7 +34,7 @@ pub struct Definitions {
     /// Catalogs of items by id.
     pub catalogs: BTreeMap<CatalogId, Catalog>,
     /// Topics, purposes and channels.
-    pub catalogue: Catalogue,
+    pub taxonomy: Taxonomy,
     /// How customers read topics, where somebody wrote it.
     pub topic_texts: BTreeMap<TopicId, TopicTexts>,
     /// Sources of events by id.
@@ -77,7 +77,7 @@ impl Definitions {
             policies: Policies::new(),
             templates: BTreeMap::new(),
             catalogs: BTreeMap::new(),
-            catalogue: Catalogue::default(),
+            taxonomy: Taxonomy::default(),
             topic_texts: BTreeMap::new(),
             event_sources: BTreeMap::new(),
             deletions: Arc::default(),
@@ -92,13 +92,13 @@ impl Definitions {
     pub fn concerned_since(&self, before: &Self) -> Concerned {
         let known = |segment: &Arc<Segment>| before.segments.iter().any(|known| known.digest == segment.digest);
         // What customers get who never said is part of what rules on topics say.
-        let topics = !self.segments.is_empty() && self.catalogue.topics != before.catalogue.topics;
+        let topics = !self.segments.is_empty() && self.taxonomy.topics != before.taxonomy.topics;
         let segments = topics || self.segments.len() != before.segments.len() || !self.segments.iter().all(known);
-        let reads_catalogue = |journey: &Arc<Journey>| {
+        let reads_taxonomy = |journey: &Arc<Journey>| {
             let reads = journey.entry.schedule.as_ref().map(|schedule| &schedule.candidates.reads);
             reads.is_some_and(|reads| reads.subscriptions || reads.addresses || reads.consents)
         };
-        let audiences = self.catalogue != before.catalogue && self.index.scheduled.iter().any(reads_catalogue);
+        let audiences = self.taxonomy != before.taxonomy && self.index.scheduled.iter().any(reads_taxonomy);
         if segments || audiences || self.deletions.exit_before != before.deletions.exit_before {
             return Concerned::Everybody;
         }
@@ -123,9 +123,9 @@ impl Definitions {
             Kind::Segment => self.segments.retain(|segment| segment.id.as_str() != id),
             Kind::Policy => drop(self.policies.remove(id)),
             Kind::Template => drop(self.templates.remove(id)),
-            Kind::Topic => drop((self.catalogue.topics.remove(id), self.topic_texts.remove(id))),
-            Kind::Purpose => drop(self.catalogue.purposes.remove(id)),
-            Kind::Channel => drop(self.catalogue.channels.remove(id)),
+            Kind::Topic => drop((self.taxonomy.topics.remove(id), self.topic_texts.remove(id))),
+            Kind::Purpose => drop(self.taxonomy.purposes.remove(id)),
+            Kind::Channel => drop(self.taxonomy.channels.remove(id)),
             Kind::Source => drop(self.event_sources.remove(id)),
             Kind::Catalog => drop(self.catalogs.remove(id)),
         }

@@ -5,7 +5,7 @@ use std::fmt;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::document::Document;
-use crate::source::node::{Data, Node};
+use crate::text::node::{Data, Node};
 
 /// A 128-bit digest of a set. It recognises a set that is published again; it is no signature.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

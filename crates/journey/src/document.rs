@@ -5,8 +5,8 @@ use std::fmt;
 use baton_governance::PolicyDocument;
 use baton_source::SourceDocument;
 
-use crate::source::Source;
-use crate::source::node::Node;
+use crate::text::Source;
+use crate::text::node::Node;
 
 pub mod binding;
 pub mod catalog;
@@ -48,7 +48,7 @@ pub struct Document {
 impl Document {
     /// A warning if the id has curly quotes or invisible characters, as a word processor adds them. YAML keeps those as part of the id.
     pub fn id_warning(&self) -> Option<String> {
-        let (kind, id, advice) = (self.kind, &self.id, crate::source::look_alikes::advice(&self.id)?);
+        let (kind, id, advice) = (self.kind, &self.id, crate::text::look_alikes::advice(&self.id)?);
         Some(format!("{}: the id of this {kind} is `{id}`, exactly as written: {advice}", self.source.name))
     }
 }

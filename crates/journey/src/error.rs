@@ -3,9 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::source::node::Node;
-use crate::source::path::Path;
-use crate::source::{Position, look_alikes};
+use crate::text::node::Node;
+use crate::text::path::Path;
+use crate::text::{Position, look_alikes};
 
 /// One fault, with its place and what to write instead.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]

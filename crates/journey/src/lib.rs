@@ -28,9 +28,9 @@ pub mod publish;
 pub mod schedule;
 pub mod segment;
 mod selectors;
-pub mod source;
 pub mod step;
 pub mod template;
+pub mod text;
 
 pub use baton_model::weekdays;
 pub use error::DocumentError;

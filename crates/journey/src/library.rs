@@ -9,8 +9,8 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use baton_model::catalogue::Channel;
 use baton_model::ids::DefinitionsVersion;
+use baton_model::taxonomy::Channel;
 use baton_model::text_id::{ChannelId, JourneyId};
 use baton_rules::Reads;
 
@@ -145,7 +145,7 @@ impl Library {
 
     /// A channel as it is now or, if it was deleted, as it was at `version`. Reports about its messages still arrive.
     pub fn channel(&self, id: &ChannelId, version: DefinitionsVersion) -> Option<&Channel> {
-        self.current().catalogue.channels.get(id).or_else(|| self.version(version)?.catalogue.channels.get(id))
+        self.current().taxonomy.channels.get(id).or_else(|| self.version(version)?.taxonomy.channels.get(id))
     }
 
     /// Whether a version is in memory.

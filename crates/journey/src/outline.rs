@@ -11,7 +11,7 @@ use crate::step::{Step, StepKind, Target};
 
 /// A way on from a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Way {
+pub struct Edge {
     /// When it is taken; empty for the usual one.
     pub when: String,
     /// Where it leads; `None` is the end.
@@ -76,10 +76,10 @@ impl Step {
 }
 
 impl Journey {
-    /// The ways on from one of its steps, in the order in which they are looked at.
-    pub fn ways(&self, step: &Step) -> Vec<Way> {
+    /// The edges that leave one of its steps, in the order in which they are tested.
+    pub fn edges(&self, step: &Step) -> Vec<Edge> {
         let to =
             |target| if let Target::Step(index) = target { self.step(index).map(|step| step.id.clone()) } else { None };
-        step.ways().into_iter().map(|(when, target)| Way { when, to: to(target) }).collect()
+        step.edges().into_iter().map(|(when, target)| Edge { when, to: to(target) }).collect()
     }
 }

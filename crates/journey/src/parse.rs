@@ -7,10 +7,10 @@ use crate::document::journey::JourneyDocument;
 use crate::document::step::{StepDocument, TYPE_KEYS};
 use crate::document::{Body, Document, Kind};
 use crate::error::{DocumentError, Faults, Reporter};
-use crate::source::deserializer::{ReadError, WrongField, read_fields};
-use crate::source::node::{Data, Node};
-use crate::source::path::Path;
-use crate::source::{Position, Source, yaml};
+use crate::text::deserializer::{ReadError, WrongField, read_fields};
+use crate::text::node::{Data, Node};
+use crate::text::path::Path;
+use crate::text::{Position, Source, yaml};
 use size::Size;
 
 mod size;

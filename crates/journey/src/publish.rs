@@ -1,6 +1,6 @@
 //! Documents to definitions: everything that one set says is checked against the rest of it, then compiled.
 //!
-//! The order is that of what may be named: catalogue, templates, segments, policies, journeys. A document with a fault does
+//! The order is that of what may be named: taxonomy, templates, segments, policies, journeys. A document with a fault does
 //! not stop the others, so that one publish tells all there is to correct.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,13 +18,12 @@ use crate::document::{Body, Document, Kind};
 use crate::error::{DocumentError, Faults, Reporter};
 use crate::index::Index;
 use crate::journey::{Journey, Trigger};
-use crate::source::path::Path;
 use crate::template::Template;
+use crate::text::path::Path;
 
 mod catalogs;
-mod catalogue;
 mod charter;
-mod desk;
+mod compile_context;
 mod due_date;
 mod event_sources;
 mod graph;
@@ -38,11 +37,12 @@ mod newer_fields;
 mod pattern;
 mod segments;
 mod step;
+mod taxonomy;
 mod template;
 mod topic_texts;
 mod windows;
 
-use desk::Desk;
+use compile_context::CompileContext;
 use names::AllNames;
 
 pub use due_date::check_dates;
@@ -94,11 +94,11 @@ fn compile(
     mut faults: Faults,
 ) -> Result<Definitions, Vec<DocumentError>> {
     let all = AllNames::of(&set, documents);
-    catalogue::compile(documents, &mut set.catalogue, &mut faults);
+    taxonomy::compile(documents, &mut set.taxonomy, &mut faults);
     set.topic_texts.extend(topic_texts::compile(documents, &mut faults));
     set.catalogs.extend(catalogs::compile(documents, &mut faults));
-    set.templates.extend(template::compile(documents, &set.catalogue, &set.catalogs, &mut faults));
-    let names = Names { segments: &all.segments, journeys: &all.journeys, catalogue: &set.catalogue };
+    set.templates.extend(template::compile(documents, &set.taxonomy, &set.catalogs, &mut faults));
+    let names = Names { segments: &all.segments, journeys: &all.journeys, taxonomy: &set.taxonomy };
     let shared = Shared { names, started: &all.started, policies: &all.policies, templates: &set.templates };
     set.segments = segments::compile(&set.segments, documents, &shared, &mut faults);
     set.policies.extend(compile_policies(documents, &shared, &mut faults));
@@ -171,9 +171,9 @@ fn compile_journeys(documents: &[Document], shared: &Shared<'_>, faults: &mut Fa
     let mut journeys = Vec::new();
     for document in documents {
         if let Body::Journey(body) = &document.body {
-            let mut desk = Desk::new(shared, body, reporter(document, faults));
+            let mut cx = CompileContext::new(shared, body, reporter(document, faults));
             let digest = Digest::of(std::slice::from_ref(document));
-            journeys.extend(journey::compile(body, &mut desk).map(|journey| Arc::new(Journey { digest, ..journey })));
+            journeys.extend(journey::compile(body, &mut cx).map(|journey| Arc::new(Journey { digest, ..journey })));
         }
     }
     journeys

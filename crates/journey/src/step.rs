@@ -9,6 +9,7 @@ pub mod branch;
 pub mod call;
 pub mod delay;
 pub mod digest;
+mod edges;
 pub mod emit;
 pub mod exit;
 pub mod message;
@@ -19,7 +20,6 @@ pub mod throttle;
 pub mod time_window;
 pub mod update_profile;
 pub mod wait_for;
-mod ways;
 
 use approval::Approval;
 use branch::Branch;

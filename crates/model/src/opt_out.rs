@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use crate::address::{Address, AddressKind};
-use crate::catalogue::ChannelKind;
+use crate::taxonomy::ChannelKind;
 
 /// A phone number on one type of channel.
 #[derive(Debug, Clone, PartialEq, Eq)]

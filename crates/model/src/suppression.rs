@@ -8,9 +8,9 @@ use std::fmt;
 use jiff::Timestamp;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::catalogue::ChannelKind;
 use crate::redaction::Masked;
 use crate::send::Category;
+use crate::taxonomy::ChannelKind;
 use crate::text_id::TopicId;
 
 /// The types of channel whose addresses can be suppressed.

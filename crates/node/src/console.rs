@@ -1,15 +1,15 @@
 //! This node as its console knows it.
 
-use baton_console::{Call, Node, Reply};
-use baton_ports::clock::Clock;
-use baton_ports::gatekeeper::Gatekeeper;
-use baton_rpc::OwnApi;
-use futures::future::BoxFuture;
-use jiff::Timestamp;
 use std::sync::Arc;
 
-use crate::background::Background;
-use crate::links::Links;
+use baton_console::{Call, Node, Reply};
+use baton_delivery::links::Links;
+use baton_ports::clock::Clock;
+use baton_ports::gatekeeper::Gatekeeper;
+use baton_rpc::server::OwnApi;
+use baton_worker::background::Background;
+use futures::future::BoxFuture;
+use jiff::Timestamp;
 
 pub(crate) struct ConsoleNode {
     pub(crate) api: OwnApi,

@@ -8,21 +8,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_actors::Arbiters;
+use baton_config::Config;
 use baton_consensus::group::groups::Groups;
 use baton_model::ids::ClusterId;
 use baton_ports::readiness::Readiness;
 use baton_storage::page_cache;
 use baton_telemetry::Metrics;
+use baton_worker::background::Background;
+use baton_worker::health::failure::{Failures, NodeFailure};
+use baton_worker::health::readiness::NodeReadiness;
+use baton_worker::leadership::ShardLeadership;
 use futures::future::BoxFuture;
 use tokio::time::timeout;
 
 use self::start::{RaftThreads, Servers};
-use crate::background::Background;
 use crate::birth::Birth;
-use crate::config::Config;
-use crate::failure::{Failures, NodeFailure};
-use crate::leadership::ShardLeadership;
-use crate::readiness::NodeReadiness;
 use crate::start_error::StartError;
 
 /// How often a node looks whether it is ready yet.

@@ -3,11 +3,11 @@
 use std::io;
 use std::path::PathBuf;
 
+use baton_control::definitions::LoadDefinitionsError;
+use baton_control::membership::bootstrap::BootstrapError;
+use baton_control::membership::identity::IdentityError;
+use baton_delivery::providers::ProviderError;
 use baton_model::format::Format;
-
-use crate::definitions::LoadDefinitionsError;
-use crate::identity::IdentityError;
-use crate::providers::ProviderError;
 
 /// Why a node does not start. Nothing is served, and the disk is as it was.
 #[derive(Debug, thiserror::Error)]
@@ -26,18 +26,10 @@ pub enum StartError {
     },
     /// The disk is older than others remember it.
     #[error(transparent)]
-    Incarnations(#[from] crate::incarnations::BeginError),
+    Incarnations(#[from] baton_control::membership::incarnations::BeginError),
     /// The other nodes write what this one does not read.
-    #[error(
-        "the nodes of the cluster write format {cluster} for each other, and this one reads up to {own}: start the release that the others \
-         run, with cluster.format_max left out"
-    )]
-    Format {
-        /// The cluster's.
-        cluster: Format,
-        /// The newest that this node reads.
-        own: Format,
-    },
+    #[error(transparent)]
+    Format(#[from] baton_control::controller::upgrade::FormatError),
     /// The files of the section `tls` cannot be used.
     #[error(transparent)]
     Tls(#[from] baton_net::TlsError),
@@ -77,9 +69,9 @@ pub enum StartError {
     /// A group does not start.
     #[error(transparent)]
     Group(#[from] baton_consensus::group::error::CreateError),
-    /// A replica that has left does not end.
+    /// A replica of a shard does not start or end.
     #[error(transparent)]
-    Retire(#[from] baton_consensus::group::error::RetireError),
+    Replica(#[from] baton_worker::shards::ReplicaError),
     /// The documents cannot be used.
     #[error(transparent)]
     Definitions(#[from] LoadDefinitionsError),
@@ -90,16 +82,11 @@ pub enum StartError {
     #[error(transparent)]
     Provider(#[from] ProviderError),
     /// A connection to a broker cannot be used.
-    #[error("sources.connections.{name}: {reason}")]
-    Connection {
-        /// As configured.
-        name: String,
-        /// Why, and what to do.
-        reason: String,
-    },
+    #[error(transparent)]
+    Connection(#[from] baton_control::source_credentials::ConnectionError),
     /// The gRPC address cannot be used.
     #[error(transparent)]
-    Rpc(#[from] baton_rpc::ServerError),
+    Rpc(#[from] baton_rpc::server::ServerError),
     /// The HTTP address cannot be used.
     #[error(transparent)]
     Http(#[from] baton_http::BindError),
@@ -124,21 +111,21 @@ pub enum StartError {
         #[source]
         source: io::Error,
     },
-    /// The cluster does not take this node, as it is configured.
-    #[error("this node cannot join: {reason}")]
-    Join {
-        /// Why, and what to write instead.
-        reason: String,
-    },
-    /// A node of the cluster does not take this one.
-    #[error("this node cannot join: {seed}: {reason}")]
-    Refused {
-        /// The seed that was asked.
-        seed: String,
-        /// Why, and what to write instead.
-        reason: String,
-    },
+    /// This node cannot join its cluster.
+    #[error(transparent)]
+    Join(BootstrapError),
     /// What the disk says of the cluster cannot be read.
     #[error(transparent)]
-    System(#[from] crate::system::SystemRowsError),
+    System(#[from] baton_control::system::SystemRowsError),
+}
+
+impl From<BootstrapError> for StartError {
+    /// Problems with the disk get the same advice whenever they occur.
+    fn from(error: BootstrapError) -> Self {
+        match error {
+            BootstrapError::Folder { folder, source } => Self::Folder { folder, source },
+            BootstrapError::Identity(error) => Self::Identity(error),
+            BootstrapError::Unfit { .. } | BootstrapError::Refused { .. } => Self::Join(error),
+        }
+    }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use baton_model::access::Key;
 use futures::future::BoxFuture;
 
-use crate::gateway::{EventAnswer, IngestEvent};
+use crate::events::{EventAnswer, IngestEvent};
 
 /// Does for a sender what a careful client does itself.
 pub trait Intake: Send + Sync {

@@ -1,5 +1,4 @@
-//! What the core needs from the world, as narrow traits: an ordered record store, channels to deliver on, clocks; and
-//! the gateway, through which the outside asks.
+//! What the core needs from the world, as narrow traits: an ordered record store, channels to deliver on, clocks.
 //!
 //! Adapters implement them; `node` wires them together. Nothing here names a framework.
 
@@ -9,13 +8,15 @@ pub mod callbacks;
 pub mod channel;
 pub mod clock;
 pub mod courier;
+pub mod errors;
+pub mod events;
 pub mod gatekeeper;
-pub mod gateway;
 pub mod inbox;
 pub mod intake;
 pub mod items;
 pub mod preferences;
 pub mod preview;
+pub mod public_paths;
 pub mod readiness;
 pub mod record_store;
 pub mod replica;

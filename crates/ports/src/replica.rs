@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use baton_model::ids::NodeId;
-use baton_shard::entry::{Applied, Entry, RowWrite};
-use baton_shard::gate::Gate;
+use baton_shard_protocol::entry::{Applied, Entry, RowWrite};
+use baton_shard_protocol::gate::Gate;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;

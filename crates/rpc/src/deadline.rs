@@ -10,10 +10,10 @@ use tonic::metadata::MetadataMap;
 use crate::request::RequestError;
 
 /// The longest that a call about customers, sends or documents may take. It outlives an election; what takes longer hangs.
-pub(crate) const CALL_MAX: Duration = Duration::from_secs(30);
+pub const CALL_MAX: Duration = Duration::from_secs(30);
 
 /// The longest that a call over the whole cluster may take: it walks every customer, or steps through months.
-pub(crate) const WALK_MAX: Duration = Duration::from_hours(1);
+pub const WALK_MAX: Duration = Duration::from_hours(1);
 
 /// A part of the client's time that is kept for the way back: a tenth, and at most [`MARGIN_MAX`].
 const MARGIN_DIVISOR: u32 = 10;
@@ -26,11 +26,11 @@ const DIGITS_MAX: usize = 8;
 
 /// When a call must be answered.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Deadline(Instant);
+pub struct Deadline(Instant);
 
 impl Deadline {
     /// The deadline of a call with that metadata that began now.
-    pub(crate) fn of(metadata: &MetadataMap, call_max: Duration) -> Result<Self, RequestError> {
+    pub fn of(metadata: &MetadataMap, call_max: Duration) -> Result<Self, RequestError> {
         let asked = match metadata.get("grpc-timeout") {
             None => call_max,
             Some(value) => {
@@ -42,17 +42,18 @@ impl Deadline {
     }
 
     /// The deadline that is `duration` from now.
-    pub(crate) fn after(duration: Duration) -> Self {
+    pub fn after(duration: Duration) -> Self {
         Self(Instant::now() + duration)
     }
 
     /// This deadline, or that of `duration` from now if it is earlier.
-    pub(crate) fn within(self, duration: Duration) -> Self {
+    #[must_use]
+    pub fn within(self, duration: Duration) -> Self {
         Self(self.0.min(Instant::now() + duration))
     }
 
     /// The remaining time.
-    pub(crate) fn remaining(self) -> Duration {
+    pub fn remaining(self) -> Duration {
         self.0.saturating_duration_since(Instant::now())
     }
 
@@ -62,7 +63,7 @@ impl Deadline {
     }
 
     /// What `work` comes to, unless the deadline passes first.
-    pub(crate) async fn bound<T>(self, work: impl Future<Output = T>) -> Result<T, RequestError> {
+    pub async fn bound<T>(self, work: impl Future<Output = T>) -> Result<T, RequestError> {
         tokio::time::timeout_at(self.0, work).await.map_err(|_| RequestError::Deadline)
     }
 }

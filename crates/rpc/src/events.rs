@@ -1,15 +1,15 @@
 //! `baton.v1.EventService`: each event gets its own answer, in order; one bad event does not harm the others.
 
-pub(crate) mod answer;
+pub mod answer;
 mod batch;
 mod broken;
-pub(crate) mod router;
+pub mod router;
 mod stream;
 
 use std::pin::Pin;
 use std::sync::Arc;
 
-use baton_ports::gateway::WhenParked;
+use baton_ports::events::WhenParked;
 use baton_wire::pb::v1 as pb;
 use futures::{Stream, StreamExt};
 use tokio::sync::watch;
@@ -23,11 +23,17 @@ use crate::status;
 use router::{Router, Taken};
 
 /// The service.
-pub(crate) struct EventService {
-    pub(crate) router: Arc<Router>,
-    pub(crate) observer: Arc<dyn Observer>,
-    /// Becomes true when the server ends.
-    pub(crate) ending: watch::Receiver<bool>,
+pub struct EventService {
+    router: Arc<Router>,
+    observer: Arc<dyn Observer>,
+    ending: watch::Receiver<bool>,
+}
+
+impl EventService {
+    /// `ending` becomes true when the server ends.
+    pub fn new(router: Router, observer: Arc<dyn Observer>, ending: watch::Receiver<bool>) -> Self {
+        Self { router: Arc::new(router), observer, ending }
+    }
 }
 
 #[tonic::async_trait]

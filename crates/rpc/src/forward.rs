@@ -4,7 +4,7 @@
 //! is sent on with the caller's remaining time, and the answer comes back unchanged.
 
 pub(crate) mod customer;
-pub(crate) mod fan_out;
+pub mod fan_out;
 mod peer;
 
 use std::future::Future;
@@ -18,29 +18,32 @@ use tonic::{Request, Response, Status};
 
 use crate::deadline::{CALL_MAX, Deadline};
 use crate::peer::PeerChannels;
-use crate::server::api::Port;
+use crate::server::routes::Port;
 use crate::status::{Failure, answer};
-pub(crate) use peer::{Peer, PeerError, method};
+pub use peer::{Peer, PeerError};
 
 /// How long a call waits for a leader during an election: the other events of its batch wait, too.
 const LEADER_WAIT_MAX: Duration = Duration::from_millis(100);
 
-/// Which node leads what, and the way there.
+/// Knows which node leads what, and forwards calls there. What it has answered here ends at the deadline of the call.
 #[derive(Clone)]
-pub(crate) struct Way {
-    pub(crate) routing: Arc<dyn Routing>,
-    pub(crate) peers: PeerChannels,
-    pub(crate) port: Port,
+pub struct Forwarder {
+    /// Which node leads what.
+    pub routing: Arc<dyn Routing>,
+    /// The connections to the other nodes.
+    pub peers: PeerChannels,
+    /// The port on which calls arrive.
+    pub port: Port,
 }
 
-impl Way {
+impl Forwarder {
     /// Whether calls are forwarded to other nodes.
-    pub(crate) fn forwards(&self) -> bool {
+    pub fn forwards(&self) -> bool {
         self.port == Port::Public
     }
 
     /// That route to a shard, or the next one if there is no leader and soon is one.
-    pub(crate) async fn once_led(&self, route: Route, shard: ShardId, deadline: Deadline) -> Route {
+    pub async fn once_led(&self, route: Route, shard: ShardId, deadline: Deadline) -> Route {
         if !matches!(route, Route::NoLeader { .. }) {
             return route;
         }
@@ -49,12 +52,12 @@ impl Way {
     }
 
     /// A node to ask.
-    pub(crate) fn peer(&self, node: PeerNode) -> Peer {
+    pub fn peer(&self, node: PeerNode) -> Peer {
         Peer { node, peers: self.peers.clone() }
     }
 
     /// Answers a call about the cluster, here or by the leader of the system group.
-    pub(crate) async fn decide<Q, A, H, P>(
+    pub async fn decide<Q, A, H, P>(
         &self,
         request: Request<Q>,
         here: impl FnOnce(Q) -> H,
@@ -66,14 +69,13 @@ impl Way {
     {
         answer(async {
             let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
-            let here = async |request| deadline.bound(here(request)).await?;
             self.ask_system(deadline, request.into_inner(), here, there).await
         })
         .await
     }
 
     /// Answers a call about documents, here or by the leader of the system group.
-    pub(crate) async fn ask_system<Q, A, H, P>(
+    pub async fn ask_system<Q, A, H, P>(
         &self,
         deadline: Deadline,
         request: Q,
@@ -86,7 +88,7 @@ impl Way {
     {
         let route = if self.forwards() { self.routing.system() } else { Route::Here };
         match route {
-            Route::Here => here(request).await,
+            Route::Here => deadline.bound(Box::pin(here(request))).await?,
             Route::Peer(node) => Ok(self.peer(node).ask(deadline, request, there).await?),
             Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
         }

@@ -3,12 +3,14 @@
 //! A token is opaque to clients: the hexadecimal digits of a place and of the checksum over it, so that one that was cut,
 //! made up, or taken from another list is refused instead of giving a wrong page.
 
+use std::str::FromStr;
+
 use baton_wire::limits::{PAGE_SIZE_DEFAULT, PAGE_SIZE_MAX};
 
 use crate::request::{RequestError, wrong};
 
 /// The size of a page as it was asked for.
-pub(crate) fn size(asked: i32) -> Result<usize, RequestError> {
+pub fn size(asked: i32) -> Result<usize, RequestError> {
     match usize::try_from(asked) {
         Ok(0) => Ok(PAGE_SIZE_DEFAULT),
         Ok(size) if size <= PAGE_SIZE_MAX => Ok(size),
@@ -17,7 +19,7 @@ pub(crate) fn size(asked: i32) -> Result<usize, RequestError> {
 }
 
 /// The token of a place in a list; `list` names the list and everything that narrows it.
-pub(crate) fn token(list: &str, place: &str) -> String {
+pub fn token(list: &str, place: &str) -> String {
     let digits = |mut token: String, byte: u8| {
         token.extend([byte >> 4, byte & 15].map(|digit| char::from_digit(digit.into(), 16).unwrap_or_default()));
         token
@@ -26,15 +28,20 @@ pub(crate) fn token(list: &str, place: &str) -> String {
 }
 
 /// The place of a token; `None` for the first page.
-pub(crate) fn place(list: &str, token: &str) -> Result<Option<String>, RequestError> {
+pub fn place(list: &str, token: &str) -> Result<Option<String>, RequestError> {
     if token.is_empty() {
         return Ok(None);
     }
     decode(list, token).map(Some).ok_or_else(invalid)
 }
 
+/// The place of a token, if that is a number.
+pub fn number<T: FromStr>(list: &str, token: &str) -> Result<Option<T>, RequestError> {
+    place(list, token)?.map(|place| place.parse().map_err(|_| invalid())).transpose()
+}
+
 /// The token is none that the list gave.
-pub(crate) fn invalid() -> RequestError {
+pub fn invalid() -> RequestError {
     let instead = "pass `next_page_token` of the last response, with the same filters, or nothing";
     wrong("page_token", format!("is not one that this list gave: {instead}"))
 }

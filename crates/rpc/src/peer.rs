@@ -1,41 +1,30 @@
 //! Between the nodes of one cluster: the peer port, and the connections to those of the others.
 //!
 //! ```text
-//! PeerTransport ─┐                                          ┌─► PeerService ─► Inbox, Membership
+//! PeerTransport ─┐                                          ┌─► PeerService ─► Raft, joining
 //!                ├─► PeerChannels ══ one HTTP/2 connection ═► admission
 //! forwarding  ───┘      per peer                            └─► the API, answered here and never forwarded
 //! ```
 //!
 //! Every call says which cluster it comes from; a node of another one is refused, and so is one whose certificate is not its own.
 
-mod access;
-mod admission;
+pub mod access;
+pub mod admission;
 pub(crate) mod aside;
-mod attempts;
-mod channels;
-mod checksum;
-mod clock;
-mod join;
-mod recall;
-mod server;
-mod service;
-mod steer;
-mod suppressions;
-mod transport;
+pub mod attempts;
+pub mod channels;
+pub mod checksum;
+pub mod clock;
+pub mod join;
+pub mod recall;
+pub mod server;
+pub mod steer;
+pub mod suppressions;
+pub mod transport;
 
-pub use access::report_access;
 pub(crate) use admission::Admission;
 pub use admission::PeerRefusal;
-pub use attempts::held_attempts;
 pub use channels::{Caller, PeerChannels};
-pub use checksum::{ChecksumError, checksum};
-pub use clock::{PeerClock, ReadClockError, read_clock};
-pub use join::{JoinError, join};
-pub use recall::recall;
-pub use server::{PeerServer, PeerServices};
-pub use steer::{SteerError, steer};
-pub use suppressions::{change_suppressions, confirm};
-pub use transport::PeerTransport;
 
 use std::error::Error;
 use std::time::Duration;
@@ -48,7 +37,7 @@ const FRAME_BYTES_MAX: usize = 16 << 20;
 
 /// The most bytes of any other message on the peer port: a part of a snapshot with a single large row, or a batch of as many
 /// events of the largest size as a stream collects. A larger one is refused.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 72 << 20;
+pub const MESSAGE_BYTES_MAX: usize = 72 << 20;
 
 /// What one call may have on its way unread, so that a stream is not held back by the time of a round trip.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
@@ -68,7 +57,7 @@ const KEEPALIVE_WITHIN: Duration = Duration::from_secs(2);
 const PART_MAX: Duration = Duration::from_mins(10);
 
 /// What a peer said, or what happened on the way to it with its first cause, such as `tcp connect error: Connection refused`.
-pub(crate) fn reason(status: &Status) -> String {
+pub fn reason(status: &Status) -> String {
     let mut cause = status.source();
     while let Some(deeper) = cause.and_then(Error::source) {
         cause = Some(deeper);

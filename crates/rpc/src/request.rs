@@ -3,14 +3,13 @@
 use std::fmt;
 
 use baton_model::text_id::{CustomerId, Owner, TextIdError};
-use baton_wire::instant;
 use baton_wire::limits::NOTE_BYTES_MAX;
 use baton_wire::pb::google;
 use jiff::Timestamp;
 
 /// Why a request was refused at the edge. Nothing was tried.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum RequestError {
+pub enum RequestError {
     /// A field is wrong.
     #[error("{field}: {message}")]
     Field {
@@ -40,12 +39,12 @@ pub(crate) enum RequestError {
 }
 
 /// Refuses a field.
-pub(crate) fn wrong(field: &'static str, message: impl fmt::Display) -> RequestError {
+pub fn wrong(field: &'static str, message: impl fmt::Display) -> RequestError {
     RequestError::Field { field, message: message.to_string() }
 }
 
 /// One cluster serves workspace 0.
-pub(crate) fn check_workspace(workspace: u32) -> Result<(), RequestError> {
+pub fn check_workspace(workspace: u32) -> Result<(), RequestError> {
     match workspace {
         0 => Ok(()),
         other => Err(wrong("workspace", format!("{other} does not exist: this cluster serves only 0, leave it out"))),
@@ -53,17 +52,17 @@ pub(crate) fn check_workspace(workspace: u32) -> Result<(), RequestError> {
 }
 
 /// A required customer id.
-pub(crate) fn customer(text: &str) -> Result<CustomerId, RequestError> {
+pub fn customer(text: &str) -> Result<CustomerId, RequestError> {
     CustomerId::new(text).map_err(|error| wrong("customer_id", error))
 }
 
 /// The person who acts.
-pub(crate) fn owner(text: &str) -> Result<Owner, RequestError> {
+pub fn owner(text: &str) -> Result<Owner, RequestError> {
     Owner::new(text).map_err(|error| wrong("by", error))
 }
 
 /// Why somebody acts, for whoever reads it later.
-pub(crate) fn note(text: String) -> Result<String, RequestError> {
+pub fn note(text: String) -> Result<String, RequestError> {
     if text.trim().is_empty() {
         return Err(wrong("reason", "is empty: write why, for whoever reads it later"));
     }
@@ -74,7 +73,7 @@ pub(crate) fn note(text: String) -> Result<String, RequestError> {
 }
 
 /// A text id that may be left out.
-pub(crate) fn optional<T>(
+pub fn optional<T>(
     field: &'static str,
     text: &str,
     parse: impl Fn(&str) -> Result<T, TextIdError>,
@@ -86,9 +85,18 @@ pub(crate) fn optional<T>(
 }
 
 /// An instant that may be left out.
-pub(crate) fn instant(
-    field: &'static str,
-    message: Option<google::Timestamp>,
-) -> Result<Option<Timestamp>, RequestError> {
-    message.map(instant::from_pb).transpose().map_err(|error| wrong(field, error))
+pub fn instant(field: &'static str, message: Option<google::Timestamp>) -> Result<Option<Timestamp>, RequestError> {
+    message.map(baton_wire::instant::from_pb).transpose().map_err(|error| wrong(field, error))
+}
+
+/// The most characters of a name.
+const NAME_MAX: usize = 200;
+
+/// Who asks: it is kept with what they did.
+pub fn who(by: String) -> Result<String, RequestError> {
+    match by.chars().count() {
+        0 => Err(wrong("by", "is missing: write who asks for it")),
+        1..=NAME_MAX => Ok(by),
+        _ => Err(wrong("by", format!("is longer than {NAME_MAX} characters: write a name"))),
+    }
 }

@@ -1,31 +1,31 @@
 //! The server: binds, serves every service with its bounds, and ends without cutting off calls in flight.
 
-pub(crate) mod api;
 pub(crate) mod drain;
 mod entrance;
-mod founding;
+pub mod founding;
 pub(crate) mod guard;
 pub(crate) mod json;
 mod own_api;
-pub(crate) mod pass;
+pub mod pass;
+pub mod routes;
 mod timed;
 
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use baton_model::access::Method;
 use baton_net::Incoming;
 use baton_wire::pb::FILE_DESCRIPTOR_SET;
 use futures::future::BoxFuture;
-use tonic::service::{Routes, RoutesBuilder};
+use tonic::service::RoutesBuilder;
 
-use crate::health::{self, Health};
-use crate::services::Services;
-use api::Port;
+use crate::health::Health;
 use drain::Drain;
-pub use entrance::Entrance;
-pub use founding::FoundingServer;
 use guard::Guard;
+use routes::{Port, Services};
+
+pub use entrance::Entrance;
 pub use own_api::OwnApi;
 
 /// The most calls of one connection at a time; further ones wait at the client. HTTP/2 asks for at least 100.
@@ -84,11 +84,10 @@ impl Server {
         Box::pin(async move {
             let drain = Drain::new();
             let health = Health::new(self.services.readiness.clone());
-            let mut routes = Routes::builder();
+            let mut routes = self.services.routes(Port::Public, drain.ending(), None);
             add_reflection(&mut routes)?;
             routes.add_service(health.server());
             let guard = Guard::of_callers(self.services.entrance.clone());
-            api::add(&mut routes, self.services, Port::Public, drain.ending(), None);
             let server = tonic::transport::Server::builder()
                 .max_concurrent_streams(CALLS_PER_CONNECTION_MAX)
                 .http2_keepalive_interval(Some(KEEPALIVE_AFTER))
@@ -112,7 +111,7 @@ fn add_reflection(routes: &mut RoutesBuilder) -> Result<(), ServerError> {
         let builder = tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
-        let names = health::SERVICES.into_iter().chain([HEALTH_SERVICE, own]);
+        let names = Method::services().into_iter().chain([HEALTH_SERVICE, own]);
         names.fold(builder, tonic_reflection::server::Builder::with_service_name)
     };
     routes.add_service(reflection(REFLECTION_SERVICE).build_v1().map_err(ServerError::Reflection)?);

@@ -3,13 +3,13 @@
 //! Every status has an `ErrorInfo` whose reason is stable. What a client can mend has `BadRequest`, what it can wait for
 //! `RetryInfo`, what does not exist `ResourceInfo`. Internals are logged here and not told.
 
-mod faults;
+pub mod faults;
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use baton_model::access::Refusal;
-use baton_ports::gateway::{AskError, ClusterError, DefinitionsError, InboxKeyError, MembershipError};
+use baton_ports::errors::{AskError, ClusterError, DefinitionsError, InboxKeyError, MembershipError};
 use tonic::{Code, Response, Status};
 use tonic_types::{ErrorDetails, StatusExt};
 
@@ -29,7 +29,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Everything that can go wrong with a call.
 #[derive(Debug)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// At the edge.
     Request(RequestError),
     /// At the edge of those who speak JSON.
@@ -53,7 +53,7 @@ pub(crate) enum Failure {
 }
 
 /// Gives what a call comes to as gRPC does.
-pub(crate) async fn answer<T>(call: impl Future<Output = Result<T, Failure>>) -> Result<Response<T>, Status> {
+pub async fn answer<T>(call: impl Future<Output = Result<T, Failure>>) -> Result<Response<T>, Status> {
     Ok(Response::new(call.await?))
 }
 
@@ -85,9 +85,9 @@ fn row(failure: &Failure) -> (Code, &'static str, Detail) {
         Failure::Request(RequestError::StreamBound { .. }) => {
             (Code::ResourceExhausted, "BOUND_REACHED", retry(RETRY_AFTER))
         }
-        Failure::Ask(AskError::NotFound { what, id } | AskError::Misspelt { what, id, .. }) => {
-            (Code::NotFound, "NOT_FOUND", resource(what, id))
-        }
+        Failure::Ask(
+            AskError::NotFound { what, id } | AskError::Deleted { what, id } | AskError::Misspelt { what, id, .. },
+        ) => (Code::NotFound, "NOT_FOUND", resource(what, id)),
         Failure::Ask(AskError::Unavailable { after, .. }) => (Code::Unavailable, "SHARD_UNAVAILABLE", retry(*after)),
         Failure::Ask(AskError::Exhausted { after, .. }) => (Code::ResourceExhausted, "BOUND_REACHED", retry(*after)),
         Failure::Ask(AskError::Unknown) => (Code::Unknown, "OUTCOME_UNKNOWN", retry(RETRY_AFTER)),

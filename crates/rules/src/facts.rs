@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::catalogue::Catalogue;
 use baton_model::history::StoredEvent;
 use baton_model::profile::Profile;
 use baton_model::sends::Sends;
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId};
 use baton_model::value::Packed;
 use jiff::Timestamp;
@@ -31,7 +31,7 @@ pub struct Facts<'a> {
     /// The journeys the customer is in.
     pub live_journeys: &'a BTreeSet<JourneyId>,
     /// The topics, purposes and channels there are.
-    pub catalogue: &'a Catalogue,
+    pub taxonomy: &'a Taxonomy,
     /// The zone whose calendar spans such as `1d` follow.
     pub zone: &'a TimeZone,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::catalogue::Catalogue;
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{JourneyId, SegmentId, StepId};
 
 /// Everything that exists under one version of the documents.
@@ -13,5 +13,5 @@ pub struct Names<'a> {
     /// The journeys with their steps.
     pub journeys: &'a BTreeMap<JourneyId, BTreeSet<StepId>>,
     /// The topics, purposes and channels.
-    pub catalogue: &'a Catalogue,
+    pub taxonomy: &'a Taxonomy,
 }

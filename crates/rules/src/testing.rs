@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_model::catalogue::Catalogue;
 use baton_model::event::EventKind;
 use baton_model::history::{History, InputNumber, StoredEvent};
 use baton_model::profile::Profile;
 use baton_model::sends::Sends;
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CustomerId, JourneyId, MessageId, SegmentId, StepId};
 use baton_model::value::{Fields, Packed, Value};
 use jiff::Timestamp;
@@ -25,7 +25,7 @@ pub(crate) struct Customer {
     pub(crate) sends: Sends,
     pub(crate) segments: BTreeMap<SegmentId, Timestamp>,
     pub(crate) live_journeys: BTreeSet<JourneyId>,
-    pub(crate) catalogue: Catalogue,
+    pub(crate) taxonomy: Taxonomy,
     pub(crate) zone: TimeZone,
     pub(crate) known_segments: BTreeSet<SegmentId>,
     pub(crate) known_journeys: BTreeMap<JourneyId, BTreeSet<StepId>>,
@@ -41,7 +41,7 @@ impl Customer {
             sends: Sends::default(),
             segments: BTreeMap::new(),
             live_journeys: BTreeSet::new(),
-            catalogue: Catalogue::default(),
+            taxonomy: Taxonomy::default(),
             zone: TimeZone::UTC,
             known_segments: BTreeSet::new(),
             known_journeys: BTreeMap::new(),
@@ -63,13 +63,13 @@ impl Customer {
             segments: &self.segments,
             undecided: &[],
             live_journeys: &self.live_journeys,
-            catalogue: &self.catalogue,
+            taxonomy: &self.taxonomy,
             zone: &self.zone,
         }
     }
 
     pub(crate) fn names(&self) -> Names<'_> {
-        Names { segments: &self.known_segments, journeys: &self.known_journeys, catalogue: &self.catalogue }
+        Names { segments: &self.known_segments, journeys: &self.known_journeys, taxonomy: &self.taxonomy }
     }
 }
 

@@ -5,7 +5,7 @@ use baton_model::value::{Kind, Value};
 use baton_rules::{Formula, RuleError};
 
 use crate::document::{LineDocument, LookupDocument, NameDocument, SourceDocument, TextOr, WebhookDocument};
-use crate::line::{Line, Name, WayFormula};
+use crate::line::{Line, LookupFormula, Name};
 use crate::mapping::{DEPTH_MAX, variables};
 use crate::shape::Shape;
 use crate::signature::Scheme;
@@ -20,38 +20,38 @@ const NAME_BYTES_MAX: usize = 249;
 impl SourceDocument {
     /// Checks and compiles it. The paths of the faults begin at the document.
     pub fn compile(&self) -> Result<Source, Vec<RuleError>> {
-        let mut desk = Desk { errors: Vec::new(), depth: 0 };
+        let mut cx = CompileContext { errors: Vec::new(), depth: 0 };
         if !self.id.as_str().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
-            desk.fault("id", "stands in a URL and in message ids: write letters, digits, `-` and `_`");
+            cx.fault("id", "stands in a URL and in message ids: write letters, digits, `-` and `_`");
         }
-        let origin = desk.origin(self);
-        let each = desk.each(&self.each.0);
+        let origin = cx.origin(self);
+        let each = cx.each(&self.each.0);
         let lines = match (self.events.as_deref(), self.format) {
             (None, BodyFormat::CloudEvents) => &[LineDocument::default()],
             (lines, _) => lines.unwrap_or_default(),
         };
         if !(1..=LINES_MAX).contains(&lines.len()) {
             let example = "`- {customer: item.user_id, event: Order Completed}`";
-            desk.fault("events", format!("has {} lines: write 1 to {LINES_MAX}, such as {example}", lines.len()));
+            cx.fault("events", format!("has {} lines: write 1 to {LINES_MAX}, such as {example}", lines.len()));
         }
-        let line = |(place, line)| desk.line(&format!("events[{place}]"), line, self.format);
+        let line = |(place, line)| cx.line(&format!("events[{place}]"), line, self.format);
         let lines = lines.iter().enumerate().map(line).collect();
         match origin {
-            Some(origin) if desk.errors.is_empty() => {
+            Some(origin) if cx.errors.is_empty() => {
                 Ok(Source { id: self.id.clone(), origin, is_paused: self.paused, format: self.format, each, lines })
             }
-            _ => Err(desk.errors),
+            _ => Err(cx.errors),
         }
     }
 }
 
 /// The faults so far, and how many lists lie around what is compiled. What has a fault is left out.
-struct Desk {
+struct CompileContext {
     errors: Vec<RuleError>,
     depth: usize,
 }
 
-impl Desk {
+impl CompileContext {
     fn fault(&mut self, path: &str, message: impl Into<String>) {
         self.errors.push(RuleError { path: path.to_owned(), message: message.into() });
     }
@@ -191,12 +191,12 @@ impl Desk {
         EventName::new(name.trim()).map(Name::Fixed).map_err(|error| self.fault(path, error.to_string())).ok()
     }
 
-    fn way(&mut self, path: &str, place: usize, way: &TextOr<LookupDocument>) -> Option<WayFormula> {
+    fn way(&mut self, path: &str, place: usize, way: &TextOr<LookupDocument>) -> Option<LookupFormula> {
         let (path, kinds) = (format!("{path}[{place}]"), [Kind::Text, Kind::Number]);
         match way {
-            TextOr::Text(id) => Some(WayFormula { address: None, value: self.formula(&path, id, &kinds)? }),
+            TextOr::Text(id) => Some(LookupFormula { address: None, value: self.formula(&path, id, &kinds)? }),
             TextOr::Map(LookupDocument { r#trait, is }) => {
-                Some(WayFormula { address: Some(*r#trait), value: self.formula(&format!("{path}.is"), is, &kinds)? })
+                Some(LookupFormula { address: Some(*r#trait), value: self.formula(&format!("{path}.is"), is, &kinds)? })
             }
         }
     }

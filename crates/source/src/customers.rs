@@ -14,7 +14,7 @@ const NAMED_MAX: usize = 3;
 
 /// One way to a customer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Way {
+pub enum CustomerLookup {
     /// The id itself.
     Id(CustomerId),
     /// Whoever has this address. If nobody does, the next way is tried.
@@ -24,9 +24,9 @@ pub enum Way {
 impl Draft {
     /// The addresses to look up for it.
     pub fn addresses(&self) -> impl Iterator<Item = &Address> {
-        self.ways.iter().filter_map(|way| match way {
-            Way::Address(address) => Some(address),
-            Way::Id(_) => None,
+        self.lookups.iter().filter_map(|way| match way {
+            CustomerLookup::Address(address) => Some(address),
+            CustomerLookup::Id(_) => None,
         })
     }
 }
@@ -54,17 +54,17 @@ impl FromIterator<(Address, Vec<CustomerId>)> for Customers {
 }
 
 impl Customers {
-    /// The customer of a draft, or why it is set aside. Among several holders of an address, the later ways choose.
+    /// The customer of a draft, or why it is set aside. Among several holders of an address, the later lookups choose.
     pub fn whose(&self, draft: &Draft) -> Result<CustomerId, String> {
         let Some((address, holders)) = self.first_held(draft) else {
-            if let Some(Way::Id(id)) = draft.ways.last() {
+            if let Some(CustomerLookup::Id(id)) = draft.lookups.last() {
                 return Ok(id.clone());
             }
             let addresses = draft.addresses().map(named).collect::<Vec<_>>().join(" or ");
             return Err(format!("{}.customer: nobody has {addresses}", draft.origin));
         };
         let mut holders: Vec<&CustomerId> = holders.iter().collect();
-        for way in &draft.ways {
+        for way in &draft.lookups {
             if holders.iter().any(|holder| self.leads_to(way, holder)) {
                 holders.retain(|holder| self.leads_to(way, holder));
             }
@@ -106,10 +106,12 @@ impl Customers {
         known.find(|(_, holders)| !holders.is_empty())
     }
 
-    fn leads_to(&self, way: &Way, customer: &CustomerId) -> bool {
+    fn leads_to(&self, way: &CustomerLookup, customer: &CustomerId) -> bool {
         match way {
-            Way::Id(id) => id == customer,
-            Way::Address(address) => self.holders.get(address).is_some_and(|holders| holders.contains(customer)),
+            CustomerLookup::Id(id) => id == customer,
+            CustomerLookup::Address(address) => {
+                self.holders.get(address).is_some_and(|holders| holders.contains(customer))
+            }
         }
     }
 }

@@ -81,7 +81,7 @@ pub(crate) struct NatsDocument {
 #[serde(deny_unknown_fields)]
 pub(crate) struct LineDocument {
     pub when: Option<String>,
-    pub customer: Option<Ways>,
+    pub customer: Option<Lookups>,
     pub event: Option<TextOr<NameDocument>>,
     pub id: Option<String>,
     pub timestamp: Option<String>,
@@ -138,34 +138,34 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for TextOrVisitor<T> {
     }
 }
 
-/// The ways to a customer, in the order in which they are tried. One alone may be written without the list.
+/// The lookups to a customer, in the order in which they are tried. One alone may be written without the list.
 #[derive(Debug, Clone)]
-pub(crate) struct Ways(pub Vec<TextOr<LookupDocument>>);
+pub(crate) struct Lookups(pub Vec<TextOr<LookupDocument>>);
 
-impl<'de> Deserialize<'de> for Ways {
+impl<'de> Deserialize<'de> for Lookups {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(WaysVisitor)
+        deserializer.deserialize_any(LookupsVisitor)
     }
 }
 
-struct WaysVisitor;
+struct LookupsVisitor;
 
-impl<'de> Visitor<'de> for WaysVisitor {
-    type Value = Ways;
+impl<'de> Visitor<'de> for LookupsVisitor {
+    type Value = Lookups;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an expression, `{trait: email, is: ..}`, or a list of them")
     }
 
-    fn visit_str<E: Error>(self, text: &str) -> Result<Ways, E> {
-        Ok(Ways(vec![TextOr::Text(text.to_owned())]))
+    fn visit_str<E: Error>(self, text: &str) -> Result<Lookups, E> {
+        Ok(Lookups(vec![TextOr::Text(text.to_owned())]))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Ways, A::Error> {
-        TextOrVisitor(PhantomData).visit_map(map).map(|way| Ways(vec![way]))
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Lookups, A::Error> {
+        TextOrVisitor(PhantomData).visit_map(map).map(|way| Lookups(vec![way]))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, ways: A) -> Result<Ways, A::Error> {
-        Vec::deserialize(SeqAccessDeserializer::new(ways)).map(Ways)
+    fn visit_seq<A: SeqAccess<'de>>(self, lookups: A) -> Result<Lookups, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(lookups)).map(Lookups)
     }
 }

@@ -23,7 +23,7 @@ mod signature;
 mod source;
 
 pub use body::{media_type, read as read_body};
-pub use customers::{Customers, Way};
+pub use customers::{CustomerLookup, Customers};
 pub use document::{SchemeDocument, SourceDocument};
 pub use line::{Draft, Gap, instant};
 pub use mapping::{ItemPlace, Left, Mapped, Unreadable};

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::customers::Way;
+use crate::customers::CustomerLookup;
 use crate::mapping::ItemPlace;
 use crate::shape::Shape;
 
@@ -34,7 +34,7 @@ const STEP_BYTES: u64 = 64;
 #[derive(Debug, Clone)]
 pub(crate) struct Line {
     pub when: Option<Formula>,
-    pub customer: Vec<WayFormula>,
+    pub customer: Vec<LookupFormula>,
     /// Without one it is an `identify`.
     pub name: Option<Name>,
     pub id: Option<Formula>,
@@ -47,9 +47,9 @@ pub(crate) struct Line {
     pub context: Option<Shape>,
 }
 
-/// A way to the customer: the id, or an address of that kind.
+/// How to find the customer: the id, or an address of that kind.
 #[derive(Debug, Clone)]
-pub(crate) struct WayFormula {
+pub(crate) struct LookupFormula {
     pub address: Option<AddressKind>,
     pub value: Formula,
 }
@@ -68,7 +68,7 @@ pub struct Draft {
     /// Its item.
     pub place: ItemPlace,
     /// In order; at least one, and only the last may be an id.
-    pub ways: Vec<Way>,
+    pub lookups: Vec<CustomerLookup>,
     /// The event.
     pub event: Event,
     /// The sender gave the item an id, so its message id is more than a hash of the request.
@@ -165,41 +165,41 @@ impl Line {
         let mut drafting = Drafting { values: subject.values, budget, gaps: Vec::new(), copied: 0 };
         // The message id is made from it. The caller notices an exhausted budget.
         drafting.charge(subject.name.len());
-        match self.ways(&mut drafting).and_then(|ways| Ok((ways, self.event(&subject, &mut drafting)?))) {
-            Ok((ways, (event, has_id))) => {
-                Ok(Draft { origin: subject.origin, place: subject.place, ways, event, has_id, gaps: drafting.gaps })
+        match self.lookups(&mut drafting).and_then(|lookups| Ok((lookups, self.event(&subject, &mut drafting)?))) {
+            Ok((lookups, (event, has_id))) => {
+                Ok(Draft { origin: subject.origin, place: subject.place, lookups, event, has_id, gaps: drafting.gaps })
             }
             Err((field, reason)) => Err(format!("{}.{field}: {reason}", subject.origin)),
         }
     }
 
-    fn ways<'a>(&'a self, drafting: &mut Drafting<'a>) -> Result<Vec<Way>, Fault> {
-        let mut ways = Vec::new();
-        for WayFormula { address, value: formula } in &self.customer {
+    fn lookups<'a>(&'a self, drafting: &mut Drafting<'a>) -> Result<Vec<CustomerLookup>, Fault> {
+        let mut lookups = Vec::new();
+        for LookupFormula { address, value: formula } in &self.customer {
             let Some(value) = drafting.value("customer", formula) else { continue };
             if let Some(damaged) = value.as_str().filter(|text| is_damaged(text)) {
                 return Err(("customer".to_owned(), format!("{} is `{damaged}`, {NOT_UTF8}", formula.source())));
             }
-            let way = match (address, text(&value)) {
-                (Some(kind), _) => Address::of_value(*kind, &value).map(Way::Address),
-                (None, Some(id)) if !id.is_empty() => {
-                    Some(Way::Id(CustomerId::new(&id).map_err(|error| ("customer".to_owned(), error.to_string()))?))
-                }
+            let lookup = match (address, text(&value)) {
+                (Some(kind), _) => Address::of_value(*kind, &value).map(CustomerLookup::Address),
+                (None, Some(id)) if !id.is_empty() => Some(CustomerLookup::Id(
+                    CustomerId::new(&id).map_err(|error| ("customer".to_owned(), error.to_string()))?,
+                )),
                 (None, _) => None,
             };
-            let Some(way) = way else {
+            let Some(lookup) = lookup else {
                 let unfit =
                     format!("{} is {value}, which is no {}", formula.source(), address.map_or("id", AddressKind::name));
                 drafting.gaps.push(Gap::of("customer", &NoValue::Unfit(unfit)));
                 continue;
             };
-            ways.push(way);
+            lookups.push(lookup);
             if address.is_none() {
                 break;
             }
         }
         let reasons = drafting.take_reasons(0);
-        if ways.is_empty() { Err(("customer".to_owned(), reasons)) } else { Ok(ways) }
+        if lookups.is_empty() { Err(("customer".to_owned(), reasons)) } else { Ok(lookups) }
     }
 
     /// The event, and whether the item has an `id`.

@@ -5,7 +5,7 @@
 //! A log may hold entries of every version since its last purge, so a version stays readable for ever.
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
-use baton_shard::entry::{Activate, Batch, Entry, RowWrite};
+use baton_shard_protocol::entry::{Activate, Batch, Entry, RowWrite};
 use bytes::Bytes;
 use jiff::Timestamp;
 use serde::de::{Deserialize, Deserializer};

@@ -27,6 +27,7 @@ pub mod durable;
 pub mod error;
 mod frame;
 mod group;
+#[cfg(any(test, feature = "test-disk"))]
 pub mod power_loss;
 mod raft_log;
 mod read;

@@ -1,5 +1,6 @@
 //! Log lines, from `tracing`, to the standard error: standard output belongs to what a command prints.
 
+mod moved_targets;
 mod panics;
 mod recent;
 mod repeats;
@@ -9,6 +10,7 @@ use tracing_subscriber::fmt::{MakeWriter, layer};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::{EnvFilter, Layer, registry};
 
+use self::moved_targets::with_moved_targets;
 pub use self::panics::redact_panics;
 use self::recent::RECENT;
 pub use self::recent::recent;
@@ -77,7 +79,7 @@ where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
     let filter = EnvFilter::builder()
-        .parse(&config.filter)
+        .parse(with_moved_targets(&config.filter))
         .map_err(|source| LogError::Filter { filter: config.filter.clone(), source })?;
     let kept = layer().json().flatten_event(true).with_span_list(false).with_writer(&RECENT);
     // A line that cannot be written is lost. Telling that on standard error panics where that is what is full: an actor

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_channels::file;
-use baton_channels::sink::Receipts;
+use baton_providers::file;
+use baton_providers::sink::Receipts;
 use serde_json::Value;
 
 use crate::harness::{Node, Sinks};

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use baton_channels::file::read;
 use baton_ctl::Connection;
+use baton_providers::file::read;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use jiff::{SignedDuration, Timestamp};

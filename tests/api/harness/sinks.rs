@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use baton_channels::Secret;
-use baton_channels::sink::{HttpSink, MailSink};
+use baton_providers::Secret;
+use baton_providers::sink::{HttpSink, MailSink};
 
 /// What nodes sign with.
 const SECRET: &str = "whsec_YmF0b24gdGVzdHMsIG5vdCBhIHNlY3JldCBhdCBhbGw=";

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
-use baton_model::catalogue::ChannelKind;
-use baton_recipe::{Recipe, built_in};
+use baton_model::taxonomy::ChannelKind;
+use baton_provider_recipe::{Recipe, built_in};
 use serde_json::{Value, json};
 use tests::stand_in::{Asked, StandIn, Told};
 

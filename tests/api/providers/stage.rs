@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_local_cluster::{Config, LocalCluster};
-use baton_model::catalogue::ChannelKind;
+use baton_model::taxonomy::ChannelKind;
 use baton_wire::json::to_struct;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};

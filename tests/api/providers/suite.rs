@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use baton_model::catalogue::ChannelKind;
-use baton_recipe::built_in;
+use baton_model::taxonomy::ChannelKind;
+use baton_provider_recipe::built_in;
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
 use serde_json::json;

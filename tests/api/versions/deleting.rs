@@ -89,7 +89,13 @@ async fn a_document_that_is_still_used_is_not_deleted() {
         ["Channel app", "Topic news", "Purpose ads", "Catalog teas", "Policy gap", "Segment others", "Journey next"]
     {
         let refused = operator.tries(&format!("delete {name} --dry-run")).await.unwrap_err();
-        has(&refused, &format!("{} is used by running enrolments of Journey/offer, version 1", name.replace(' ', "/")));
+        has(
+            &refused,
+            &format!(
+                "{} is used by enrolments or pending messages of Journey/offer, version 1",
+                name.replace(' ', "/")
+            ),
+        );
     }
     has(&operator.does("delete journey offer --running exit").await, "1 enrolments exit");
     operator.does("delete channel app").await;
@@ -248,7 +254,7 @@ async fn a_catalog_is_in_use_even_if_only_a_template_has_changed() {
     until_live(&node, 1).await;
     apply(&node, DOCUMENTS).await;
     let refused = operator(&node).tries("delete catalog teas").await.unwrap_err();
-    has(&refused, "Catalog/teas is used by running enrolments of Journey/course, version 2");
+    has(&refused, "Catalog/teas is used by enrolments or pending messages of Journey/course, version 2");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use baton_channels::sink::HttpSink;
 use baton_client::{Answer, Client, ClientConfig};
 use baton_local_cluster::{Config, Elections, LocalCluster};
 use baton_model::ids::SendId;
+use baton_providers::sink::HttpSink;
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
 use serde_json::{Value, json};

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use baton_channels::sink::{MailSink, Receipts};
 use baton_local_cluster::Config;
+use baton_providers::sink::{MailSink, Receipts};
 use serde_json::json;
 use tests::stand_in::{Asked, StandIn, Told};
 use tokio::task::JoinSet;

@@ -1,6 +1,6 @@
 //! The runbooks about messages.
 
-use baton_channels::sink::MailSink;
+use baton_providers::sink::MailSink;
 use tests::waiting::eventually;
 
 use super::OPERATIONS;

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use baton_channels::sink::MailSink;
+use baton_providers::sink::MailSink;
 use serde_json::Value;
 use tests::binary::baton;
 use tests::page;

@@ -1,4 +1,4 @@
-//! How a shard comes to decide, and how it stops: the world around its course (`baton_shard::course`).
+//! How a shard comes to decide, and how it stops: the world around its course (`baton_shard_protocol::course`).
 //!
 //! The course says when an `Activate` is proposed, an epoch opened, or tried again; here that is done.
 
@@ -9,12 +9,12 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, StreamHandler, WrapFuture};
 use baton_journey::library::Library;
 use baton_model::ids::Epoch;
-use baton_ports::gateway::RetryReason;
+use baton_ports::events::RetryReason;
 use baton_ports::record_store::Records;
 use baton_ports::replica::{Leadership, read_rows};
-use baton_shard::course::{Course, Next, Round};
-use baton_shard::entry::{Activate, Entry};
-use baton_shard::outcome::Outcome;
+use baton_shard_protocol::course::{Course, Next, Round};
+use baton_shard_protocol::entry::{Activate, Entry};
+use baton_shard_protocol::outcome::Outcome;
 use baton_storage::records::{self, Adoption, Indexed, ReadError};
 
 use crate::shard::ShardActor;

@@ -10,7 +10,7 @@ use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_model::format::Format;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows_ahead;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, Indexed};
 
 use crate::shard::ShardActor;

@@ -17,7 +17,7 @@ use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_ports::clock::MachineTime;
-use baton_ports::gateway::RetryReason;
+use baton_ports::events::RetryReason;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
 use baton_storage::records::{self, Behind, ReadError};

@@ -17,7 +17,7 @@ use baton_customer::{Answer, Command, IngestAnswer, Rejection};
 use baton_model::event::Event;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::RetryReason;
+use baton_ports::events::RetryReason;
 use baton_ports::replica::read_rows;
 use baton_storage::records::{self, Deferred};
 

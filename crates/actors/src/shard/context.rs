@@ -9,12 +9,12 @@ use std::sync::{Arc, PoisonError};
 
 use actix::Addr;
 use baton_customer::Environment;
-use baton_figures::Calendar;
 use baton_journey::library::Library;
 use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, Epoch, SendId, ShardId};
 use baton_model::queue::{QueueId, Queues};
 use baton_ports::clock::MachineTime;
+use baton_stats::Calendar;
 use jiff::Timestamp;
 
 use crate::ports::ShardPorts;

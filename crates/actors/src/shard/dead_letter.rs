@@ -10,7 +10,7 @@ use std::time::Duration;
 use actix::{AsyncContext, Context};
 use baton_customer::{Answer, Command};
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::RetryReason;
+use baton_ports::events::RetryReason;
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;

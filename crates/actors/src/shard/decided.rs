@@ -8,14 +8,14 @@ use std::rc::Rc;
 
 use actix::Context;
 use baton_customer::{Answer, Before, Customer, Decision, OutboxChange, TimerChange};
-use baton_figures::Fact;
 use baton_journey::library::Library;
 use baton_model::format::Format;
 use baton_model::ids::SendId;
 use baton_model::queue::QueueId;
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::{Position, RetryReason};
-use baton_shard::entry::RowWrite;
+use baton_ports::events::{Position, RetryReason};
+use baton_shard_protocol::entry::RowWrite;
+use baton_stats::Fact;
 use baton_storage::records;
 
 use crate::shard::ShardActor;

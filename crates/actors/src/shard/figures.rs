@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_figures::{Calendar, Fact, JournalEntry};
 use baton_model::format::Format;
 use baton_ports::record_store::Records;
 use baton_ports::replica::{ReadFailed, read_rows, walk_rows};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
+use baton_stats::{Calendar, Fact, JournalEntry};
 use baton_storage::records::{self, Counting, Fold, JournalPlace, ReadError, Recount};
 use jiff::civil::Date;
 

@@ -16,7 +16,7 @@ use baton_model::format::Format;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
-use baton_ports::gateway::{EventAnswer, IngestEvent, RetryReason, WhenParked};
+use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use tokio::sync::oneshot;
 

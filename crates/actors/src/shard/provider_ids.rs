@@ -4,7 +4,7 @@
 use baton_customer::{AttemptOutcome, Command};
 use baton_model::format::Format;
 use baton_model::text_id::CustomerId;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records;
 
 use crate::shard::context::ShardContext;

@@ -11,7 +11,7 @@ use actix::{ActorFutureExt, AsyncContext, Context, SpawnHandle, WrapFuture};
 use baton_customer::Command;
 use baton_model::text_id::CustomerId;
 use baton_model::time::saturating_add;
-use baton_ports::gateway::RetryReason;
+use baton_ports::events::RetryReason;
 use baton_ports::replica::read_rows;
 use baton_storage::records::{self, ArmedTimer};
 use jiff::{SignedDuration, Timestamp};

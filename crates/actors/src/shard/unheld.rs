@@ -13,7 +13,7 @@ use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::{Command, Settings, TimerKey};
 use baton_model::kill_switch::Lifted;
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::RetryReason;
+use baton_ports::events::RetryReason;
 use baton_ports::replica::read_rows;
 use baton_storage::records::{self, ArmedTimer, TimerPlace};
 use jiff::{SignedDuration, Timestamp};

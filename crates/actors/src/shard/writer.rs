@@ -1,6 +1,6 @@
 //! The writer of a shard: hands decisions to the chain of the epoch, proposes what it says, and acts on what was applied.
 //!
-//! The rules are those of `baton_shard::chain`; here are the effects: timers armed, sends released, callers answered, all of
+//! The rules are those of `baton_shard_protocol::chain`; here are the effects: timers armed, sends released, callers answered, all of
 //! it only once the batch is applied.
 
 use std::collections::BTreeMap;
@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
 use baton_customer::{Answer, TimerChange};
-use baton_figures::Fact;
 use baton_model::ids::{Epoch, Seq};
 use baton_ports::clock::MachineTime;
-use baton_ports::gateway::RetryReason;
+use baton_ports::events::RetryReason;
 use baton_ports::replica::ProposeError;
-use baton_shard::chain::{Arrivals, Bounds, Chain, Next, Settled, Stamp};
-use baton_shard::entry::{Applied, Batch, Entry, RowWrite};
-use baton_shard::outcome::{Outcome, Told};
-use baton_shard::past::Past;
+use baton_shard_protocol::chain::{Arrivals, Bounds, Chain, Next, Settled, Stamp};
+use baton_shard_protocol::entry::{Applied, Batch, Entry, RowWrite};
+use baton_shard_protocol::outcome::{Outcome, Told};
+use baton_shard_protocol::past::Past;
+use baton_stats::Fact;
 
 use crate::config::ActorsConfig;
 use crate::shard::ShardActor;

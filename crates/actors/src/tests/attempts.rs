@@ -10,7 +10,7 @@ use baton_model::profile::Pause;
 use baton_model::text_id::{CustomerId, JourneyId, Owner};
 use baton_ports::attempts::{HeldAttempt, HeldElsewhere};
 use baton_ports::channel::Outcome;
-use baton_ports::gateway::EventAnswer;
+use baton_ports::events::EventAnswer;
 use baton_ports::replica::Leadership;
 
 use super::replica::Fare;

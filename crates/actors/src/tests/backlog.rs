@@ -5,7 +5,7 @@ use std::ops::Range;
 use baton_customer::Input;
 use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
-use baton_ports::gateway::{EventAnswer, RetryReason, WhenParked};
+use baton_ports::events::{EventAnswer, RetryReason, WhenParked};
 use baton_storage::records;
 use jiff::Timestamp;
 

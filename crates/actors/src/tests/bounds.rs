@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use baton_customer::Customer;
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::{EventAnswer, IngestEvent, RetryReason, WhenParked};
+use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_ports::replica::Leadership;
 use futures::FutureExt;
 use tokio::task::JoinHandle;

@@ -1,6 +1,6 @@
 //! Decide, replicate, act: nothing leaves before its batch is applied, and nothing stays of a batch that is not.
 
-use baton_ports::gateway::{EventAnswer, RetryReason};
+use baton_ports::events::{EventAnswer, RetryReason};
 
 use super::replica::Fare;
 use super::world::{DOCUMENTS, World, a_while, config};

@@ -3,7 +3,7 @@
 
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
-use baton_ports::gateway::EventAnswer;
+use baton_ports::events::EventAnswer;
 
 use super::parking::damaged_world;
 use super::world::{World, named};

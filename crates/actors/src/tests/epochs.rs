@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::channel::{Outcome, RenderError};
-use baton_ports::gateway::{EventAnswer, RetryReason};
+use baton_ports::events::{EventAnswer, RetryReason};
 use baton_ports::replica::Leadership;
 use tokio::sync::oneshot;
 

@@ -1,7 +1,7 @@
 //! Figures have each decision once, whatever becomes of batches and leaders, and catch up with customers who were there before them.
 
-use baton_figures::{Depth, Measure};
 use baton_model::format::Format;
+use baton_stats::{Depth, Measure};
 use baton_storage::records::{self, Counting, Figures, Whose};
 
 use super::replica::Fare;

@@ -8,7 +8,7 @@ use baton_journey::step::StepKind;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, JourneyId, Owner};
-use baton_ports::gateway::{EventAnswer, RetryReason};
+use baton_ports::events::{EventAnswer, RetryReason};
 use baton_storage::records;
 use jiff::Timestamp;
 

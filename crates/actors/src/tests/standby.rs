@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_ports::gateway::EventAnswer;
+use baton_ports::events::EventAnswer;
 use baton_ports::replica::Leadership;
 
 use super::world::{DOCUMENTS, World, config};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use baton_model::ids::SendId;
 use baton_ports::channel::Outcome;
-use baton_ports::gateway::{EventAnswer, RetryReason};
+use baton_ports::events::{EventAnswer, RetryReason};
 use baton_ports::replica::Leadership;
 use baton_storage::records;
 use jiff::Timestamp;

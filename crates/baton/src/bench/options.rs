@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use baton_node::config::listen_address;
+use baton_config::listen_address;
 
 use super::stream::CUSTOMERS_MAX;
 use crate::nodes::NODES_MAX;

@@ -1,15 +1,15 @@
 //! Receives what the nodes post, as cheaply as it can: one read, the two places that count, one write.
 //!
 //! It speaks as much HTTP/1.1 as a node does: requests with a length, one after the other on a connection that stays. That
-//! messages are signed as they should be is for the receiver of `baton-channels`, which the tests use.
+//! messages are signed as they should be is for the receiver of `baton-providers`, which the tests use.
 
 use std::cell::RefCell;
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
 
+use baton_control::clock::WallClock;
 use baton_model::ids::SendId;
-use baton_node::clock::WallClock;
 use baton_ports::clock::Clock;
 use bytes::{Buf, BytesMut};
 use serde::Deserialize;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use baton_node::clock::WallClock;
+use baton_control::clock::WallClock;
 use baton_ports::clock::Clock;
 use tokio::time::sleep;
 

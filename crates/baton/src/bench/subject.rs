@@ -7,10 +7,10 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use baton_channels::Secret;
 use baton_client::{Client, ClientConfig};
+use baton_config::{ChannelConfig, Config, DeliveryConfig, ProviderConfig, ProviderKind, TelemetryConfig};
 use baton_local_cluster::Answer;
-use baton_node::config::{ChannelConfig, Config, DeliveryConfig, ProviderConfig, ProviderKind, TelemetryConfig};
+use baton_providers::Secret;
 use futures::future::join_all;
 use tempfile::TempDir;
 use tokio::process::Command;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use baton_node::clock::WallClock;
+use baton_control::clock::WallClock;
 use baton_ports::clock::Clock;
 use tokio::time::{Instant, sleep};
 

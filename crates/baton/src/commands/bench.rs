@@ -1,8 +1,8 @@
 //! `baton bench`
 
 use baton_client::ClientConfig;
+use baton_config::TelemetryConfig;
 use baton_ctl::{Answer, Exit, Failure};
-use baton_node::config::TelemetryConfig;
 
 use crate::bench::{self, Workload};
 

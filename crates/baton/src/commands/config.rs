@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
+use baton_config::LoadedConfig;
 use baton_ctl::{Answer, Exit, Failure, table};
 use baton_node::Node;
-use baton_node::config::LoadedConfig;
 use baton_telemetry::log;
 use serde_json::json;
 

@@ -33,7 +33,7 @@ pub(crate) struct Demo {
 
 impl Demo {
     pub(crate) async fn run(self) -> Result<Answer, Failure> {
-        let telemetry = baton_node::config::TelemetryConfig { filter: self.log, json: false };
+        let telemetry = baton_config::TelemetryConfig { filter: self.log, json: false };
         super::start_logs(&telemetry)?;
         if self.kill_leader_at.is_some() && self.nodes == 1 {
             return Err(Failure::usage("one node has nobody to take over", "add `--nodes 3`"));

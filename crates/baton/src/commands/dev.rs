@@ -5,12 +5,12 @@ use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 
-use baton_ctl::documents::Sources;
-use baton_ctl::{Connection, Endpoints, Exit, Failure};
-use baton_node::config::{
+use baton_config::{
     ChannelConfig, Config, DeliveryConfig, LoadedConfig, NodeConfig, ProviderConfig, ProviderKind, TelemetryConfig,
     listen_address,
 };
+use baton_ctl::documents::Sources;
+use baton_ctl::{Connection, Endpoints, Exit, Failure};
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};

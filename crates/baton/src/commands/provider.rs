@@ -4,13 +4,13 @@ mod payload;
 
 use std::path::PathBuf;
 
+use baton_config::LoadedConfig;
 use baton_ctl::{Answer, Exit, Failure};
+use baton_delivery::providers::{Trial, Tried};
 use baton_model::printable::one_line;
 use baton_model::send::Category;
-use baton_node::config::LoadedConfig;
-use baton_node::{Trial, Tried};
 use baton_ports::channel::{HeldTemplate, Outcome};
-use baton_recipe::built_in;
+use baton_provider_recipe::built_in;
 use serde_json::json;
 
 use super::config::refused;

@@ -3,9 +3,11 @@
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
+use baton_config::LoadedConfig;
+use baton_control::membership::bootstrap::BootstrapError;
 use baton_ctl::{Exit, Failure};
-use baton_node::config::LoadedConfig;
-use baton_node::{Birth, Node, ProviderError, StartError};
+use baton_delivery::providers::ProviderError;
+use baton_node::{Birth, Node, StartError};
 use serde_json::{Value, json};
 
 use super::config::MEND;
@@ -57,8 +59,8 @@ impl Serve {
 fn advice(error: &StartError) -> &'static str {
     match error {
         StartError::Provider(ProviderError::File { .. }) => "check the path, and who may write there",
-        StartError::Provider(_) | StartError::Join { .. } => MEND,
-        StartError::Refused { .. } => "mend that, and start the node again",
+        StartError::Provider(_) | StartError::Join(BootstrapError::Unfit { .. }) => MEND,
+        StartError::Join(_) => "fix that, and start the node again",
         StartError::Rpc(_) | StartError::Http(_) | StartError::Port { .. } => {
             "end the program that uses the port, or change `node.grpc`, `node.peer`, `node.http` or `public.listen`"
         }

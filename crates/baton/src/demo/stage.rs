@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use anyhow::Context;
-use baton_channels::Secret;
-use baton_channels::sink::{HttpSink, MailSink, Receipts};
-use baton_ctl::{Connection, Endpoints};
-use baton_node::config::{
+use baton_config::{
     ChannelConfig, ClockConfig, ClusterConfig, Config, DeliveryConfig, NodeConfig, ProviderConfig, ProviderKind,
     SmtpSecurity, TelemetryConfig,
 };
+use baton_ctl::{Connection, Endpoints};
+use baton_providers::Secret;
+use baton_providers::sink::{HttpSink, MailSink, Receipts};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;

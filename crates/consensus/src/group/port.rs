@@ -6,8 +6,8 @@ use std::time::Instant;
 use baton_model::ids::NodeId;
 use baton_ports::record_store::{RecordError, Records};
 use baton_ports::replica::{self, ApplyListener, ReadFailed, ReadJob};
-use baton_shard::entry::{Applied, Entry};
-use baton_shard::gate::Gate;
+use baton_shard_protocol::entry::{Applied, Entry};
+use baton_shard_protocol::gate::Gate;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt};
 

@@ -5,7 +5,7 @@
 //! value (u32), key, value. In format version 2 they are packed: how many bytes they take (u32, little endian), then a block of LZ4.
 
 use baton_ports::record_store::Row;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 /// The format of rows as they are.

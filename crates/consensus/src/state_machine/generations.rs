@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use baton_model::ids::ReplicaId;
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 /// The keyspace of the rows.

@@ -26,7 +26,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use baton_model::ids::ReplicaId;
 use baton_ports::record_store::{Keyspace, RecordError, Records};
 use baton_ports::replica::ApplyListener;
-use baton_shard::gate::Gate;
+use baton_shard_protocol::gate::Gate;
 use tokio::sync::watch;
 
 use self::error::ReplicaError;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use baton_ports::record_store::{RecordError, Records};
-use baton_shard::entry::RowWrite;
-use baton_shard::gate::Gate;
+use baton_shard_protocol::entry::RowWrite;
+use baton_shard_protocol::gate::Gate;
 use bytes::Bytes;
 use jiff::Timestamp;
 use openraft::Membership;

@@ -75,7 +75,7 @@ pub(super) fn failure(status: Status) -> Failure {
     let advice = match status.get_details_error_info().map(|info| info.reason).as_deref() {
         Some("EDITED_MEANWHILE") => "`baton get -o json` shows the new text, and the version to name",
         Some("STILL_REFERENCED") => {
-            "change or delete those documents first; running enrolments must finish, follow a newer version, or exit"
+            "change or delete those documents first; enrolments must finish, follow a newer version, or exit, and pending messages must be sent or dropped"
         }
         _ => return status.into(),
     };

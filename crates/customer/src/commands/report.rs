@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use baton_governance::AttemptOutcome;
 use baton_model::address::AddressHash;
-use baton_model::catalogue::{Channel, ChannelKind};
 use baton_model::decision::Cause;
 use baton_model::ids::SendId;
 use baton_model::profile::{Barred, Profile, Stated, Subscription};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, Send};
+use baton_model::taxonomy::{Channel, ChannelKind};
 use jiff::Timestamp;
 
 use super::note_outcome;
@@ -103,7 +103,7 @@ fn unreachable(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {
     let Some(channel) = turn.environment.library.channel(&send.kind.channel, send.kind.version) else { return };
     let Fate { status, at, source, everywhere } = *fate;
     // A deleted channel may have been renamed.
-    let everywhere = everywhere || !current.catalogue.channels.contains_key(&channel.id);
+    let everywhere = everywhere || !current.taxonomy.channels.contains_key(&channel.id);
     let mut profile = Profile::clone(&turn.state.profile);
     let has = address(channel, &profile);
     let Some(address) = send.went_to.or(has) else { return };
@@ -123,7 +123,7 @@ fn unreachable(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {
         profile.devices.retain(|token, _| !is_it(token));
     }
     let is_concerned = |one: &&Channel| one.id == channel.id || (everywhere && one.kind == channel.kind);
-    for channel in current.catalogue.channels.values().filter(is_concerned) {
+    for channel in current.taxonomy.channels.values().filter(is_concerned) {
         let (channel, stated) = (channel.id.clone(), stated.clone());
         if gone || has != Some(address) {
             bar(&mut profile, Barred { channel, address, stated });

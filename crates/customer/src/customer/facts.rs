@@ -8,12 +8,12 @@ mod messages;
 
 use std::sync::Arc;
 
-use baton_figures::{Amount, Fact, Figure, Measure, Subject};
 use baton_governance::Ledger;
 use baton_journey::library::Library;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::SendState;
 use baton_model::text_id::{CustomerId, JourneyId, StepId};
+use baton_stats::{Amount, Fact, Figure, Measure, Subject};
 use jiff::Timestamp;
 
 use super::Customer;

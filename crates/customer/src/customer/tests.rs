@@ -14,7 +14,7 @@ mod unsigned;
 use std::sync::Arc;
 
 use baton_journey::library::Library;
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 use baton_model::decision::Verdict;
 use baton_model::event::{Event, EventKind};
 use baton_model::format::Format;

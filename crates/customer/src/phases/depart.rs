@@ -1,4 +1,4 @@
-//! An enrolment leaves a step: for another one, or for its end. While a pause holds it, the way on is kept.
+//! An enrolment leaves a step: for another one, or for its end. While a pause holds it, the transition is kept.
 
 use std::sync::Arc;
 
@@ -19,17 +19,17 @@ use crate::{Departure, Position, Waiting};
 pub(crate) const STEPS_MAX: u32 = 256;
 
 /// Lets an enrolment go on to `target`, or keeps that for the end of the pause that holds it.
-pub(crate) fn depart(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, way: Way) {
-    let to = match way.target {
+pub(crate) fn depart(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, transition: Transition) {
+    let to = match transition.target {
         Target::Step(index) => journey.step(index).map(|step| step.id.clone()),
         Target::End => None,
     };
-    let departure = Departure { to, by: way.by, base: way.base };
+    let departure = Departure { to, by: transition.by, base: transition.base };
     let Some(enrolment) = turn.enrolment(id) else {
         return;
     };
     if !turn.is_held(enrolment) {
-        go(turn, id, journey, departure, way.checks);
+        go(turn, id, journey, departure, transition.checks);
     } else if enrolment.held.is_none()
         && let Some(enrolment) = turn.enrolment_mut(id)
     {
@@ -37,12 +37,12 @@ pub(crate) fn depart(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, wa
     }
 }
 
-/// A way on.
+/// A move to the next step, or to the end.
 #[derive(Debug, Clone)]
-pub(crate) struct Way {
+pub(crate) struct Transition {
     /// Where to.
     pub target: Target,
-    /// By which way, for the record.
+    /// Which edge was taken, for the record.
     pub by: String,
     /// From where the next step counts.
     pub base: Timestamp,
@@ -50,8 +50,8 @@ pub(crate) struct Way {
     pub checks: Vec<Check>,
 }
 
-impl Way {
-    /// A way on.
+impl Transition {
+    /// Leads to `target`.
     pub fn to(target: Target, by: impl Into<String>, base: Timestamp) -> Self {
         Self { target, by: by.into(), base, checks: Vec::new() }
     }

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use baton_figures::Variant;
 use baton_journey::journey::Journey;
 use baton_model::format::Format;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::{CorrelationKey, JourneyId};
+use baton_stats::Variant;
 
 use super::patterns;
 use crate::turn::Turn;

@@ -79,7 +79,7 @@ fn drain(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) -> bool {
 }
 
 /// Where an enrolment goes on.
-enum Way {
+enum Continuation {
     /// On its step.
     Here,
     /// On another one.
@@ -106,16 +106,16 @@ fn go_on(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool {
     }
     let known = before.as_ref().and_then(|before| Some(before.find(&step)?.1));
     let to = match way(enrolment, known, journey) {
-        Way::AsBefore => return false,
-        Way::Nowhere => {
+        Continuation::AsBefore => return false,
+        Continuation::Nowhere => {
             exit(turn, id, Ending::of(ReasonCode::WorkflowChanged, format!("step {step} is gone")));
             return true;
         }
-        Way::Here => {
+        Continuation::Here => {
             stay(turn, id, journey);
             step.clone()
         }
-        Way::To(to) => {
+        Continuation::To(to) => {
             let reason = Reason::new(ReasonCode::WorkflowChanged, format!("step {step} is {to} now"));
             if held.is_none() {
                 turn.cancel_visit(id, &step, visit, &reason);
@@ -138,7 +138,7 @@ fn go_on(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool {
     true
 }
 
-fn way(enrolment: &Enrolment, known: Option<&Step>, journey: &Journey) -> Way {
+fn way(enrolment: &Enrolment, known: Option<&Step>, journey: &Journey) -> Continuation {
     let is_there = |step: &StepId| {
         let alike = |kind: &StepKind| known.is_none_or(|known| discriminant(&known.kind) == discriminant(kind));
         journey.find(step).is_some_and(|(_, step)| alike(&step.kind))
@@ -149,11 +149,11 @@ fn way(enrolment: &Enrolment, known: Option<&Step>, journey: &Journey) -> Way {
     let stays = if held.is_some() { journey.find(step).is_some() } else { is_there(step) };
     let Running { policy, redirects, .. } = &journey.running;
     match (policy, redirects.get(step)) {
-        (_, Some(to)) if to == step && stays => Way::Here,
-        (RunningPolicy::Follow, _) if stays => Way::Here,
-        (_, Some(to)) => Way::To(to.clone()),
-        (RunningPolicy::Migrate, None) => Way::AsBefore,
-        (_, None) => Way::Nowhere,
+        (_, Some(to)) if to == step && stays => Continuation::Here,
+        (RunningPolicy::Follow, _) if stays => Continuation::Here,
+        (_, Some(to)) => Continuation::To(to.clone()),
+        (RunningPolicy::Migrate, None) => Continuation::AsBefore,
+        (_, None) => Continuation::Nowhere,
     }
 }
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use baton_governance::Ledger;
 use baton_model::address::AddressHash;
-use baton_model::catalogue::{Catalogue, Channel};
 use baton_model::profile::{Barred, Profile};
 use baton_model::suppression::LIFTED_CHANNELS;
+use baton_model::taxonomy::{Channel, Taxonomy};
 use baton_model::value::{Packed, Value};
 use jiff::Timestamp;
 
@@ -23,8 +23,8 @@ pub(crate) const UNREGISTERED: &str = "unregistered";
 const BARRED_MAX: usize = 20;
 
 /// Follows a change of addresses from `before` to `after`.
-pub(super) fn follow(before: &Profile, after: &mut Profile, ledger: &mut Arc<Ledger>, catalogue: &Catalogue) {
-    for channel in catalogue.channels.values() {
+pub(super) fn follow(before: &Profile, after: &mut Profile, ledger: &mut Arc<Ledger>, taxonomy: &Taxonomy) {
+    for channel in taxonomy.channels.values() {
         if channel.address(before) == channel.address(after) {
             continue;
         }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use baton_figures::Variant;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId};
 use baton_model::value::Packed;
+use baton_stats::Variant;
 use jiff::Timestamp;
 
 /// Nothing that is decided depends on this.

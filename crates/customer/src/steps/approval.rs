@@ -14,7 +14,7 @@ use baton_model::value::{Fields, Packed};
 use jiff::Timestamp;
 
 use super::{Outcome, Visiting};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::phases::exits::Ending;
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
@@ -107,7 +107,7 @@ fn set_pause(turn: &mut Turn<'_>, pause: Option<Pause>) {
 /// Nobody answered in time.
 pub(crate) fn timed_out(visiting: Visiting<'_>, approval: &Approval, deadline: Timestamp) -> Outcome {
     match approval.on_timeout {
-        Some(target) => Outcome::Go(Way { target, ..super::elapsed(visiting, "timeout", deadline) }),
+        Some(target) => Outcome::Go(Transition { target, ..super::elapsed(visiting, "timeout", deadline) }),
         None => Outcome::Complete(Ending::natural("not_approved", false)),
     }
 }
@@ -116,7 +116,7 @@ pub(crate) fn timed_out(visiting: Visiting<'_>, approval: &Approval, deadline: T
 pub(crate) fn answered(at: Timestamp, approval: &Approval, approved: bool, by: &Owner, reason: &str) -> Outcome {
     let because = if reason.is_empty() { String::new() } else { format!(": {reason}") };
     let seen = check("approval", approved, format!("by {by}{because}"));
-    let go = |target: Target, way: &str| Outcome::Go(Way::to(target, way, at).because(seen.clone()));
+    let go = |target: Target, way: &str| Outcome::Go(Transition::to(target, way, at).because(seen.clone()));
     match (approved, approval.on_reject) {
         (true, _) => go(approval.on_approve, "approved"),
         (false, Some(target)) => go(target, "rejected"),

@@ -3,7 +3,7 @@
 use baton_journey::step::branch::Branch;
 
 use super::{Outcome, Visiting};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
 
@@ -14,8 +14,8 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, branch: &Branch
         if turn.evaluate(&case.when, view).value {
             let name = format!("case {}", place + 1);
             let check = turn.check_rule(&name, &case.when, view);
-            return Outcome::Go(Way::to(case.then, name, visiting.position.base).because(check));
+            return Outcome::Go(Transition::to(case.then, name, visiting.position.base).because(check));
         }
     }
-    Outcome::Go(Way::to(branch.otherwise, "else", visiting.position.base))
+    Outcome::Go(Transition::to(branch.otherwise, "else", visiting.position.base))
 }

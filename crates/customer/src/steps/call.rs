@@ -13,7 +13,7 @@ use baton_model::value::{Fields, Packed, Value};
 use jiff::Timestamp;
 
 use super::{Outcome, Visiting, context, elapsed, follow};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
 use crate::{HttpCall, Waiting};
@@ -108,17 +108,17 @@ pub(crate) fn answered(turn: &mut Turn<'_>, send: SendId, answer: &Packed) {
     }
     let status = answer.get(STATUS).and_then(|status| status.as_number()).unwrap_or_default();
     let target = if (200.0..300.0).contains(&status) { call.on_success } else { call.on_refusal };
-    follow(turn, visiting, Outcome::Go(Way::to(target, format!("answered {status}"), turn.at)));
+    follow(turn, visiting, Outcome::Go(Transition::to(target, format!("answered {status}"), turn.at)));
 }
 
 /// Nobody answered in time: whatever is still on its way is given up.
 pub(crate) fn timed_out(turn: &mut Turn<'_>, visiting: Visiting<'_>, call: &Call, deadline: Timestamp) -> Outcome {
     let reason = Reason::new(ReasonCode::Completed, "no answer in time");
     turn.cancel_visit(visiting.id, &visiting.step.id, visiting.position.visit, &reason);
-    Outcome::Go(Way { target: call.on_timeout, ..elapsed(visiting, "timeout", deadline) })
+    Outcome::Go(Transition { target: call.on_timeout, ..elapsed(visiting, "timeout", deadline) })
 }
 
 /// The call has ended without an answer.
 pub(super) fn ended(turn: &Turn<'_>, call: &Call, reason: &Reason) -> Outcome {
-    Outcome::Go(Way::to(call.on_timeout, format!("not answered: {}", reason.code.as_str()), turn.at))
+    Outcome::Go(Transition::to(call.on_timeout, format!("not answered: {}", reason.code.as_str()), turn.at))
 }

@@ -10,7 +10,7 @@ use super::{Outcome, Visiting, elapsed, is_past};
 use crate::Waiting;
 use crate::calendar::local_time::next_local_time;
 use crate::calendar::random::between;
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::phases::exits::Ending;
 use crate::phases::pass::touched::Touched;
 use crate::turn::Turn;
@@ -63,7 +63,7 @@ fn concerns(touched: &Touched, date: &DueDate) -> bool {
 fn past(visiting: Visiting<'_>, delay: &Delay, base: Timestamp) -> Outcome {
     match delay.past {
         Past::Continue => Outcome::Go(elapsed(visiting, "past", base)),
-        Past::Goto(target) => Outcome::Go(Way { target, ..elapsed(visiting, "past", base) }),
+        Past::Goto(target) => Outcome::Go(Transition { target, ..elapsed(visiting, "past", base) }),
         Past::Exit => Outcome::Complete(Ending::natural("past", false)),
     }
 }

@@ -9,7 +9,7 @@ use baton_model::text_id::{EventName, JourneyId, MessageId, SegmentId};
 use baton_model::value::{Fields, Packed, Value};
 
 use super::{Outcome, Visiting};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::phases::pass::Inner;
 use crate::profile::{self, Moment};
 use crate::turn::Turn;
@@ -28,7 +28,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, emit: &Emit) ->
             // How long another journey may take to hear of it counts from now, however late this is.
             let starts = emit.event.as_str() == JOURNEY_STARTED;
             let base = if starts { turn.at } else { visiting.position.base };
-            Outcome::Go(Way::to(visiting.step.next, "emitted", base))
+            Outcome::Go(Transition::to(visiting.step.next, "emitted", base))
         }
         Err(why) => Outcome::Error(why),
     }

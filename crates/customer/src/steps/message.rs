@@ -8,7 +8,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use jiff::Timestamp;
 
 use super::{Outcome, Visiting, call, follow};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::phases::exits::{Ending, complete};
 use crate::turn::Turn;
 use crate::turn::record::check;
@@ -115,21 +115,21 @@ fn accepted(turn: &Turn<'_>, visiting: Visiting<'_>, message: &Message, at: Time
     }
     let deadline = timeout.after(at, &turn.zone_for(visiting.journey));
     if super::is_past(deadline, at, turn.due) {
-        return Some(Outcome::Go(Way::to(visiting.step.next, "timeout", deadline.max(at))));
+        return Some(Outcome::Go(Transition::to(visiting.step.next, "timeout", deadline.max(at))));
     }
     Some(Outcome::Wait(Waiting::Sends { deadline: Some(deadline) }, Some(deadline)))
 }
 
 /// The next step counts from now: from the instant the message let the enrolment go on.
 fn on(turn: &Turn<'_>, visiting: Visiting<'_>, by: &str) -> Outcome {
-    Outcome::Go(Way::to(visiting.step.next, by, turn.at))
+    Outcome::Go(Transition::to(visiting.step.next, by, turn.at))
 }
 
 /// Where an enrolment goes whose message was refused for good.
 fn refused(turn: &Turn<'_>, visiting: Visiting<'_>, handling: OnRefusal, reason: Reason) -> Outcome {
     let by = format!("not sent: {}", reason.name());
     match handling {
-        OnRefusal::Goto(target) => Outcome::Go(Way::to(target, by, turn.at)),
+        OnRefusal::Goto(target) => Outcome::Go(Transition::to(target, by, turn.at)),
         OnRefusal::Exit => Outcome::Exit(Ending {
             name: reason.code.as_str().to_owned(),
             checks: vec![check("message", false, reason.to_string())],
@@ -137,7 +137,7 @@ fn refused(turn: &Turn<'_>, visiting: Visiting<'_>, handling: OnRefusal, reason:
             goal: false,
         }),
         OnRefusal::Defer | OnRefusal::Drop | OnRefusal::Alternate => {
-            Outcome::Go(Way::to(visiting.step.next, by, turn.at))
+            Outcome::Go(Transition::to(visiting.step.next, by, turn.at))
         }
     }
 }

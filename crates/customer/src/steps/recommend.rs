@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::{Outcome, Visiting, approval, context, elapsed};
 use crate::commands::approve::Said;
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::turn::Turn;
 use crate::turn::record::check;
 use crate::{Choice, Waiting};
@@ -66,7 +66,7 @@ pub(crate) fn answered(turn: &mut Turn<'_>, visiting: Visiting<'_>, recommend: &
         choice.map_or_else(|| "nothing".to_owned(), |choice| format!("{}, {} ‰ sure", choice.value, choice.confidence));
     keep(turn, visiting, recommend, counts.map_or(&recommend.fallback, |choice| &choice.value));
     let way = if counts.is_some() { "recommended" } else { "fallback" };
-    Outcome::Go(Way::to(visiting.step.next, way, turn.at).because(check("recommend", counts.is_some(), told)))
+    Outcome::Go(Transition::to(visiting.step.next, way, turn.at).because(check("recommend", counts.is_some(), told)))
 }
 
 /// A person approves the choice, or does not.
@@ -87,7 +87,7 @@ fn reviewed(
     keep(turn, visiting, recommend, if said.approved { &choice } else { &recommend.fallback });
     let way = if said.approved { "approved" } else { "rejected" };
     let seen = check("approval", said.approved, format!("{choice}, by {}: {}", said.by, said.reason));
-    Outcome::Go(Way::to(visiting.step.next, way, turn.at).because(seen))
+    Outcome::Go(Transition::to(visiting.step.next, way, turn.at).because(seen))
 }
 
 fn keep(turn: &mut Turn<'_>, visiting: Visiting<'_>, recommend: &Recommend, value: &str) {

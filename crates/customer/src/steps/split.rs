@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use baton_figures::Variant;
 use baton_journey::step::split::{Split, Unit};
+use baton_stats::Variant;
 
 use super::{Outcome, Visiting, text_of};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::phases::experiments;
 use crate::turn::Turn;
 use crate::turn::record::check;
@@ -28,7 +28,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, split: &Split) 
         |variant| (variant, false),
     );
     let variant = &split.variants[variant];
-    let way = Way::to(variant.then, format!("variant {}", variant.id), visiting.position.base);
+    let way = Transition::to(variant.then, format!("variant {}", variant.id), visiting.position.base);
     experiments::assign(
         turn,
         visiting.id,

@@ -9,7 +9,7 @@ use baton_model::value::Value;
 
 use super::update_profile::keep;
 use super::{Outcome, Visiting};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::turn::Turn;
 
 /// States a consent.
@@ -50,7 +50,7 @@ pub(super) fn list(turn: &mut Turn<'_>, visiting: Visiting<'_>, change: &ListCha
     match kept {
         Ok(()) => {
             let by = if change.add { "added" } else { "removed" };
-            Outcome::Go(Way::to(visiting.step.next, by, visiting.position.base))
+            Outcome::Go(Transition::to(visiting.step.next, by, visiting.position.base))
         }
         Err(why) => Outcome::Error(why),
     }
@@ -65,7 +65,7 @@ fn state<T>(
     let mut profile = Profile::clone(&turn.state.profile);
     insert(&mut profile);
     match keep(turn, profile) {
-        Ok(()) => Outcome::Go(Way::to(visiting.step.next, by, visiting.position.base)),
+        Ok(()) => Outcome::Go(Transition::to(visiting.step.next, by, visiting.position.base)),
         Err(why) => Outcome::Error(why),
     }
 }

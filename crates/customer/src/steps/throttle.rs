@@ -6,7 +6,7 @@ use baton_journey::step::throttle::{Over, Throttle};
 use jiff::Timestamp;
 
 use super::{Outcome, Visiting, text_of};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::phases::exits::Ending;
 use crate::turn::Turn;
 use crate::turn::record::check;
@@ -28,11 +28,11 @@ pub(crate) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, throttle: &Thro
     let leaves = throttle.window.after(turn.at, &turn.zone_for(visiting.journey));
     let limit = usize::try_from(throttle.limit).unwrap_or(usize::MAX);
     let Err(full) = take_place(turn, &key, limit, leaves) else {
-        return Outcome::Go(Way::to(visiting.step.next, "passed", base));
+        return Outcome::Go(Transition::to(visiting.step.next, "passed", base));
     };
     let seen = check("throttle", false, format!("{limit} of {limit} in {}: {key}", throttle.window));
     match throttle.over {
-        Over::Skip(target) => Outcome::Go(Way::to(target, "skipped", base).because(seen)),
+        Over::Skip(target) => Outcome::Go(Transition::to(target, "skipped", base).because(seen)),
         Over::Defer => Outcome::Wait(Waiting::Until { deadline: full.free_at }, Some(full.free_at)),
         Over::Exit => Outcome::Complete(Ending { checks: vec![seen], ..Ending::natural("throttled", false) }),
     }

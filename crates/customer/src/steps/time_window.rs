@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use super::{Outcome, Visiting};
 use crate::Waiting;
 use crate::calendar::window::{Opening, opening};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::turn::Turn;
 
 /// Passes, or waits for the opening. What is asked is whether it is open now, not when the step before should have ended.
@@ -17,7 +17,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, window: &TimeWi
 fn pass(turn: &Turn<'_>, visiting: Visiting<'_>, window: &TimeWindow, instant: Timestamp) -> Outcome {
     let zone = window.timezone.clone().unwrap_or_else(|| turn.zone_for(visiting.journey));
     match opening(window, instant, &zone) {
-        Opening::Now => Outcome::Go(Way::to(visiting.step.next, "open", visiting.position.base)),
+        Opening::Now => Outcome::Go(Transition::to(visiting.step.next, "open", visiting.position.base)),
         Opening::At(deadline) => Outcome::Wait(Waiting::Until { deadline }, Some(deadline)),
     }
 }

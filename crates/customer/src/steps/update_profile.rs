@@ -10,7 +10,7 @@ use baton_model::profile::Profile;
 use baton_model::value::Value;
 
 use super::{Outcome, Visiting};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::profile::{self, note_zone_change};
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
@@ -26,7 +26,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, update: &Update
         return Outcome::Error(why);
     }
     match keep(turn, profile) {
-        Ok(()) => Outcome::Go(Way::to(visiting.step.next, "updated", visiting.position.base)),
+        Ok(()) => Outcome::Go(Transition::to(visiting.step.next, "updated", visiting.position.base)),
         Err(why) => Outcome::Error(why),
     }
 }

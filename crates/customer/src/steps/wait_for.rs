@@ -13,7 +13,7 @@ use baton_model::value::Fields;
 use jiff::Timestamp;
 
 use super::{Outcome, Visiting, context, is_past};
-use crate::phases::depart::Way;
+use crate::phases::depart::Transition;
 use crate::phases::pass::touched::Touched;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
@@ -118,8 +118,8 @@ fn in_time(event: &StoredEvent, deadline: Option<Timestamp>, due: Timestamp) -> 
     deadline.is_none_or(|deadline| due <= deadline || event.occurred_at <= deadline)
 }
 
-fn timed_out(visiting: Visiting<'_>, wait: &WaitFor, deadline: Timestamp) -> Way {
-    Way::to(wait.on_timeout, "timeout", deadline.max(visiting.position.base))
+fn timed_out(visiting: Visiting<'_>, wait: &WaitFor, deadline: Timestamp) -> Transition {
+    Transition::to(wait.on_timeout, "timeout", deadline.max(visiting.position.base))
 }
 
 /// The timeout starts anew from now.
@@ -141,12 +141,12 @@ fn taken(
     place: usize,
     branch: &WaitBranch,
     event: Option<&StoredEvent>,
-) -> Way {
+) -> Transition {
     let check = conditions::explain(turn, visiting, place, branch, event);
     if let Some(event) = event {
         capture(turn, visiting, branch, event);
     }
-    Way::to(branch.then, check.name.clone(), turn.at).because(check)
+    Transition::to(branch.then, check.name.clone(), turn.at).because(check)
 }
 
 /// Keeps values of the event in the enrolment's context.

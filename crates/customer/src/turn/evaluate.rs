@@ -128,7 +128,7 @@ impl Turn<'_> {
             segments: &self.state.segments.members,
             undecided: &self.state.segments.undecided,
             live_journeys: &self.state.live_journeys,
-            catalogue: &self.current.catalogue,
+            taxonomy: &self.current.taxonomy,
             zone,
         }
     }

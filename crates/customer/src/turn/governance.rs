@@ -27,7 +27,7 @@ impl Turn<'_> {
             segments: &segments.members,
             undecided: &segments.undecided,
             live_journeys,
-            catalogue: &self.current.catalogue,
+            taxonomy: &self.current.taxonomy,
             policies: &self.current.policies,
             messages: &self.messages,
             unkeyed: &settings.unkeyed,

@@ -1,18 +1,18 @@
 //! Who is warned, and who is not.
 
-use baton_model::catalogue::{Purpose, Topic};
 use baton_model::profile::Subscription;
+use baton_model::taxonomy::{Purpose, Topic};
 use baton_model::text_id::{EventName, MessageId, PurposeId, TopicId};
 use baton_model::value::{Fields, Packer};
 
 use super::*;
 
-fn catalogue() -> Catalogue {
+fn taxonomy() -> Taxonomy {
     let (topic, purpose) = (TopicId::new("offers").unwrap(), PurposeId::new("marketing").unwrap());
-    Catalogue {
+    Taxonomy {
         topics: [(topic.clone(), Topic { id: topic, default: Subscription::Subscribed, channels: Vec::new() })].into(),
         purposes: [(purpose.clone(), Purpose { id: purpose, legal_basis: "consent".to_owned() })].into(),
-        ..Catalogue::default()
+        ..Taxonomy::default()
     }
 }
 
@@ -50,7 +50,7 @@ fn a_name_that_is_almost_special_is_told() {
         ("Unsubscribed", "Subscription Changed"),
         ("journey-started", "Journey Started"),
     ] {
-        let warnings = warnings(&event(name, "{}", "{}"), &catalogue());
+        let warnings = warnings(&event(name, "{}", "{}"), &taxonomy());
         assert_eq!(warnings.len(), 1, "{name}");
         assert!(warnings[0].message.ends_with(&format!("Baton understands `{meant}`")), "{}", warnings[0].message);
     }
@@ -63,14 +63,14 @@ fn a_name_that_is_almost_special_is_told() {
         "Consult Changed",
         "Über",
     ] {
-        assert_eq!(warnings(&event(own, "{}", "{}"), &catalogue()), [], "{own}");
+        assert_eq!(warnings(&event(own, "{}", "{}"), &taxonomy()), [], "{own}");
     }
 }
 
 #[test]
 fn what_is_not_published_and_zones_that_nobody_knows_are_told() {
     let check = |event: Event, expected: &[&str]| {
-        let warnings = warnings(&event, &catalogue());
+        let warnings = warnings(&event, &taxonomy());
         let told: Vec<_> = warnings.iter().map(|warning| format!("{}: {}", warning.field, warning.message)).collect();
         assert_eq!(told, expected);
     };
@@ -104,7 +104,7 @@ fn a_device_removal_without_a_token_is_reported() {
         ("Device Deleted", r#"{"serial": 7}"#, &["properties.token"]),
         ("device_removed", r#"{"token": "t"}"#, &["name"]),
     ] {
-        let warnings = warnings(&event(name, properties, "{}"), &catalogue());
+        let warnings = warnings(&event(name, properties, "{}"), &taxonomy());
         assert_eq!(warnings.iter().map(|warning| &warning.field).collect::<Vec<_>>(), fields, "{name}");
     }
 }

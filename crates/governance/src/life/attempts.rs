@@ -75,7 +75,7 @@ pub(crate) enum Repeats {
 impl Repeats {
     /// How it is with a send.
     pub fn of(send: &Send, world: &World<'_>) -> Self {
-        let Some(channel) = world.catalogue.channels.get(&send.kind.channel) else { return Self::Always };
+        let Some(channel) = world.taxonomy.channels.get(&send.kind.channel) else { return Self::Always };
         let is_unkeyed = || {
             let of_step = world.message(send).map(|message| message.providers).unwrap_or_default();
             let keys_last = match [of_step, &channel.providers].into_iter().find(|names| !names.is_empty()) {

@@ -65,7 +65,7 @@ fn subscription(subject: &Subject<'_>) -> Option<Answer> {
         let all = stated.filter(|_| subject.send.kind.category == Category::Marketing);
         return all.map(|_| ("subscription", ReasonCode::Unsubscribed, Err("unsubscribed from all topics".to_owned())));
     };
-    let default = subject.world.catalogue.topics.get(topic).map(|topic| topic.default);
+    let default = subject.world.taxonomy.topics.get(topic).map(|topic| topic.default);
     let answer = match (stated.map(|stated| stated.value), default) {
         (Some(Subscription::Subscribed), _) => Ok(format!("`{topic}` subscribed")),
         (Some(Subscription::Unsubscribed), _) => Err(format!("`{topic}` unsubscribed")),

@@ -65,7 +65,7 @@ fn reaches<'w>(
     world: &World<'w>,
 ) -> Result<(), (Option<&'w Policy>, Reason)> {
     let no = |code, detail| Err((None, Reason::new(code, detail)));
-    let Some(known) = world.catalogue.channels.get(channel) else {
+    let Some(known) = world.taxonomy.channels.get(channel) else {
         return no(ReasonCode::Unreachable, format!("channel `{channel}` is no longer published"));
     };
     let carried = known.roles.is_empty() || role.is_some_and(|role| known.roles.iter().any(|known| known == role));
@@ -78,7 +78,7 @@ fn reaches<'w>(
         let detail = format!("`{}` keeps messages {role} off `{channel}`", policy.id);
         return Err((Some(policy), Reason::new(ReasonCode::ChannelRole, detail)));
     }
-    let topic = topic.and_then(|topic| world.catalogue.topics.get(topic));
+    let topic = topic.and_then(|topic| world.taxonomy.topics.get(topic));
     if let Some(topic) = topic.filter(|topic| !topic.channels.is_empty() && !topic.channels.contains(channel)) {
         return no(ReasonCode::ChannelRole, format!("topic `{}` is not sent on `{channel}`", topic.id));
     }

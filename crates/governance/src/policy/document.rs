@@ -1,7 +1,7 @@
 //! A policy as its author writes it, and what must be true of it to be published.
 
-use baton_model::catalogue::Catalogue;
 use baton_model::send::Category;
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{ChannelId, JourneyId, PolicyId, TopicId};
 use baton_rules::{Names, Rule, RuleError, RulePlace};
 use serde::Deserialize;
@@ -115,13 +115,13 @@ impl CheckDocument {
         match self {
             Self::SuppressWhile(document) => compile_suppression((Silence::While, "when"), document, names, errors),
             Self::MinGap(document) => {
-                check_scope("min_gap", &document.scope, names.catalogue, errors);
+                check_scope("min_gap", &document.scope, names.taxonomy, errors);
                 check_count("min_gap", &document.count, errors);
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
             Self::Spacing(document) => {
                 let channels = document.after.iter().chain([&document.channel]);
-                check_channels("spacing", channels, names.catalogue, errors);
+                check_channels("spacing", channels, names.taxonomy, errors);
                 check_count("spacing", &document.count, errors);
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
@@ -130,7 +130,7 @@ impl CheckDocument {
                 Some(PolicyCheck::QuietHours(document.clone()))
             }
             Self::FrequencyCap(document) => {
-                check_scope("frequency_cap", &document.scope, names.catalogue, errors);
+                check_scope("frequency_cap", &document.scope, names.taxonomy, errors);
                 check_count("frequency_cap", &document.count, errors);
                 Some(PolicyCheck::FrequencyCap(document.clone()))
             }
@@ -144,7 +144,7 @@ impl CheckDocument {
                 compiled
             }
             Self::ChannelRole(policy) => {
-                check_channels("channel_role.channel", [&policy.channel], names.catalogue, errors);
+                check_channels("channel_role.channel", [&policy.channel], names.taxonomy, errors);
                 if policy.roles.is_empty() {
                     errors.push(fault("channel_role.roles", "is empty, and nothing would be sent: write a role"));
                 }
@@ -202,7 +202,7 @@ fn compile_suppression(
 }
 
 fn check_quiet_hours(document: &QuietHours, names: &Names<'_>, errors: &mut Vec<RuleError>) {
-    check_channels("quiet_hours.channels", &document.channels, names.catalogue, errors);
+    check_channels("quiet_hours.channels", &document.channels, names.taxonomy, errors);
     check_exempt("quiet_hours.exempt", &document.exempt, names, errors);
     if document.days.is_empty() {
         errors.push(fault(
@@ -220,17 +220,17 @@ fn check_quiet_hours(document: &QuietHours, names: &Names<'_>, errors: &mut Vec<
     }
 }
 
-fn check_scope(path: &str, scope: &Scope, catalogue: &Catalogue, errors: &mut Vec<RuleError>) {
+fn check_scope(path: &str, scope: &Scope, taxonomy: &Taxonomy, errors: &mut Vec<RuleError>) {
     match scope {
         Scope::Same(_) => (),
-        Scope::Only(Only::Channel(channel)) => check_channels(&format!("{path}.scope"), [channel], catalogue, errors),
-        Scope::Only(Only::Topic(topic)) => check_topics(&format!("{path}.scope"), [topic], catalogue, errors),
+        Scope::Only(Only::Channel(channel)) => check_channels(&format!("{path}.scope"), [channel], taxonomy, errors),
+        Scope::Only(Only::Topic(topic)) => check_topics(&format!("{path}.scope"), [topic], taxonomy, errors),
     }
 }
 
 fn check_exempt(path: &str, exempt: &Exempt, names: &Names<'_>, errors: &mut Vec<RuleError>) {
-    check_channels(&format!("{path}.channels"), &exempt.channels, names.catalogue, errors);
-    check_topics(&format!("{path}.topics"), &exempt.topics, names.catalogue, errors);
+    check_channels(&format!("{path}.channels"), &exempt.channels, names.taxonomy, errors);
+    check_topics(&format!("{path}.topics"), &exempt.topics, names.taxonomy, errors);
     check_journeys(&format!("{path}.journeys"), &exempt.journeys, names, errors);
 }
 
@@ -251,10 +251,10 @@ fn check_count(path: &str, count: &[Category], errors: &mut Vec<RuleError>) {
 fn check_channels<'a>(
     path: &str,
     channels: impl IntoIterator<Item = &'a ChannelId>,
-    catalogue: &Catalogue,
+    taxonomy: &Taxonomy,
     errors: &mut Vec<RuleError>,
 ) {
-    for channel in channels.into_iter().filter(|id| !catalogue.channels.contains_key(*id)) {
+    for channel in channels.into_iter().filter(|id| !taxonomy.channels.contains_key(*id)) {
         let message = format!("there is no channel `{channel}`: publish it in the same set, or correct the name");
         errors.push(fault(path, message));
     }
@@ -263,10 +263,10 @@ fn check_channels<'a>(
 fn check_topics<'a>(
     path: &str,
     topics: impl IntoIterator<Item = &'a TopicId>,
-    catalogue: &Catalogue,
+    taxonomy: &Taxonomy,
     errors: &mut Vec<RuleError>,
 ) {
-    for topic in topics.into_iter().filter(|id| !catalogue.topics.contains_key(*id)) {
+    for topic in topics.into_iter().filter(|id| !taxonomy.topics.contains_key(*id)) {
         let message = format!("there is no topic `{topic}`: publish it in the same set, or correct the name");
         errors.push(fault(path, message));
     }

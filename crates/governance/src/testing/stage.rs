@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_model::catalogue::{Catalogue, Channel, ChannelKind, Purpose, Topic, Unkeyed};
 use baton_model::event::EventKind;
 use baton_model::history::{History, InputNumber, StoredEvent};
 use baton_model::ids::{ClusterId, DefinitionsVersion, EnrolmentId, Epoch, Run, SendId, Visit};
 use baton_model::profile::{Consent, Pause, Profile, Stated, Subscription, Ticket};
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::taxonomy::{Channel, ChannelKind, Purpose, Taxonomy, Topic, Unkeyed};
 use baton_model::text_id::{
     ChannelId, CustomerId, EventName, JourneyId, MessageId, Owner, PurposeId, SegmentId, StepId, TicketId, TopicId,
 };
@@ -37,7 +37,7 @@ pub(crate) struct Stage {
     segments: BTreeMap<SegmentId, Timestamp>,
     customer: CustomerId,
     live_journeys: BTreeSet<JourneyId>,
-    pub catalogue: Catalogue,
+    pub taxonomy: Taxonomy,
     pub unkeyed: Unkeyed,
     pub policies: Policies,
     pub messages: TestMessages,
@@ -74,7 +74,7 @@ impl Default for Stage {
             segments: BTreeMap::new(),
             customer: CustomerId::new("ana").unwrap(),
             live_journeys: BTreeSet::new(),
-            catalogue: catalogue(),
+            taxonomy: taxonomy(),
             unkeyed: Unkeyed::default(),
             policies: Policies::new(),
             messages: TestMessages::default(),
@@ -95,8 +95,8 @@ fn stated<T>(value: T) -> Stated<T> {
     Stated { value, at: Timestamp::UNIX_EPOCH, source: "test".into() }
 }
 
-fn catalogue() -> Catalogue {
-    let mut catalogue = Catalogue::default();
+fn taxonomy() -> Taxonomy {
+    let mut taxonomy = Taxonomy::default();
     let channels = [
         ("email", ChannelKind::Email, &[][..], false),
         ("sms", ChannelKind::Sms, &[], false),
@@ -107,18 +107,18 @@ fn catalogue() -> Catalogue {
     for (id, kind, roles, at_most_once) in channels {
         let id = ChannelId::new(id).unwrap();
         let roles = roles.iter().map(|role: &&str| (*role).to_owned()).collect();
-        catalogue.channels.insert(
+        taxonomy.channels.insert(
             id.clone(),
             Channel { roles, at_most_once: at_most_once.then_some(true), ..Channel::new(id, kind) },
         );
     }
     for (id, default) in [("offers", Subscription::Subscribed), ("news", Subscription::Unsubscribed)] {
         let id = TopicId::new(id).unwrap();
-        catalogue.topics.insert(id.clone(), Topic { id, default, channels: vec![] });
+        taxonomy.topics.insert(id.clone(), Topic { id, default, channels: vec![] });
     }
     let id = PurposeId::new("marketing").unwrap();
-    catalogue.purposes.insert(id.clone(), Purpose { id, legal_basis: "consent".into() });
-    catalogue
+    taxonomy.purposes.insert(id.clone(), Purpose { id, legal_basis: "consent".into() });
+    taxonomy
 }
 
 /// Reads an instant without a zone's name: `2024-03-01T10:00Z`.
@@ -167,7 +167,7 @@ impl Stage {
 
     fn names<'n>(&'n self, journeys: &'n BTreeMap<JourneyId, BTreeSet<StepId>>) -> Names<'n> {
         const NONE: &BTreeSet<SegmentId> = &BTreeSet::new();
-        Names { segments: NONE, journeys, catalogue: &self.catalogue }
+        Names { segments: NONE, journeys, taxonomy: &self.taxonomy }
     }
 
     /// Publishes a policy written in JSON.
@@ -193,7 +193,7 @@ impl Stage {
             undecided: &[],
             segments: &self.segments,
             live_journeys: &self.live_journeys,
-            catalogue: &self.catalogue,
+            taxonomy: &self.taxonomy,
             policies: &self.policies,
             messages: &self.messages,
             unkeyed: &self.unkeyed,

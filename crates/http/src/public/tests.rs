@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use baton_model::access::Key;
 use baton_model::text_id::TopicId;
 use baton_ports::callbacks::{Callback, Callbacks, Receipt};
-use baton_ports::gateway::EventAnswer;
+use baton_ports::events::EventAnswer;
 use baton_ports::inbox::{InboxCalls, InboxChange, InboxError};
 use baton_ports::intake::{Intake, Posted, Unreadable};
 use baton_ports::preferences::{Choices, TopicChoice};

@@ -4,7 +4,7 @@ use baton_model::value::Value;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use crate::source::digits::names_something;
+use crate::text::digits::names_something;
 
 /// `event.properties.total`, `5`, or `{value: a text}`.
 #[derive(Debug, Clone, PartialEq)]
@@ -33,9 +33,9 @@ impl<'de> Deserialize<'de> for BindingDocument {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::source::Source;
-    use crate::source::deserializer::read;
-    use crate::source::yaml::parse;
+    use crate::text::Source;
+    use crate::text::deserializer::read;
+    use crate::text::yaml::parse;
 
     #[test]
     fn digits_that_name_something_stay_as_they_are_written() {

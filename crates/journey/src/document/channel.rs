@@ -1,6 +1,6 @@
 //! `kind: Channel`.
 
-use baton_model::catalogue::ChannelKind;
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::ChannelId;
 
 /// A way to customers.

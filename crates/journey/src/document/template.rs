@@ -8,8 +8,8 @@ use baton_model::text_id::{CatalogId, Owner, TemplateId};
 use baton_model::tracking::Tracking;
 use baton_model::value::Value;
 
-use crate::source::path::Path;
 use crate::template::{Held, Texts};
+use crate::text::path::Path;
 
 /// The texts of one message.
 #[derive(Debug, Clone, serde::Deserialize)]

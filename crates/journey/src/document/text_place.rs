@@ -1,9 +1,9 @@
 //! Where a line of a text stands in the file: an error in a template has its place in the text alone.
 
 use crate::document::Document;
-use crate::source::Position;
-use crate::source::node::Node;
-use crate::source::path::{Part, Path};
+use crate::text::Position;
+use crate::text::node::Node;
+use crate::text::path::{Part, Path};
 
 impl Document {
     /// The place of a line and column, both from 1, of the text in a field, such as `text` or `languages.de.text`. Where the file does not have that line as it is, because
@@ -42,7 +42,7 @@ mod tests {
     //! A document with texts in each form.
 
     use crate::parse::parse_all;
-    use crate::source::Source;
+    use crate::text::Source;
 
     #[test]
     fn a_place_in_a_text_is_one_in_the_file() {

@@ -3,7 +3,7 @@
 //! The size of the files is no such bound: through YAML aliases, a few kilobytes can stand for gigabytes.
 
 use crate::document::Kind;
-use crate::source::node::{Data, Node};
+use crate::text::node::{Data, Node};
 
 const VALUES_MAX: usize = 500_000;
 

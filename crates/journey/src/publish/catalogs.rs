@@ -14,7 +14,7 @@ use crate::document::{Body, Document};
 use crate::error::{Faults, Reporter};
 use crate::publish::reporter;
 use crate::publish::step::call::names_host;
-use crate::source::path::Path;
+use crate::text::path::Path;
 
 /// What holds where a document says nothing.
 const CACHE: Duration = Duration::from_mins(1);

@@ -7,8 +7,8 @@ use crate::document::template::TemplateDocument;
 use crate::document::{Body, Document};
 use crate::error::Faults;
 use crate::publish::reporter;
-use crate::source::path::Path;
 use crate::template::Texts;
+use crate::text::path::Path;
 
 /// Notes templates that say what a charter bans: all of them, or those of journeys that name its policy.
 pub(crate) fn check(documents: &[Document], faults: &mut Faults) {

@@ -12,11 +12,11 @@ use crate::document::step::delay::Every;
 use crate::document::{Body, Document};
 use crate::due_date::DueDate;
 use crate::error::{DocumentError, Faults};
-use crate::publish::desk::Desk;
+use crate::publish::compile_context::CompileContext;
 use crate::publish::reporter;
-use crate::source::path::Path;
 use crate::step::StepKind;
 use crate::step::delay::Deadline;
+use crate::text::path::Path;
 
 /// What a document says of a date.
 pub(crate) struct DateDocument<'d> {
@@ -35,13 +35,13 @@ pub(crate) fn compile(
     document: &DateDocument<'_>,
     place: RulePlace,
     path: &Path,
-    desk: &mut Desk<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<DueDate> {
     let yearly = document.every == Some(Every::Year);
     let date = if is_date(document.at, yearly) {
         Binding::Literal(Value::from(document.at))
     } else {
-        Binding::Expression(expression(document.at, place, &path.field("at"), desk)?)
+        Binding::Expression(expression(document.at, place, &path.field("at"), cx)?)
     };
     Some(DueDate { date, yearly, offset: document.offset, time: document.local_time.map(|time| time.0) })
 }
@@ -77,12 +77,12 @@ fn is_date(text: &str, yearly: bool) -> bool {
     if yearly { text.parse::<AnnualDay>().is_ok() } else { text.parse::<Moment>().is_ok() }
 }
 
-fn expression(source: &str, place: RulePlace, path: &Path, desk: &mut Desk<'_>) -> Option<Expression> {
+fn expression(source: &str, place: RulePlace, path: &Path, cx: &mut CompileContext<'_>) -> Option<Expression> {
     let compiled = Expression::compile(source, place);
     let faults = compiled.map_err(|errors| {
         for error in errors {
             let message = format!("{}; a date is written `2026-01-31`", error.message);
-            desk.fault(&path.join(&error.path), message);
+            cx.fault(&path.join(&error.path), message);
         }
     });
     faults.ok()

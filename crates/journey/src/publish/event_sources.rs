@@ -9,7 +9,7 @@ use baton_source::Source;
 use crate::document::{Body, Document};
 use crate::error::Faults;
 use crate::publish::reporter;
-use crate::source::path::Path;
+use crate::text::path::Path;
 
 /// The sources without a fault.
 pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> BTreeMap<SourceId, Arc<Source>> {

@@ -3,23 +3,23 @@
 use std::collections::BTreeSet;
 
 use crate::journey::JOURNEY_STARTED;
-use crate::publish::desk::Desk;
-use crate::source::path::Path;
+use crate::publish::compile_context::CompileContext;
 use crate::step::delay::Deadline;
 use crate::step::digest::Window;
 use crate::step::wait_for::{Condition, Edge};
 use crate::step::{Step, StepKind, Target};
+use crate::text::path::Path;
 
 /// Notes steps that nobody comes to and circles in which nothing waits.
-pub(crate) fn check(steps: &[Step], max_visits: bool, desk: &mut Desk<'_>) {
-    let ways: Vec<_> = steps.iter().map(ways).collect();
-    let reached = reach(&ways);
+pub(crate) fn check(steps: &[Step], max_visits: bool, cx: &mut CompileContext<'_>) {
+    let edges: Vec<_> = steps.iter().map(successors).collect();
+    let reached = reach(&edges);
     for (index, step) in steps.iter().enumerate().filter(|(index, _)| !reached.contains(index)) {
         let path = Path::root().field("steps").item(index);
         let message = format!("no step leads to `{}`: name it as a target, or take it out", step.id);
-        desk.fault(&path, message);
+        cx.fault(&path, message);
     }
-    let Some(circle) = circle(steps, &ways).filter(|_| !max_visits) else {
+    let Some(circle) = circle(steps, &edges).filter(|_| !max_visits) else {
         return;
     };
     let names: Vec<_> = circle.iter().chain(circle.first()).map(|index| format!("`{}`", steps[*index].id)).collect();
@@ -28,12 +28,12 @@ pub(crate) fn check(steps: &[Step], max_visits: bool, desk: &mut Desk<'_>) {
          put a `delay` with `for` between them",
         names.join(" → ")
     );
-    desk.fault(&Path::root().field("steps").item(circle[0]), message);
+    cx.fault(&Path::root().field("steps").item(circle[0]), message);
 }
 
 /// The steps that a step leads to. Every branch of a `wait_for` counts, also one that only starts the wait anew.
-fn ways(step: &Step) -> Vec<usize> {
-    let mut targets: Vec<_> = step.ways().into_iter().map(|(_, target)| target).collect();
+fn successors(step: &Step) -> Vec<usize> {
+    let mut targets: Vec<_> = step.edges().into_iter().map(|(_, target)| target).collect();
     if let StepKind::WaitFor(wait) = &step.kind {
         targets.extend(wait.branches.iter().map(|branch| branch.then));
     }
@@ -45,28 +45,28 @@ fn ways(step: &Step) -> Vec<usize> {
 }
 
 /// The steps that can be reached from the first.
-fn reach(ways: &[Vec<usize>]) -> BTreeSet<usize> {
+fn reach(edges: &[Vec<usize>]) -> BTreeSet<usize> {
     let mut reached = BTreeSet::new();
     let mut open = vec![0];
     while let Some(index) = open.pop() {
         if reached.insert(index) {
-            open.extend(&ways[index]);
+            open.extend(&edges[index]);
         }
     }
     reached
 }
 
-/// Some circle of steps of which none is sure to wait, in the order of its ways.
-fn circle(steps: &[Step], ways: &[Vec<usize>]) -> Option<Vec<usize>> {
+/// Some circle of steps of which none is sure to wait, in the order of its edges.
+fn circle(steps: &[Step], edges: &[Vec<usize>]) -> Option<Vec<usize>> {
     let mut done = BTreeSet::new();
-    (0..steps.len()).find_map(|start| follow(start, steps, ways, &mut Vec::new(), &mut done))
+    (0..steps.len()).find_map(|start| follow(start, steps, edges, &mut Vec::new(), &mut done))
 }
 
 /// Looks for a circle from `index` on, `trail` being the way there. As deep as a journey has steps, which is bounded.
 fn follow(
     index: usize,
     steps: &[Step],
-    ways: &[Vec<usize>],
+    edges: &[Vec<usize>],
     trail: &mut Vec<usize>,
     done: &mut BTreeSet<usize>,
 ) -> Option<Vec<usize>> {
@@ -77,7 +77,7 @@ fn follow(
         return None;
     }
     trail.push(index);
-    let found = ways[index].iter().find_map(|next| follow(*next, steps, ways, trail, done));
+    let found = edges[index].iter().find_map(|next| follow(*next, steps, edges, trail, done));
     trail.pop();
     done.insert(index);
     found

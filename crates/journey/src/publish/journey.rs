@@ -10,10 +10,10 @@ use jiff::tz::TimeZone;
 use crate::digest::Digest;
 use crate::document::journey::{ExitRuleDocument, GoalDocument, JourneyDocument, Meaning};
 use crate::journey::{ExitRule, ExitTrigger, Goal, Journey, Limits, Reentry, Validity};
-use crate::publish::desk::{Desk, Faulted};
+use crate::publish::compile_context::{CompileContext, Faulted};
 use crate::publish::pattern::{self, Pattern};
 use crate::publish::{graph, step};
-use crate::source::path::Path;
+use crate::text::path::Path;
 
 mod entry;
 mod running;
@@ -31,30 +31,30 @@ const PRIORITY_MAX: u8 = 100;
 const MAX_DEFER_DEFAULT: &str = "PT48H";
 
 /// A journey without a fault.
-pub(crate) fn compile(body: &JourneyDocument, desk: &mut Desk<'_>) -> Option<Journey> {
-    let before = desk.faults();
+pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Option<Journey> {
+    let before = cx.faults();
     let root = Path::root();
-    desk.check_len(&root.field("steps"), body.steps.len(), "steps", STEPS_MAX);
-    desk.check_at_most(&root.field("exit"), body.exit.len(), "ways out", EXITS_MAX);
-    if desk.faults() > before {
+    cx.check_len(&root.field("steps"), body.steps.len(), "steps", STEPS_MAX);
+    cx.check_at_most(&root.field("exit"), body.exit.len(), "ways out", EXITS_MAX);
+    if cx.faults() > before {
         return None;
     }
-    check_head(body, desk);
-    let entry = entry::compile(body, desk);
-    let running = running::compile(body, desk);
-    let audience = desk.rule_if(body.audience.as_ref(), RulePlace::ENTRY, &root.field("audience"));
+    check_head(body, cx);
+    let entry = entry::compile(body, cx);
+    let running = running::compile(body, cx);
+    let audience = cx.rule_if(body.audience.as_ref(), RulePlace::ENTRY, &root.field("audience"));
     let exits: Vec<_> = body
         .exit
         .iter()
         .enumerate()
-        .map(|(index, exit)| exit_rule(exit, &root.field("exit").item(index), desk))
+        .map(|(index, exit)| exit_rule(exit, &root.field("exit").item(index), cx))
         .collect();
-    let goal = body.goal.as_ref().map(|goal| compile_goal(goal, desk).ok_or(Faulted)).transpose();
-    let timezone = timezone(body.timezone.as_deref(), &root.field("timezone"), desk);
-    let steps = step::compile_all(&body.steps, desk);
-    let steps = steps.filter(|_| desk.faults() == before)?;
-    graph::check(&steps, body.limits.max_visits.is_some(), desk);
-    if desk.faults() > before {
+    let goal = body.goal.as_ref().map(|goal| compile_goal(goal, cx).ok_or(Faulted)).transpose();
+    let timezone = timezone(body.timezone.as_deref(), &root.field("timezone"), cx);
+    let steps = step::compile_all(&body.steps, cx);
+    let steps = steps.filter(|_| cx.faults() == before)?;
+    graph::check(&steps, body.limits.max_visits.is_some(), cx);
+    if cx.faults() > before {
         return None;
     }
     let max_defer = body.max_defer.or_else(|| MAX_DEFER_DEFAULT.parse().ok())?;
@@ -83,16 +83,16 @@ pub(crate) fn compile(body: &JourneyDocument, desk: &mut Desk<'_>) -> Option<Jou
 }
 
 /// What the head says, apart from its rules.
-fn check_head(body: &JourneyDocument, desk: &mut Desk<'_>) {
+fn check_head(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
     let root = Path::root();
     if !(0.0..=1.0).contains(&body.holdout.share) {
         let message = format!("`{}` is no share: write 0 to 1, such as 0.05", body.holdout.share);
-        desk.fault(&root.field("holdout").field("share"), message);
+        cx.fault(&root.field("holdout").field("share"), message);
     }
     if body.priority.is_some_and(|priority| priority > PRIORITY_MAX) {
-        desk.fault(&root.field("priority"), format!("the priority is above {PRIORITY_MAX}: write 0 to {PRIORITY_MAX}"));
+        cx.fault(&root.field("priority"), format!("the priority is above {PRIORITY_MAX}: write 0 to {PRIORITY_MAX}"));
     }
-    check_names(body, desk);
+    check_names(body, cx);
     let spans = [
         ("reentry.min_interval", body.reentry.min_interval),
         ("limits.max_age", body.limits.max_age),
@@ -100,61 +100,61 @@ fn check_head(body: &JourneyDocument, desk: &mut Desk<'_>) {
         ("goal.within", body.goal.as_ref().and_then(|goal| goal.within)),
     ];
     for (path, span) in spans {
-        check_positive(span, &root.join(path), desk);
+        check_positive(span, &root.join(path), cx);
     }
     for (path, count) in
         [("limits.max_visits", body.limits.max_visits), ("reentry.max_concurrent", body.reentry.max_concurrent)]
     {
         if count == Some(0) {
-            desk.fault(&root.join(path), "0 lets nobody through: write 1 or more, or leave it out");
+            cx.fault(&root.join(path), "0 lets nobody through: write 1 or more, or leave it out");
         }
     }
     if let (Some(from), Some(until)) = (body.valid.from, body.valid.until)
         && from.instant(&TimeZone::UTC) >= until.instant(&TimeZone::UTC)
     {
-        desk.fault(&root.join("valid.until"), "`until` is not after `from`: nobody could enter");
+        cx.fault(&root.join("valid.until"), "`until` is not after `from`: nobody could enter");
     }
 }
 
 /// What the head names is there.
-fn check_names(body: &JourneyDocument, desk: &mut Desk<'_>) {
+fn check_names(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
     let root = Path::root();
-    let catalogue = desk.shared.names.catalogue;
-    if let Some(topic) = body.topic.as_ref().filter(|topic| !catalogue.topics.contains_key(*topic)) {
-        let known = catalogue.topics.keys().map(TopicId::as_str);
-        desk.absent(&root.field("topic"), "topic", topic.as_str(), known);
+    let taxonomy = cx.shared.names.taxonomy;
+    if let Some(topic) = body.topic.as_ref().filter(|topic| !taxonomy.topics.contains_key(*topic)) {
+        let known = taxonomy.topics.keys().map(TopicId::as_str);
+        cx.absent(&root.field("topic"), "topic", topic.as_str(), known);
     }
     if let Some(purpose) = &body.purpose {
         let path = root.field("purpose");
-        if !catalogue.purposes.contains_key(purpose) {
-            desk.absent(&path, "purpose", purpose.as_str(), catalogue.purposes.keys().map(PurposeId::as_str));
+        if !taxonomy.purposes.contains_key(purpose) {
+            cx.absent(&path, "purpose", purpose.as_str(), taxonomy.purposes.keys().map(PurposeId::as_str));
         }
         if body.category != Category::Marketing {
             let message = "only marketing asks for consent: write `category: marketing`, or leave `purpose` out";
-            desk.fault(&path, message);
+            cx.fault(&path, message);
         }
     }
-    desk.check_at_most(&root.field("policies"), body.policies.len(), "policies", POLICIES_MAX);
-    let policies = desk.shared.policies;
+    cx.check_at_most(&root.field("policies"), body.policies.len(), "policies", POLICIES_MAX);
+    let policies = cx.shared.policies;
     for (index, policy) in body.policies.iter().enumerate().filter(|(_, policy)| !policies.contains(*policy)) {
         let path = root.field("policies").item(index);
-        desk.absent(&path, "policy", policy.as_str(), policies.iter().map(PolicyId::as_str));
+        cx.absent(&path, "policy", policy.as_str(), policies.iter().map(PolicyId::as_str));
     }
 }
 
 /// A span that must be longer than nothing.
-pub(crate) fn check_positive(span: Option<Span>, path: &Path, desk: &mut Desk<'_>) {
+pub(crate) fn check_positive(span: Option<Span>, path: &Path, cx: &mut CompileContext<'_>) {
     if let Some(span) = span.filter(|span| !span.is_positive()) {
-        desk.fault(path, format!("`{span}` is no time at all: write a duration longer than nothing, such as `1d`"));
+        cx.fault(path, format!("`{span}` is no time at all: write a duration longer than nothing, such as `1d`"));
     }
 }
 
 /// A zone by its name.
-pub(crate) fn timezone(name: Option<&str>, path: &Path, desk: &mut Desk<'_>) -> Option<TimeZone> {
+pub(crate) fn timezone(name: Option<&str>, path: &Path, cx: &mut CompileContext<'_>) -> Option<TimeZone> {
     let name = name?;
     let zone = baton_model::time::zone(name);
     if zone.is_none() {
-        desk.fault(path, format!("there is no time zone `{name}`: write an IANA name such as `Europe/Berlin`"));
+        cx.fault(path, format!("there is no time zone `{name}`: write an IANA name such as `Europe/Berlin`"));
     }
     zone
 }
@@ -169,26 +169,26 @@ fn reentry(body: &JourneyDocument) -> Reentry {
     }
 }
 
-fn exit_rule(exit: &ExitRuleDocument, path: &Path, desk: &mut Desk<'_>) -> Option<ExitRule> {
+fn exit_rule(exit: &ExitRuleDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<ExitRule> {
     if let Some(reason) = &exit.reason {
-        desk.check_word(&path.field("reason"), reason);
+        cx.check_word(&path.field("reason"), reason);
     }
     let goal = exit.meaning == Some(Meaning::Goal);
     let (trigger, name) = match (&exit.event, &exit.when) {
         (Some(event), None) => {
             let pattern = Pattern { event, filter: exit.filter.as_ref(), matching: exit.matching, path };
-            (ExitTrigger::Event(pattern::compile(&pattern, desk)?), event.as_str())
+            (ExitTrigger::Event(pattern::compile(&pattern, cx)?), event.as_str())
         }
         (None, Some(_)) if exit.filter.is_some() || exit.matching.is_some() => {
-            desk.fault(path, "`where` and `match` belong to an event: write `event`, or put everything into `when`");
+            cx.fault(path, "`where` and `match` belong to an event: write `event`, or put everything into `when`");
             return None;
         }
         (None, Some(when)) => {
-            let rule = desk.rule(when, RulePlace::WAIT, &path.field("when"))?;
+            let rule = cx.rule(when, RulePlace::WAIT, &path.field("when"))?;
             (ExitTrigger::When(rule), ReasonCode::ExitRule.as_str())
         }
         (None, None) | (Some(_), Some(_)) => {
-            desk.fault(path, "a way out is opened by one thing: write either `event` or `when`");
+            cx.fault(path, "a way out is opened by one thing: write either `event` or `when`");
             return None;
         }
     };
@@ -196,10 +196,10 @@ fn exit_rule(exit: &ExitRuleDocument, path: &Path, desk: &mut Desk<'_>) -> Optio
     Some(ExitRule { trigger, reason: reason.to_owned(), goal })
 }
 
-fn compile_goal(goal: &GoalDocument, desk: &mut Desk<'_>) -> Option<Goal> {
+fn compile_goal(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Option<Goal> {
     let path = Path::root().field("goal");
     let pattern = Pattern { event: &goal.event, filter: goal.filter.as_ref(), matching: goal.matching, path: &path };
-    let pattern = pattern::compile(&pattern, desk);
-    let value = desk.expression_if(goal.value.as_deref(), RulePlace::WHERE, &path.field("value"));
+    let pattern = pattern::compile(&pattern, cx);
+    let value = cx.expression_if(goal.value.as_deref(), RulePlace::WHERE, &path.field("value"));
     Some(Goal { pattern: pattern?, within: goal.within, value: value.ok()? })
 }

@@ -6,8 +6,8 @@ use crate::definitions::Definitions;
 use crate::document::{Body, Document, Kind};
 use crate::error::{DocumentError, Faults};
 use crate::publish::reporter;
-use crate::source::path::Path;
 use crate::step::StepKind;
+use crate::text::path::Path;
 
 /// Checks the messages of a set, `next`, that are new or whose templates are, according to `changed`. `prints_link` says whether a template
 /// always prints `unsubscribe_url`: only messages with a topic have one, and a message that lacks what it prints is never sent.

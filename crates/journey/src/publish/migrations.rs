@@ -5,7 +5,7 @@ use crate::document::{Body, Document};
 use crate::error::{DocumentError, Faults};
 use crate::journey::RunningPolicy;
 use crate::publish::reporter;
-use crate::source::path::Path;
+use crate::text::path::Path;
 
 /// Checks documents, of which `next` was made, against the version that is current while they are published. A journey that stays as
 /// it is moves nobody.

@@ -8,7 +8,7 @@ use crate::definitions::Definitions;
 use crate::document::{Body, Document};
 use crate::journey::{Journey, Trigger};
 
-/// Ids by kind; topics, purposes and channels are in the catalogue.
+/// Ids by kind; topics, purposes and channels are in the taxonomy.
 #[derive(Debug, Default)]
 pub(crate) struct AllNames {
     pub(crate) segments: BTreeSet<SegmentId>,

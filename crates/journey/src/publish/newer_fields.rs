@@ -1,15 +1,15 @@
 //! Words of documents that nodes of an earlier release do not know. A node that cannot read a document decides nothing under it, and does not
 //! start; so what has such a word waits until every node knows it.
 
-use baton_model::catalogue::ChannelKind;
 use baton_model::format::Format;
 use baton_model::send::MessageStatus;
+use baton_model::taxonomy::ChannelKind;
 
 use crate::document::{Body, Document};
 use crate::error::{DocumentError, Faults};
 use crate::publish::reporter;
-use crate::source::node::Node;
-use crate::source::path::Path;
+use crate::text::node::Node;
+use crate::text::path::Path;
 
 const NOT_YET: &str = "is not known to nodes of an earlier release: publish it when every node runs this one";
 
@@ -66,7 +66,7 @@ fn newer_status(node: &Node, path: &Path) -> Option<Path> {
 mod tests {
     use super::*;
     use crate::parse::parse_all;
-    use crate::source::Source;
+    use crate::text::Source;
 
     #[test]
     fn a_word_waits_until_every_node_knows_it() {

@@ -5,8 +5,8 @@ use baton_rules::{RuleDocument, RulePlace};
 
 use crate::document::journey::Matching;
 use crate::journey::EventPattern;
-use crate::publish::desk::Desk;
-use crate::source::path::Path;
+use crate::publish::compile_context::CompileContext;
+use crate::text::path::Path;
 
 /// A pattern as it was written; `path` is the map that holds its fields.
 pub(crate) struct Pattern<'a> {
@@ -17,8 +17,8 @@ pub(crate) struct Pattern<'a> {
 }
 
 /// A pattern; where several enrolments of a customer may look for the same event, it must say whose.
-pub(crate) fn compile(pattern: &Pattern<'_>, desk: &mut Desk<'_>) -> Option<EventPattern> {
-    let has_key = desk.journey.entry.key.is_some();
+pub(crate) fn compile(pattern: &Pattern<'_>, cx: &mut CompileContext<'_>) -> Option<EventPattern> {
+    let has_key = cx.journey.entry.key.is_some();
     match pattern.matching {
         None if has_key => {
             let message = format!(
@@ -26,15 +26,15 @@ pub(crate) fn compile(pattern: &Pattern<'_>, desk: &mut Desk<'_>) -> Option<Even
                  carries, or `match: any` for all of them",
                 pattern.event
             );
-            desk.fault(pattern.path, message);
+            cx.fault(pattern.path, message);
         }
         Some(Matching::Key) if !has_key => {
             let message = "the entry has no key: write `entry: {key: ..}`, or leave `match` out";
-            desk.fault(&pattern.path.field("match"), message);
+            cx.fault(&pattern.path.field("match"), message);
         }
         None | Some(_) => (),
     }
-    let filter = desk.rule_if(pattern.filter, RulePlace::WHERE, &pattern.path.field("where")).ok()?;
+    let filter = cx.rule_if(pattern.filter, RulePlace::WHERE, &pattern.path.field("where")).ok()?;
     let match_key = has_key && pattern.matching == Some(Matching::Key);
     Some(EventPattern { event: pattern.event.clone(), filter, match_key })
 }

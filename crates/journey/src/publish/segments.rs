@@ -12,7 +12,7 @@ use crate::document::{Body, Document};
 use crate::error::Faults;
 use crate::publish::{Shared, named_segments, reporter};
 use crate::segment::Segment;
-use crate::source::path::Path;
+use crate::text::path::Path;
 
 /// The `compiled` segments and those among `documents`, in order; those with a fault are left out.
 pub(crate) fn compile(

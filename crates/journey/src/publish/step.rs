@@ -5,11 +5,11 @@ use baton_model::text_id::{PurposeId, TopicId};
 use crate::document::journey::Meaning;
 use crate::document::step::start_journey::WaitDocument;
 use crate::document::step::{OnErrorDocument, RetryDocument, StepDocument};
-use crate::publish::desk::Desk;
+use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::source::path::Path;
 use crate::step::exit::Exit;
 use crate::step::{OnError, Retry, Step, StepIndex, StepKind, Target};
+use crate::text::path::Path;
 
 mod approval;
 mod branch;
@@ -33,124 +33,121 @@ const MAX_BACKOFF_DEFAULT: &str = "PT24H";
 const RETRIES_MAX: u32 = 100;
 
 /// The steps, if none has a fault.
-pub(crate) fn compile_all(documents: &[StepDocument], desk: &mut Desk<'_>) -> Option<Vec<Step>> {
-    check_ids(documents, desk);
+pub(crate) fn compile_all(documents: &[StepDocument], cx: &mut CompileContext<'_>) -> Option<Vec<Step>> {
+    check_ids(documents, cx);
     let compiled: Vec<_> =
-        (0..=u16::MAX).zip(documents).map(|(index, document)| compile(index, document, desk)).collect();
+        (0..=u16::MAX).zip(documents).map(|(index, document)| compile(index, document, cx)).collect();
     let mut steps: Vec<Step> = compiled.into_iter().collect::<Option<_>>()?;
     for (index, document) in documents.iter().enumerate() {
         if let Some(body) = document.start_journey.as_ref().filter(|body| body.wait == WaitDocument::UntilExit) {
-            start_journey::wait(&mut steps, index, body, desk)?;
+            start_journey::wait(&mut steps, index, body, cx)?;
         }
     }
     Some(steps)
 }
 
 /// No id stands twice.
-fn check_ids(documents: &[StepDocument], desk: &mut Desk<'_>) {
+fn check_ids(documents: &[StepDocument], cx: &mut CompileContext<'_>) {
     for (index, document) in documents.iter().enumerate() {
         if let Some(first) = documents[..index].iter().position(|other| other.id == document.id) {
             let path = Path::root().field("steps").item(index).field("id");
-            desk.fault(&path, format!("`{}` is the id of steps[{first}] already: choose another", document.id));
+            cx.fault(&path, format!("`{}` is the id of steps[{first}] already: choose another", document.id));
         }
     }
 }
 
 /// One step.
-fn compile(index: u16, document: &StepDocument, desk: &mut Desk<'_>) -> Option<Step> {
+fn compile(index: u16, document: &StepDocument, cx: &mut CompileContext<'_>) -> Option<Step> {
     let path = Path::root().field("steps").item(usize::from(index));
-    let following = if usize::from(index) + 1 < desk.journey.steps.len() {
-        Target::Step(StepIndex(index + 1))
-    } else {
-        Target::End
-    };
-    let next = desk.target_or(document.next.as_ref(), following, &path.field("next"));
+    let following =
+        if usize::from(index) + 1 < cx.journey.steps.len() { Target::Step(StepIndex(index + 1)) } else { Target::End };
+    let next = cx.target_or(document.next.as_ref(), following, &path.field("next"));
     if let Some(name) = &document.name {
-        desk.check_word(&path.field("name"), name);
+        cx.check_word(&path.field("name"), name);
     }
-    let kind = kind(document, next, &path, desk);
-    let on_error = on_error(document, &path, desk);
+    let kind = kind(document, next, &path, cx);
+    let on_error = on_error(document, &path, cx);
     let kind = kind?;
-    check_common(document, &kind, &path, desk);
+    check_common(document, &kind, &path, cx);
     Some(Step { id: document.id.clone(), name: document.name.clone(), next, on_error: on_error?, kind })
 }
 
 /// What the step does.
-fn kind(document: &StepDocument, next: Target, path: &Path, desk: &mut Desk<'_>) -> Option<StepKind> {
+fn kind(document: &StepDocument, next: Target, path: &Path, cx: &mut CompileContext<'_>) -> Option<StepKind> {
     if let Some(body) = &document.message {
-        return message::compile(body, &path.field("message"), desk).map(Box::new).map(StepKind::Message);
+        return message::compile(body, &path.field("message"), cx).map(Box::new).map(StepKind::Message);
     }
     if let Some(body) = &document.delay {
-        return delay::compile(body, &path.field("delay"), desk).map(StepKind::Delay);
+        return delay::compile(body, &path.field("delay"), cx).map(StepKind::Delay);
     }
     if let Some(body) = &document.time_window {
-        return Some(StepKind::TimeWindow(time_window::compile(body, &path.field("time_window"), desk)));
+        return Some(StepKind::TimeWindow(time_window::compile(body, &path.field("time_window"), cx)));
     }
     if let Some(body) = &document.wait_for {
-        return wait_for::compile(body, document, next, path, desk).map(StepKind::WaitFor);
+        return wait_for::compile(body, document, next, path, cx).map(StepKind::WaitFor);
     }
     if let Some(body) = &document.branch {
-        return branch::compile(body, &path.field("branch"), desk).map(StepKind::Branch);
+        return branch::compile(body, &path.field("branch"), cx).map(StepKind::Branch);
     }
     if let Some(body) = &document.split {
-        return split::compile(body, &path.field("split"), desk).map(StepKind::Split);
+        return split::compile(body, &path.field("split"), cx).map(StepKind::Split);
     }
     if let Some(body) = &document.digest {
-        return digest::compile(body, &path.field("digest"), desk).map(StepKind::Digest);
+        return digest::compile(body, &path.field("digest"), cx).map(StepKind::Digest);
     }
     if let Some(body) = &document.throttle {
-        return throttle::compile(body, next, &path.field("throttle"), desk).map(StepKind::Throttle);
+        return throttle::compile(body, next, &path.field("throttle"), cx).map(StepKind::Throttle);
     }
     if let Some(body) = &document.approval {
-        return approval::compile(body, next, &path.field("approval"), desk).map(StepKind::Approval);
+        return approval::compile(body, next, &path.field("approval"), cx).map(StepKind::Approval);
     }
     if let Some(body) = &document.escalate {
-        return approval::compile_escalation(body, next, &path.field("escalate"), desk).map(StepKind::Approval);
+        return approval::compile_escalation(body, next, &path.field("escalate"), cx).map(StepKind::Approval);
     }
     if let Some(body) = &document.recommend {
-        return recommend::compile(body, &path.field("recommend"), desk).map(StepKind::Recommend);
+        return recommend::compile(body, &path.field("recommend"), cx).map(StepKind::Recommend);
     }
     if let Some(body) = &document.call {
-        return call::compile(body, next, &path.field("call"), desk).map(Box::new).map(StepKind::Call);
+        return call::compile(body, next, &path.field("call"), cx).map(Box::new).map(StepKind::Call);
     }
-    act(document, path, desk)
+    act(document, path, cx)
 }
 
 /// What a step does that takes no time.
-fn act(document: &StepDocument, path: &Path, desk: &mut Desk<'_>) -> Option<StepKind> {
+fn act(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<StepKind> {
     if let Some(body) = &document.update_profile {
-        return update_profile::compile(body, &path.field("update_profile"), desk).map(StepKind::UpdateProfile);
+        return update_profile::compile(body, &path.field("update_profile"), cx).map(StepKind::UpdateProfile);
     }
-    let catalogue = desk.shared.names.catalogue;
+    let taxonomy = cx.shared.names.taxonomy;
     if let Some(body) = &document.consent {
-        let known: Vec<&str> = catalogue.purposes.keys().map(PurposeId::as_str).collect();
-        let compiled = statement::compile(body, "purpose", &known, &path.field("consent"), desk);
+        let known: Vec<&str> = taxonomy.purposes.keys().map(PurposeId::as_str).collect();
+        let compiled = statement::compile(body, "purpose", &known, &path.field("consent"), cx);
         return compiled.map(StepKind::Consent);
     }
     if let Some(body) = &document.subscription {
-        let known: Vec<&str> = catalogue.topics.keys().map(TopicId::as_str).collect();
-        let compiled = statement::compile(body, "topic", &known, &path.field("subscription"), desk);
+        let known: Vec<&str> = taxonomy.topics.keys().map(TopicId::as_str).collect();
+        let compiled = statement::compile(body, "topic", &known, &path.field("subscription"), cx);
         return compiled.map(StepKind::Subscription);
     }
     if let Some(body) = &document.list {
-        return statement::compile_list(body, &path.field("list"), desk).map(StepKind::List);
+        return statement::compile_list(body, &path.field("list"), cx).map(StepKind::List);
     }
     if let Some(body) = &document.emit {
-        return emit::compile(body, &path.field("emit"), desk).map(StepKind::Emit);
+        return emit::compile(body, &path.field("emit"), cx).map(StepKind::Emit);
     }
     if let Some(body) = &document.start_journey {
-        return start_journey::compile(body, &path.field("start_journey"), desk).map(StepKind::Emit);
+        return start_journey::compile(body, &path.field("start_journey"), cx).map(StepKind::Emit);
     }
     if let Some(body) = &document.goto {
-        return Some(StepKind::Goto(desk.target(&body.to, &path.field("goto"))));
+        return Some(StepKind::Goto(cx.target(&body.to, &path.field("goto"))));
     }
     let body = document.exit.as_ref()?;
-    desk.check_word(&path.field("exit"), &body.reason);
+    cx.check_word(&path.field("exit"), &body.reason);
     Some(StepKind::Exit(Exit { reason: body.reason.clone(), goal: body.meaning == Some(Meaning::Goal) }))
 }
 
 /// Fields that would mean nothing beside what the step does.
-fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, desk: &mut Desk<'_>) {
+fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, cx: &mut CompileContext<'_>) {
     let leaves_by = match kind {
         StepKind::Branch(_) => Some("goes where its cases and `else` say"),
         StepKind::Split(_) => Some("goes where its variants say"),
@@ -159,7 +156,7 @@ fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, desk: &mu
         _ => None,
     };
     if let Some(ways) = leaves_by.filter(|_| document.next.is_some()) {
-        desk.fault(&path.field("next"), format!("the step {ways}: leave `next` out"));
+        cx.fault(&path.field("next"), format!("the step {ways}: leave `next` out"));
     }
     if !matches!(kind, StepKind::WaitFor(_)) {
         let beside = [
@@ -168,7 +165,7 @@ fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, desk: &mu
             ("grace", document.grace.is_some()),
         ];
         for (field, _) in beside.into_iter().filter(|(_, present)| *present) {
-            desk.fault(&path.field(field), format!("`{field}` belongs to a `wait_for`: leave it out"));
+            cx.fault(&path.field(field), format!("`{field}` belongs to a `wait_for`: leave it out"));
         }
     }
     let fails = matches!(
@@ -191,42 +188,42 @@ fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, desk: &mu
             _ => "leave it out",
         };
         let message = format!("a `{}` has nothing that `on_error` could catch: {instead}", kind.name());
-        desk.fault(&path.field("on_error"), message);
+        cx.fault(&path.field("on_error"), message);
     }
 }
 
 /// `on_error` with `retry`.
-fn on_error(document: &StepDocument, path: &Path, desk: &mut Desk<'_>) -> Option<OnError> {
+fn on_error(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<OnError> {
     let retries = matches!(document.on_error, Some(OnErrorDocument::Retry));
     match &document.retry {
         Some(_) if !retries => {
-            desk.fault(&path.field("retry"), "`retry` needs `on_error: retry`: write it, or leave `retry` out");
+            cx.fault(&path.field("retry"), "`retry` needs `on_error: retry`: write it, or leave `retry` out");
         }
         None if retries => {
             let message = "`retry` says how: write `retry: {max: 3, backoff: 1h}` beside it";
-            desk.fault(&path.field("on_error"), message);
+            cx.fault(&path.field("on_error"), message);
         }
         None | Some(_) => (),
     }
     Some(match &document.on_error {
         None | Some(OnErrorDocument::Exit) => OnError::Exit,
         Some(OnErrorDocument::Continue) => OnError::Continue,
-        Some(OnErrorDocument::Goto(id)) => OnError::Goto(desk.target(id, &path.field("on_error"))),
-        Some(OnErrorDocument::Retry) => OnError::Retry(retry(document.retry.as_ref()?, &path.field("retry"), desk)?),
+        Some(OnErrorDocument::Goto(id)) => OnError::Goto(cx.target(id, &path.field("on_error"))),
+        Some(OnErrorDocument::Retry) => OnError::Retry(retry(document.retry.as_ref()?, &path.field("retry"), cx)?),
     })
 }
 
 /// `retry`.
-fn retry(document: &RetryDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Retry> {
+fn retry(document: &RetryDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Retry> {
     let factor = document.factor.unwrap_or(1.0);
     if !(1..=RETRIES_MAX).contains(&document.max) {
-        desk.fault(&path.field("max"), format!("`{}` tries: write 1 to {RETRIES_MAX}", document.max));
+        cx.fault(&path.field("max"), format!("`{}` tries: write 1 to {RETRIES_MAX}", document.max));
     }
     if factor < 1.0 {
-        desk.fault(&path.field("factor"), format!("`{factor}` would shorten the wait: write 1 or more"));
+        cx.fault(&path.field("factor"), format!("`{factor}` would shorten the wait: write 1 or more"));
     }
-    check_positive(Some(document.backoff), &path.field("backoff"), desk);
-    check_positive(document.max_backoff, &path.field("max_backoff"), desk);
+    check_positive(Some(document.backoff), &path.field("backoff"), cx);
+    check_positive(document.max_backoff, &path.field("max_backoff"), cx);
     let max_backoff = document.max_backoff.or_else(|| MAX_BACKOFF_DEFAULT.parse().ok())?;
     Some(Retry { max: document.max, backoff: document.backoff, factor, max_backoff })
 }
@@ -237,10 +234,10 @@ pub(crate) fn one_place<'a, T>(
     beside: Option<&'a T>,
     field: &str,
     path: &Path,
-    desk: &mut Desk<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<&'a T> {
     if inside.is_some() && beside.is_some() {
-        desk.fault(&path.field(field), format!("`{field}` stands twice: keep the one beside `wait_for`"));
+        cx.fault(&path.field(field), format!("`{field}` stands twice: keep the one beside `wait_for`"));
     }
     beside.or(inside)
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_model::catalogue::Catalogue;
 use baton_model::language::Language;
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CatalogId, PurposeId, TemplateId};
 
 use crate::catalog::Catalog;
@@ -13,8 +13,8 @@ use crate::document::{Body, Document};
 use crate::error::{Faults, Reporter};
 use crate::publish::known::absent;
 use crate::publish::reporter;
-use crate::source::path::Path;
 use crate::template::{Held, Template, Texts, Variable, Variant};
+use crate::text::path::Path;
 
 /// The most parameters of a held template, each of which is rendered by itself. Far more than a provider approves; more are refused.
 const PARAMETERS_MAX: usize = 100;
@@ -22,7 +22,7 @@ const PARAMETERS_MAX: usize = 100;
 /// The templates of a set. What their texts say is checked by whoever renders them.
 pub(crate) fn compile(
     documents: &[Document],
-    catalogue: &Catalogue,
+    taxonomy: &Taxonomy,
     catalogs: &BTreeMap<CatalogId, Catalog>,
     faults: &mut Faults,
 ) -> BTreeMap<TemplateId, Template> {
@@ -44,7 +44,7 @@ pub(crate) fn compile(
                 check_held(held, &path.field("held"), &mut reporter);
             }
         }
-        check_tracking(body, catalogue, &mut reporter);
+        check_tracking(body, taxonomy, &mut reporter);
         let mut variables = BTreeMap::new();
         for (name, VariableDocument { default, catalog }) in body.vars.clone() {
             if let Some(id) = catalog.as_ref().filter(|id| !catalogs.contains_key(*id)) {
@@ -91,10 +91,10 @@ fn languages(body: &TemplateDocument, reporter: &mut Reporter<'_>) -> BTreeMap<L
     languages
 }
 
-fn check_tracking(body: &TemplateDocument, catalogue: &Catalogue, reporter: &mut Reporter<'_>) {
+fn check_tracking(body: &TemplateDocument, taxonomy: &Taxonomy, reporter: &mut Reporter<'_>) {
     let (Some(tracking), path) = (&body.track, Path::root().field("track")) else { return };
-    if !catalogue.purposes.contains_key(&tracking.consent) {
-        let known = catalogue.purposes.keys().map(PurposeId::as_str);
+    if !taxonomy.purposes.contains_key(&tracking.consent) {
+        let known = taxonomy.purposes.keys().map(PurposeId::as_str);
         reporter.add(&path.field("consent"), absent("purpose", tracking.consent.as_str(), known));
     }
     if !tracking.opens && !tracking.clicks {

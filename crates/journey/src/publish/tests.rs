@@ -13,7 +13,7 @@ use crate::definitions::Definitions;
 use crate::error::DocumentError;
 use crate::parse::parse_all;
 use crate::publish::{check_dates, publish};
-use crate::source::Source;
+use crate::text::Source;
 
 /// How long the tests keep events.
 fn history() -> Span {

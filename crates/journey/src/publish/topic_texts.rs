@@ -8,7 +8,7 @@ use crate::document::topic::TopicDocument;
 use crate::document::{Body, Document};
 use crate::error::Faults;
 use crate::publish::reporter;
-use crate::source::path::Path;
+use crate::text::path::Path;
 
 /// The most characters of a name: more is no name, and fills the screen of a phone.
 const NAME_MAX: usize = 100;
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
     use crate::error::DocumentError;
     use crate::parse::parse;
-    use crate::source::Source;
+    use crate::text::Source;
 
     #[test]
     fn texts_are_for_customers_to_read() {

@@ -8,8 +8,8 @@ use baton_model::span::Span;
 use crate::document::Document;
 use crate::error::Faults;
 use crate::publish::reporter;
-use crate::source::node::Node;
-use crate::source::path::Path;
+use crate::text::node::Node;
+use crate::text::path::Path;
 
 /// The words of rules that count events, of which `within` is the window.
 const WORDS: [&str; 3] = ["did", "aggregate", "sequence"];

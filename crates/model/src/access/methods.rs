@@ -1,6 +1,8 @@
 //! The one table of what each gRPC method and HTTP route needs. `tests/api/roles.rs` holds it against the protos and a real node,
 //! and generates the role table of `docs/security.md` from it.
 
+use std::collections::BTreeSet;
+
 use super::Role;
 
 /// What a caller has to show.
@@ -147,6 +149,12 @@ pub const METHODS: &[Method] = &[
 const UNLISTED: Method = unary("an unknown method", ADMIN);
 
 impl Method {
+    /// The full names of the gRPC services, such as `baton.v1.EventService`. Health, reflection and a node without a cluster use them.
+    pub fn services() -> BTreeSet<&'static str> {
+        let first_parts = METHODS.iter().filter_map(|method| method.path.split('/').nth(1));
+        first_parts.filter(|name| name.starts_with("baton.")).collect()
+    }
+
     /// The row of a path.
     pub fn of(path: &str) -> &'static Self {
         METHODS.iter().find(|method| method.path == path).unwrap_or(&UNLISTED)

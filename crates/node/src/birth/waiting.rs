@@ -2,25 +2,19 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use baton_config::Config;
 use baton_console::Console;
+use baton_control::access::Guard;
+use baton_control::clock::WallClock;
+use baton_control::membership::identity::Identity;
 use baton_http::HttpServer;
-use baton_model::format::Format;
-use baton_model::ids::{Epoch, NodeId, ShardId};
 use baton_net::Certificates;
-use baton_ports::gateway::{
-    Configured, FoundRequest, Founded, JoinRequest, Joined, Membership, MembershipError, RecallRequest, Recalled,
-};
+use baton_ports::errors::MembershipError;
 use baton_ports::readiness::{Obstacle, Readiness};
-use baton_rpc::FoundingServer;
+use baton_rpc::server::founding::{FoundingServer, InitCluster};
 use baton_telemetry::NodeState;
-use futures::FutureExt;
-use futures::future::BoxFuture;
 use tokio::sync::watch;
 
-use crate::access::Guard;
-use crate::clock::{Wall, WallClock};
-use crate::config::Config;
-use crate::identity::Identity;
 use crate::start_error::StartError;
 
 /// Who is let in meanwhile. A node with a certificate is closed already and has no keys, so its cluster is founded over its socket.
@@ -31,11 +25,9 @@ pub(super) fn guard(config: &Config, certificates: Option<&Arc<Certificates>>) -
 /// Waits until an operator founds the cluster on this node.
 pub(super) async fn founded(config: &Config, guard: &Arc<Guard>) -> Result<Identity, StartError> {
     let (born, mut birth) = watch::channel(None);
-    let cradle =
-        Arc::new(Cradle { config: config.clone(), wall: Wall::new(&config.clock), born, founding: Mutex::new(()) });
     let folder = &config.storage.dir;
     std::fs::create_dir_all(folder).map_err(|source| StartError::Folder { folder: folder.clone(), source })?;
-    let server = FoundingServer::bind(config.node.grpc, cradle, guard.entrance(config))?;
+    let server = FoundingServer::bind(config.node.grpc, found_once(config.clone(), born), guard.entrance(config))?;
     tracing::info!(grpc = %config.node.grpc, "no cluster here: waiting for `baton cluster init`");
     let mut seen = birth.clone();
     let was_founded = Box::pin(async move {
@@ -60,7 +52,7 @@ pub(super) async fn alive<T>(
     metrics.ask_node(move || Some(NodeState { obstacles: vec![reason], ..NodeState::default() }));
     let web = HttpServer::bind(
         config.node.http,
-        guard.http_entrance(),
+        crate::http_entrance(guard),
         Arc::new(Waiting(obstacle)),
         metrics,
         &Console::default(),
@@ -78,66 +70,18 @@ pub(super) async fn alive<T>(
 }
 
 /// Founds a cluster, once.
-struct Cradle {
-    config: Config,
-    wall: Wall,
-    born: watch::Sender<Option<Identity>>,
-    founding: Mutex<()>,
-}
-
-impl Membership for Cradle {
-    fn found(&self, request: FoundRequest) -> BoxFuture<'_, Result<Founded, MembershipError>> {
-        let _founding = self.founding.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = self.born.borrow().as_ref().and_then(Identity::cluster);
-        let founded = match known {
-            Some(cluster) => Err(MembershipError::Founded { cluster }),
-            None => super::found(&self.config, &request)
-                .map(|(identity, founded)| {
-                    self.born.send_replace(Some(identity));
-                    founded
-                })
-                .map_err(|error| MembershipError::Unavailable { reason: error.to_string() }),
-        };
-        futures::future::ready(founded).boxed()
-    }
-
-    fn join(&self, _request: JoinRequest) -> BoxFuture<'_, Result<Joined, MembershipError>> {
-        let reason = "this node belongs to no cluster yet".to_owned();
-        futures::future::ready(Err(MembershipError::Unavailable { reason })).boxed()
-    }
-
-    fn wall_clock_ms(&self) -> i64 {
-        self.wall.now().as_millisecond()
-    }
-
-    fn format(&self) -> Format {
-        // It belongs to no cluster that could write anything for it.
-        Format::OLDEST
-    }
-
-    fn declines_leadership(&self) -> bool {
-        false
-    }
-
-    fn configured(&self) -> Option<Configured> {
-        None
-    }
-
-    fn was_removed(&self, _node: NodeId) -> bool {
-        false
-    }
-
-    fn cannot_reach(&self, _node: NodeId) -> bool {
-        false
-    }
-
-    fn led_shards(&self) -> Vec<(ShardId, Epoch)> {
-        Vec::new()
-    }
-
-    fn recall(&self, _request: RecallRequest) -> Recalled {
-        Recalled::default()
-    }
+fn found_once(config: Config, born: watch::Sender<Option<Identity>>) -> InitCluster {
+    let founding = Mutex::new(());
+    Arc::new(move |request| {
+        let _founding = founding.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(cluster) = born.borrow().as_ref().and_then(Identity::cluster) {
+            return Err(MembershipError::Founded { cluster });
+        }
+        let (identity, founded) = super::found(&config, &request)
+            .map_err(|error| MembershipError::Unavailable { reason: error.to_string() })?;
+        born.send_replace(Some(identity));
+        Ok(founded)
+    })
 }
 
 /// Why a node without a cluster gets no traffic.

@@ -9,10 +9,10 @@
 //! What a node knows of the cluster when it starts is what its own rows say. The rest comes with its replica of the system group, and is
 //! followed from then on.
 
+mod api;
 mod clocks;
 mod disk;
 mod free_ports;
-mod gateway;
 mod open_files;
 mod raft;
 mod room;
@@ -25,41 +25,44 @@ mod web;
 
 use std::sync::Arc;
 
+use baton_config::Config;
+use baton_config::address::Addresses;
+use baton_control::access::Guard;
+use baton_control::definitions::DefinitionStore;
+use baton_control::membership::identity::Identity;
+use baton_control::peer_watch::PeerWatch;
+use baton_control::source_credentials::SourceCredentials;
+use baton_delivery::providers::Providers;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::Certificates;
 use baton_ports::clock::Clock;
 use baton_ports::routing::PeerNode;
-use baton_rpc::{Caller, PeerChannels};
+use baton_rpc::peer::channels::{Caller, PeerChannels};
 use baton_storage::records::NodeRecord;
 use baton_telemetry::Metrics;
+use baton_worker::background::Background;
+use baton_worker::health::readiness::NodeReadiness;
+use baton_worker::health::vitals::{Throughput, Vitals, watch_disk, watch_throughput};
+use baton_worker::leadership::ShardLeadership;
 use tokio::sync::watch;
 
 use self::clocks::Clocks;
 use self::disk::Disk;
 use self::raft::Raft;
-pub(super) use self::raft::RaftThreads;
-pub(super) use self::servers::Servers;
-use self::shards::StartedShards;
 use self::web::Web;
 use super::Node;
-use crate::access::{Guard, load_certificates};
-use crate::background::Background;
-use crate::birth::{self, Addresses, Birth};
-use crate::config::Config;
-use crate::definitions::DefinitionStore;
-use crate::identity::Identity;
-use crate::leadership::ShardLeadership;
-use crate::peer_watch::PeerWatch;
-use crate::providers::Providers;
-use crate::readiness::NodeReadiness;
-use crate::sources::Means;
+use crate::birth;
+use crate::birth::Birth;
+use crate::certificates::load_certificates;
 use crate::start_error::StartError;
-use crate::vitals::{Vitals, watch_disk, watch_throughput};
+
+pub(super) use self::raft::RaftThreads;
+pub(super) use self::servers::Servers;
 
 /// Refuses what [`start`] would refuse of a configuration, as far as that needs no folder to be opened and no port.
 pub(super) fn check(config: &Config) -> Result<(), StartError> {
     Providers::of(&config.delivery)?;
-    Means::of(config)?;
+    SourceCredentials::of(config)?;
     load_certificates(config)?;
     birth::check(config)
 }
@@ -67,7 +70,7 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
 /// Starts a node and returns when its servers listen.
 pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, StartError> {
     let providers = Providers::of(&config.delivery)?;
-    let source_means = Means::of(&config)?;
+    let credentials = SourceCredentials::of(&config)?;
     let certificates = load_certificates(&config)?;
     open_files::allow()?;
     let _held_until_servers_listen = free_ports::hold(&mut config)?;
@@ -82,21 +85,21 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     let (clocks, peer_watch) = context.clocks.compare(&system, &raft, &disk.readiness, &context.background);
     context.clocks.follow(&system, &context.background);
     let has_links = context.config.public.url.is_some();
-    let definitions = DefinitionStore::new(Arc::clone(&system), context.clock(), has_links, Arc::clone(&source_means));
+    let definitions = DefinitionStore::new(Arc::clone(&system), context.clock(), has_links, Arc::clone(&credentials));
     definitions.load().await?;
 
     let list = suppression_list::open(&context, &disk, &raft, &system).await?;
-    let StartedShards { shards, arbiters, items, courier } =
-        shards::start(&context, &disk, &raft, &system, &definitions, &list, providers).await?;
-    let leadership = ShardLeadership { system, list, shards, clocks, peers: Arc::clone(&peer_watch) };
+    let started = shards::start(&context, &disk, &raft, &system, &definitions, &list, providers).await?;
+    let leadership =
+        ShardLeadership { system, list, shards: Arc::clone(&started.shards), clocks, peers: Arc::clone(&peer_watch) };
     disk.readiness.started(leadership.clone());
 
     let vitals = vitals(&context, &leadership, &disk.readiness, peer_watch);
-    let gateway = gateway::over(&context, &raft.peers, vitals, definitions, &disk, (courier, items), source_means);
-    let asked = Arc::downgrade(&gateway);
-    context.metrics.ask_node(move || Some(asked.upgrade()?.vitals.state()));
-    let servers = servers::open(&context, &raft, &gateway, &leadership, web)?;
-    tasks::spawn(&context, &raft.groups, &gateway, &leadership);
+    let api = api::of(&context, (&disk, &raft), &started, vitals, credentials);
+    let asked = Arc::downgrade(&api.vitals);
+    context.metrics.ask_node(move || Some(asked.upgrade()?.state()));
+    let servers = servers::open(&context, &raft, &api, web)?;
+    tasks::spawn(&context, &raft.groups, &api);
 
     let (cluster, node, grpc, http) = (context.cluster(), context.node(), servers.grpc, servers.http);
     let public = servers.public.map(tracing::field::display);
@@ -110,7 +113,7 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
         readiness,
         leadership,
         groups,
-        arbiters,
+        arbiters: started.arbiters,
         background,
         servers,
         raft: threads,
@@ -128,7 +131,7 @@ fn vitals(
 ) -> Vitals {
     let (storage, clock, (looked, disk)) = (&context.config.storage, context.clock(), watch::channel(None));
     context.background.spawn(watch_disk(storage.dir.clone(), looked));
-    let (looked, throughput) = watch::channel(baton_ports::gateway::Throughput::default());
+    let (looked, throughput) = watch::channel(Throughput::default());
     context.background.spawn(watch_throughput(Arc::clone(&context.metrics), Arc::clone(&clock), looked));
     let (started, free_min_bytes) = (clock.machine_now(), storage.free_min_mib << 20);
     let (leadership, readiness) = (leadership.clone(), Arc::clone(readiness));

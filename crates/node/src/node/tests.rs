@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
-use baton_ports::gateway::{ApplyRequest, DocumentSource};
+use baton_config::{ClusterConfig, NodeConfig, StorageConfig};
+use baton_control::clock::WallClock;
+use baton_control::definitions::DefinitionStore;
+use baton_control::definitions::requests::ApplyRequest;
+use baton_control::system::SystemGroup;
+use baton_wire::pb::v1::DocumentFile;
 
 use super::*;
-use crate::clock::WallClock;
-use crate::config::{ClusterConfig, NodeConfig, StorageConfig};
-use crate::definitions::DefinitionStore;
-use crate::system::SystemGroup;
 
 /// Looks back further than events are kept by default.
 const LONG: &str = "kind: Segment\nid: loyal\nrule: {did: {event: Order Completed, within: 500d}}\n";
@@ -47,7 +48,7 @@ async fn documents_are_compiled_for_the_history_of_the_cluster_before_the_node_k
     let system = SystemGroup::new(group, clock.clone(), node.leadership.system.node());
     assert_eq!(system.topology().cluster, None);
     let definitions = DefinitionStore::new(system, clock, false, Arc::default());
-    let sources = vec![DocumentSource { name: "long.yaml".to_owned(), text: LONG.to_owned() }];
+    let sources = vec![DocumentFile { name: "long.yaml".to_owned(), text: LONG.to_owned() }];
     let applied =
         definitions.apply(&ApplyRequest { sources, by: "ada".to_owned(), ..ApplyRequest::default() }).await.unwrap();
     assert_eq!(applied.version, definitions.version());
@@ -57,7 +58,7 @@ async fn documents_are_compiled_for_the_history_of_the_cluster_before_the_node_k
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_check_refuses_is_refused_by_a_start_before_it_touches_the_disk() {
     let folder = tempfile::tempdir().unwrap();
-    let joins = Some(baton_channels::Secret::new("a-token"));
+    let joins = Some(baton_providers::Secret::new("a-token"));
     let mut wrong = config(folder.path(), ClusterConfig { join_token: joins, ..ClusterConfig::default() });
     let started =
         |config: Config| async { Node::start(config, Birth::AsConfigured).await.err().map(|error| error.to_string()) };
@@ -72,4 +73,21 @@ async fn what_a_check_refuses_is_refused_by_a_start_before_it_touches_the_disk()
     assert!(checked.contains("delivery.providers.crm.url"), "{checked}");
     assert_eq!(started(wrong).await, Some(checked));
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn a_check_shows_no_secret_whatever_it_looks_like() {
+    let files = [
+        "[delivery.providers.hook]\ntype = 'webhook'\nurl = 'http://127.0.0.1:1/'\nsecret",
+        "[delivery.providers.asked]\ntype = 'call'\nhosts = []\nauthorization",
+        "[delivery.providers.relay]\ntype = 'smtp'\nhost = 'localhost'\nfrom = 'a@example.org'\nport = 25\nuser = 'shop'\npassword",
+        "[cluster]\njoin_token",
+    ];
+    for file in files {
+        for value in ["48151623", "-48151623", "[48151623]", "\"48151623", "x 48151623"] {
+            let config: Config = toml::from_str(&format!("{file} = '{value}'\n")).unwrap();
+            let shown = format!("{:?}", Node::check(&config).map_err(|error| error.to_string()));
+            assert!(!shown.contains("48151623"), "{shown}");
+        }
+    }
 }

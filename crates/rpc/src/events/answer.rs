@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_model::ids::{Epoch, Seq, ShardId};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_ports::gateway::{Acceptance, EventAnswer, Position, RetryReason};
+use baton_ports::events::{Acceptance, EventAnswer, Position, RetryReason};
 use baton_wire::event::EventError;
 use baton_wire::pb::google;
 use baton_wire::pb::v1 as pb;
@@ -67,7 +67,7 @@ pub(super) fn rejected(error: EventError) -> EventAnswer {
 }
 
 /// Tells the observer how many answers there are of each kind.
-pub(crate) fn count(observer: &dyn Observer, answers: &[EventAnswer]) {
+pub fn count(observer: &dyn Observer, answers: &[EventAnswer]) {
     let mut counts = BTreeMap::<_, u64>::new();
     for answer in answers {
         *counts.entry(name(answer)).or_default() += 1;

@@ -1,6 +1,6 @@
 //! One batch: what is no event is answered at once, the rest goes to the leaders of its shards, and the answers keep the order.
 
-use baton_ports::gateway::{EventAnswer, IngestEvent, WhenParked};
+use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
 use baton_wire::event::{CustomerEvent, EventError};
 use baton_wire::pb::v1 as pb;
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_ports::gateway::{EventAnswer, IngestEvent};
+use baton_ports::events::{EventAnswer, IngestEvent};
 
 /// The most customers of one stream whose order is broken. Beyond it the stream ends, because the client only pours events
 /// into a cluster that takes none; what was not taken is sent again on a new stream.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
+use baton_ports::events::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::v1 as pb;
@@ -18,19 +18,22 @@ use futures::future::join_all;
 
 use super::answer;
 use crate::deadline::Deadline;
-use crate::forward::{PeerError, Way, method};
+use crate::forward::{Forwarder, PeerError};
+use crate::method;
 
 /// Takes events to the leaders of their shards.
-pub(crate) struct Router {
-    pub(crate) local: Arc<dyn Events>,
-    pub(crate) way: Way,
+pub struct Router {
+    /// Takes the events of the shards that this node leads.
+    pub local: Arc<dyn Events>,
+    /// Reaches the other leaders.
+    pub forwarder: Forwarder,
 }
 
 /// What became of a batch.
 #[derive(Debug, Default)]
-pub(crate) struct Taken {
+pub struct Taken {
     /// One per event, in order.
-    pub(crate) answers: Vec<EventAnswer>,
+    pub answers: Vec<EventAnswer>,
     /// The leaders of the shards whose events were forwarded.
     pub(crate) hints: Vec<pb::RoutingHint>,
 }
@@ -54,7 +57,7 @@ enum Destination {
 
 impl Router {
     /// Takes a batch. Events that were not answered within the deadline may have been taken.
-    pub(crate) async fn take(&self, events: Vec<IngestEvent>, parked: WhenParked, deadline: Deadline) -> Taken {
+    pub async fn take(&self, events: Vec<IngestEvent>, parked: WhenParked, deadline: Deadline) -> Taken {
         let mut answers = vec![EventAnswer::Unknown; events.len()];
         let mut hints = Vec::new();
         let asked = self.split(events).into_iter().map(|part| async move {
@@ -77,7 +80,7 @@ impl Router {
         let mut routes = BTreeMap::new();
         let mut parts = BTreeMap::new();
         for (place, event) in events.into_iter().enumerate() {
-            let shard = self.way.routing.shard_of(&event.customer);
+            let shard = self.forwarder.routing.shard_of(&event.customer);
             let route: &Route = routes.entry(shard).or_insert_with(|| self.route(shard));
             let destination = match route {
                 Route::Here => Destination::Here,
@@ -98,7 +101,7 @@ impl Router {
     }
 
     fn route(&self, shard: ShardId) -> Route {
-        if self.way.forwards() { self.way.routing.shard(shard) } else { Route::Here }
+        if self.forwarder.forwards() { self.forwarder.routing.shard(shard) } else { Route::Here }
     }
 
     async fn ask(
@@ -111,7 +114,7 @@ impl Router {
     ) -> Taken {
         // Events without a leader go alone, by shard.
         let route = match shards.first() {
-            Some(shard) => self.way.once_led(route, *shard, deadline).await,
+            Some(shard) => self.forwarder.once_led(route, *shard, deadline).await,
             None => route,
         };
         match route {
@@ -136,7 +139,7 @@ impl Router {
         parked: WhenParked,
         deadline: Deadline,
     ) -> Taken {
-        let peer = self.way.peer(node);
+        let peer = self.forwarder.peer(node);
         let customers = customers(&events);
         let (events, store_if_parked) = (events.into_iter().map(to_pb).collect(), parked == WhenParked::Store);
         let request = pb::IngestRequest { workspace: 0, events, store_if_parked };

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_ports::gateway::{EventAnswer, IngestEvent, RetryReason, WhenParked};
+use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
 use futures::future::BoxFuture;
@@ -78,11 +78,11 @@ struct Waiting {
     answer_by: Deadline,
 }
 
-/// A call of the gateway in flight.
+/// A call of the router in flight.
 struct Call {
     /// The events it answers, in order of their numbers.
     slots: Vec<Slot>,
-    /// The gateway's answers to those that it was asked about.
+    /// The router's answers to those that it was asked about.
     answers: BoxFuture<'static, Taken>,
 }
 
@@ -90,7 +90,7 @@ struct Call {
 enum Slot {
     /// It was not tried, and this is its answer.
     Answered(EventAnswer),
-    /// The gateway was asked.
+    /// The router was asked.
     Asked(CustomerId, MessageId),
 }
 
@@ -195,7 +195,7 @@ impl Session {
         Ok(())
     }
 
-    /// Asks the gateway about as many waiting events as one batch holds.
+    /// Asks the router about as many waiting events as one batch holds.
     fn start_call(&mut self) -> Call {
         let count = self.waiting.len().min(BATCH_EVENTS_MAX);
         let batch: Vec<_> = self.waiting.drain(..count).collect();
@@ -207,7 +207,7 @@ impl Session {
         Call { slots, answers: Box::pin(answers) }
     }
 
-    /// Decides whether the gateway is asked about an event.
+    /// Decides whether the router is asked about an event.
     fn slot(&mut self, waiting: Waiting, asked: &mut Vec<IngestEvent>) -> Slot {
         let event = match waiting.event {
             Ok(event) => event,

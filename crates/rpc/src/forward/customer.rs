@@ -10,7 +10,7 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-use super::{PeerError, Way};
+use super::{Forwarder, PeerError};
 use crate::deadline::{CALL_MAX, Deadline};
 use crate::request::{RequestError, check_workspace, customer};
 use crate::status::Failure;
@@ -19,7 +19,7 @@ use crate::status::Failure;
 pub(crate) const OWNER_KEY: &str = "baton-owner";
 
 /// A request that names one customer.
-pub(crate) trait AboutCustomer {
+pub trait AboutCustomer {
     /// Whom.
     fn customer(&self) -> Result<CustomerId, RequestError>;
 
@@ -52,12 +52,12 @@ about_customer!(
     SimulateRequest, PreviewTemplateRequest
 );
 
-impl Way {
+impl Forwarder {
     /// Answers a call about one customer, `here` or `there`: by the leader, or by any replica if it may be stale.
-    pub(crate) async fn ask_owner<Q: AboutCustomer + Clone, A, H, P>(
+    pub async fn ask_owner<Q: AboutCustomer + Clone, A, H, P>(
         &self,
         request: Request<Q>,
-        here: impl FnOnce(Q, CustomerId, Deadline) -> H,
+        here: impl FnOnce(Q, CustomerId) -> H,
         there: impl Fn(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
@@ -71,17 +71,17 @@ impl Way {
         let deadline = Deadline::of(request.metadata(), CALL_MAX).map_err(Failure::from)?;
         let holders = self.routing.holders(self.routing.shard_of(&customer));
         if holders.contains(&self.routing.here()) {
-            return tell(None, here(request.into_inner(), customer, deadline).await);
+            return tell(None, within(deadline, Box::pin(here(request.into_inner(), customer))).await);
         }
         tell(None, self.ask_holder(&holders, deadline, request.into_inner(), there).await)
     }
 
     /// Answers a call by the leader of that customer's shard.
-    pub(crate) async fn ask_leader_of<Q, A, H, P>(
+    pub async fn ask_leader_of<Q, A, H, P>(
         &self,
         customer: CustomerId,
         request: Request<Q>,
-        here: impl FnOnce(Q, CustomerId, Deadline) -> H,
+        here: impl FnOnce(Q, CustomerId) -> H,
         there: impl Fn(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
@@ -89,15 +89,15 @@ impl Way {
         P: Future<Output = Result<Response<A>, Status>>,
     {
         let shard = self.routing.shard_of(&customer);
-        self.ask_leader(shard, request, |request, deadline| here(request, customer, deadline), there).await
+        self.ask_leader(shard, request, |request| here(request, customer), there).await
     }
 
     /// Answers a call by the leader of that shard.
-    pub(crate) async fn ask_leader<Q, A, H, P>(
+    pub async fn ask_leader<Q, A, H, P>(
         &self,
         shard: ShardId,
         request: Request<Q>,
-        here: impl FnOnce(Q, Deadline) -> H,
+        here: impl FnOnce(Q) -> H,
         there: impl Fn(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
@@ -110,7 +110,7 @@ impl Way {
         let route = self.once_led(route, shard, deadline).await;
         let owner = self.owner(shard, &route);
         let answer = match route {
-            Route::Here => here(request, deadline).await,
+            Route::Here => within(deadline, Box::pin(here(request))).await,
             Route::Peer(node) => self.peer(node).ask(deadline, request, there).await.map_err(Failure::from),
             Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
         };
@@ -118,7 +118,7 @@ impl Way {
     }
 
     /// Asks the first of those nodes that can be reached.
-    pub(crate) async fn ask_holder<Q: Clone, A, P>(
+    pub async fn ask_holder<Q: Clone, A, P>(
         &self,
         holders: &[PeerNode],
         deadline: Deadline,
@@ -150,6 +150,10 @@ impl Way {
         // An address that is no metadata cannot be called either.
         format!("{node};{grpc_address};{shard}").parse().ok()
     }
+}
+
+async fn within<A>(deadline: Deadline, here: impl Future<Output = Result<A, Failure>>) -> Result<A, Failure> {
+    deadline.bound(here).await?
 }
 
 /// Puts the owner into a reply, be it an answer or an error.

@@ -5,16 +5,17 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::time::Duration;
 
 use baton_model::ids::{NodeId, ShardId};
-use baton_ports::gateway::AskError;
+use baton_ports::errors::AskError;
 use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
 use futures::future::join_all;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-use super::{PeerError, Way};
+use super::{Forwarder, PeerError};
 use crate::deadline::Deadline;
 use crate::status::Failure;
 
@@ -22,9 +23,11 @@ use crate::status::Failure;
 const SHARDS_KEY: &str = "baton-shards";
 
 /// What a node said.
-pub(crate) struct Part<A> {
-    pub(crate) node: PeerNode,
-    pub(crate) answer: Result<A, Failure>,
+pub struct Part<A> {
+    /// Which node.
+    pub node: PeerNode,
+    /// Its answer.
+    pub answer: Result<A, Failure>,
 }
 
 /// A node, and the shards that it leads.
@@ -33,18 +36,9 @@ struct Leads {
     shards: Vec<ShardId>,
 }
 
-/// Which nodes are asked.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Whom {
-    /// Those that lead a shard: the question is about what they hold.
-    Leaders,
-    /// All of them: the question is about the nodes too.
-    Everyone,
-}
-
-impl Way {
+impl Forwarder {
     /// Refuses an answer for which some shard was not searched.
-    pub(crate) fn check_searched(&self, is_searched: impl Fn(ShardId) -> bool) -> Result<(), AskError> {
+    pub fn check_searched(&self, is_searched: impl Fn(ShardId) -> bool) -> Result<(), AskError> {
         match self.routing.shards().into_iter().find(|shard| !is_searched(*shard)) {
             Some(shard) => Err(AskError::Unavailable {
                 shard,
@@ -55,40 +49,54 @@ impl Way {
         }
     }
 
-    /// Asks at once, and gives what each said, this node first. Fails if a shard has no leader.
-    pub(crate) async fn ask_each<Q: Clone, A, P>(
+    /// Asks all nodes that lead a shard at once, and has `merge` make one answer of theirs, this node's first. Fails if a shard has no
+    /// leader or a node does not answer. On the peer port, `here` is the answer.
+    pub fn ask_leaders<Q: Clone, A, P>(
         &self,
-        whom: Whom,
         deadline: Deadline,
         request: &Q,
         here: impl Future<Output = Result<A, Failure>> + Send,
         there: impl Fn(Channel, Request<Q>) -> P,
-    ) -> Result<Vec<Part<A>>, Failure>
+        merge: impl FnOnce(Vec<A>) -> Result<A, Failure>,
+    ) -> impl Future<Output = Result<A, Failure>>
     where
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        let leaders = self.leaders()?;
-        Ok(self.ask_nodes(leaders, whom, deadline, request, here, there).await)
+        // Unboxed, every layer below would hold another copy of it.
+        let here = Box::pin(here);
+        async move {
+            let here = async { deadline.bound(here).await? };
+            if !self.forwards() {
+                return here.await;
+            }
+            let parts = self.ask_nodes(self.leaders()?, deadline, request, here, there).await.into_iter();
+            merge(
+                parts
+                    .map(|Part { node, answer }| answer.map_err(|failure| name(&node, failure)))
+                    .collect::<Result<_, _>>()?,
+            )
+        }
     }
 
-    /// As [`Way::ask_each`] of all nodes, whichever leads and whether one does.
-    pub(crate) async fn ask_as_they_are<Q: Clone, A, P>(
+    /// Asks all nodes at once, whichever leads and whether one does, and gives what each said, this node first.
+    pub fn ask_as_they_are<Q: Clone, A, P>(
         &self,
         deadline: Deadline,
         request: &Q,
         here: impl Future<Output = Result<A, Failure>> + Send,
         there: impl Fn(Channel, Request<Q>) -> P,
-    ) -> Vec<Part<A>>
+    ) -> impl Future<Output = Vec<Part<A>>>
     where
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        self.ask_nodes(BTreeMap::new(), Whom::Everyone, deadline, request, here, there).await
+        let nodes = self.routing.peers().into_iter().chain([self.routing.here()]);
+        let nodes = nodes.map(|node| (node.node, Leads { node, shards: Vec::new() })).collect();
+        self.ask_nodes(nodes, deadline, request, Box::pin(here), there)
     }
 
     async fn ask_nodes<Q: Clone, A, P>(
         &self,
-        mut leaders: BTreeMap<NodeId, Leads>,
-        whom: Whom,
+        mut nodes: BTreeMap<NodeId, Leads>,
         deadline: Deadline,
         request: &Q,
         here: impl Future<Output = Result<A, Failure>> + Send,
@@ -98,14 +106,9 @@ impl Way {
         P: Future<Output = Result<Response<A>, Status>>,
     {
         let this = self.routing.here();
-        let led_here = leaders.remove(&this.node).is_some();
-        if whom == Whom::Everyone {
-            for node in self.routing.peers() {
-                leaders.entry(node.node).or_insert_with(|| Leads { node, shards: Vec::new() });
-            }
-        }
+        let is_asked = nodes.remove(&this.node).is_some();
         let there = &there;
-        let asked = leaders.into_values().map(|Leads { node, shards }| async move {
+        let asked = nodes.into_values().map(|Leads { node, shards }| async move {
             let name = |channel, mut asked: Request<Q>| {
                 asked.metadata_mut().insert(SHARDS_KEY, names(&shards));
                 there(channel, asked)
@@ -113,10 +116,7 @@ impl Way {
             let answer = self.peer(node.clone()).ask(deadline, request.clone(), name).await;
             Part { node, answer: answer.map_err(Failure::from) }
         });
-        let here = async {
-            let asked = led_here || whom == Whom::Everyone;
-            if asked { Some(Part { node: this, answer: here.await }) } else { None }
-        };
+        let here = async { if is_asked { Some(Part { node: this, answer: here.await }) } else { None } };
         let (here, there) = futures::join!(here, join_all(asked));
         here.into_iter().chain(there).collect()
     }
@@ -138,10 +138,11 @@ impl Way {
         Ok(leaders)
     }
 
-    /// Whether this node leads every shard that the asker means; the public server is asked about all, and asks on.
-    pub(crate) fn check_leads(&self, metadata: &MetadataMap) -> Result<(), Failure> {
+    /// The deadline of a call for [`Self::ask_leaders`]. On the peer port, refuses unless this node leads every shard that the asker means.
+    pub fn deadline_as_leader(&self, metadata: &MetadataMap, call_max: Duration) -> Result<Deadline, Failure> {
+        let deadline = Deadline::of(metadata, call_max)?;
         let Some(named) = metadata.get(SHARDS_KEY).filter(|_| !self.forwards()) else {
-            return Ok(());
+            return Ok(deadline);
         };
         let shards = named.to_str().unwrap_or_default().split(',').filter_map(|shard| shard.parse().ok());
         for shard in shards.map(ShardId) {
@@ -150,7 +151,7 @@ impl Way {
                 return Err(AskError::Unavailable { shard, reason, after: RETRY_WITHOUT_LEADER }.into());
             }
         }
-        Ok(())
+        Ok(deadline)
     }
 }
 
@@ -159,13 +160,8 @@ fn names(shards: &[ShardId]) -> tonic::metadata::AsciiMetadataValue {
     names.join(",").parse().expect("digits and commas are a metadata value")
 }
 
-/// The answers, if every node gave one.
-pub(crate) fn whole<A>(parts: Vec<Part<A>>) -> Result<Vec<A>, Failure> {
-    parts.into_iter().map(|Part { node, answer }| answer.map_err(|failure| name(&node, failure))).collect()
-}
-
 /// A read that was not answered can be asked again, whatever became of it: the node is named and the outcome is no riddle.
-pub(crate) fn name(node: &PeerNode, failure: Failure) -> Failure {
+pub fn name(node: &PeerNode, failure: Failure) -> Failure {
     match failure {
         Failure::Peer(PeerError::Unknown { .. }) => Failure::from(PeerError::NotReached {
             node: node.node,

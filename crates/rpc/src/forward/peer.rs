@@ -14,6 +14,7 @@ use crate::deadline::Deadline;
 use crate::peer::{PeerChannels, reason};
 
 /// Calls one method of a service at a peer, within the bounds of the peer port.
+#[macro_export]
 macro_rules! method {
     ($client:ident::$method:ident) => {
         |channel, request| async move {
@@ -22,18 +23,18 @@ macro_rules! method {
         }
     };
 }
-pub(crate) use method;
 
 /// Another node.
 #[derive(Clone)]
-pub(crate) struct Peer {
-    pub(crate) node: PeerNode,
+pub struct Peer {
+    /// Its id and peer address.
+    pub node: PeerNode,
     pub(crate) peers: PeerChannels,
 }
 
 /// Why another node did not do what was asked.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum PeerError {
+pub enum PeerError {
     /// It was not reached: certainly nothing happened.
     #[error("node {node} at {address} cannot be reached: {reason}")]
     NotReached {
@@ -65,7 +66,7 @@ pub(crate) enum PeerError {
 
 impl Peer {
     /// Asks the node, which gets the remaining time until `deadline` and keeps a margin of it for the way back.
-    pub(crate) async fn ask<Q, A, F>(
+    pub async fn ask<Q, A, F>(
         &self,
         deadline: Deadline,
         message: Q,
@@ -77,7 +78,7 @@ impl Peer {
         let channel = self.peers.to(&self.node.peer_address).map_err(|error| self.not_reached(error))?;
         let mut request = self.peers.request(message);
         request.set_timeout(deadline.remaining());
-        match deadline.bound(call(channel, request)).await {
+        match deadline.bound(Box::pin(call(channel, request))).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
             Ok(Err(status)) => Err(self.failure(&status)),
             Err(_) => Err(PeerError::Unknown { node: self.node.node }),

@@ -1,20 +1,57 @@
 //! What another node knows of keys, callers and nodes.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
+use baton_model::text_id::KeyName;
 use baton_model::time::from_millis;
-use baton_ports::gateway::{AccessReport, OpenCaller};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use futures::future::BoxFuture;
+use jiff::Timestamp;
 use tokio::time::timeout;
 use tonic::Code;
 
 use super::{PeerChannels, reason};
-use crate::access::caller_to_pb;
+
+/// Somebody who is served only because the cluster is open.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OpenCaller {
+    /// The node that was called.
+    pub node: NodeId,
+    /// From where.
+    pub address: String,
+    /// What for.
+    pub method: String,
+    /// They have a key, and lack TLS.
+    pub has_key: bool,
+    /// When last.
+    pub last: Timestamp,
+}
+
+/// What one node knows of callers and of other nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct AccessReport {
+    /// Of the keyring by which it admits.
+    pub keyring_version: u64,
+    /// When keys were last used there.
+    pub uses: BTreeMap<KeyName, Timestamp>,
+    /// Who called it without a key or without TLS.
+    pub callers: Vec<OpenCaller>,
+    /// Its node table: the peer address of each.
+    pub nodes: BTreeMap<NodeId, String>,
+    /// What the probe found in the way of mutual TLS.
+    pub obstacles: Vec<String>,
+}
+
+impl From<OpenCaller> for admin::OpenCaller {
+    fn from(OpenCaller { node, address, method, has_key, last }: OpenCaller) -> Self {
+        Self { node: node.0, address, method, has_key, last_time: Some(instant::to_pb(last)) }
+    }
+}
 
 /// Asks the peer that advertises `address`, within `max`. The error is for people.
 pub fn report_access<'a>(
@@ -34,12 +71,13 @@ pub fn report_access<'a>(
     })
 }
 
-pub(super) fn to_pb(report: AccessReport) -> pb::AccessReport {
+/// The answer to another node.
+pub fn to_pb(report: AccessReport) -> pb::AccessReport {
     let AccessReport { keyring_version, uses, callers, nodes, obstacles } = report;
     pb::AccessReport {
         keyring_version,
         uses: uses.into_iter().map(|(key, at)| (key.to_string(), at.as_millisecond())).collect(),
-        callers: callers.into_iter().map(caller_to_pb).collect(),
+        callers: callers.into_iter().map(Into::into).collect(),
         nodes: nodes.into_iter().map(|(node, address)| (node.0, address)).collect(),
         obstacles,
     }

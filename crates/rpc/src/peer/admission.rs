@@ -108,6 +108,6 @@ pub(super) fn is_joining(metadata: &MetadataMap) -> bool {
 }
 
 /// The node that calls, as it says.
-pub(super) fn caller(metadata: &MetadataMap) -> Option<NodeId> {
+pub fn caller(metadata: &MetadataMap) -> Option<NodeId> {
     metadata.get(NODE_KEY)?.to_str().ok()?.parse().ok().map(NodeId)
 }

@@ -30,7 +30,8 @@ pub async fn held_attempts(
     }
 }
 
-pub(super) fn to_pb(attempt: HeldAttempt) -> pb::HeldAttempt {
+/// The answer to another node.
+pub fn to_pb(attempt: HeldAttempt) -> pb::HeldAttempt {
     let end = attempt.end.map(|end| pb::HeldEnd {
         customer_id: end.customer.as_str().to_owned(),
         epoch: end.epoch.0,

@@ -60,7 +60,7 @@ impl fmt::Debug for PeerChannels {
 /// The address of a peer is none.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{address}` is no address: write `host:port`")]
-pub(crate) struct AddressError {
+pub struct AddressError {
     address: String,
 }
 
@@ -72,9 +72,17 @@ impl PeerChannels {
         Self { pool: Arc::new(pool) }
     }
 
+    /// New connections of the same caller, with other TLS settings.
+    #[must_use]
+    pub fn with_tls(&self, tls: PeerTls) -> Self {
+        let Pool { cluster, node, dial, .. } = &*self.pool;
+        let (cluster, node, dial) = (cluster.clone(), node.clone(), dial.clone());
+        Self { pool: Arc::new(Pool { cluster, node, dial, tls: Some(tls), channels: Mutex::default() }) }
+    }
+
     /// The connection to the peer that advertises `address`. It is not opened before it is used. Must be called within a
     /// tokio runtime.
-    pub(crate) fn to(&self, address: &str) -> Result<Channel, AddressError> {
+    pub fn to(&self, address: &str) -> Result<Channel, AddressError> {
         let mut channels = self.pool.channels.lock().unwrap_or_else(PoisonError::into_inner);
         // Calls in flight end on the connection that is replaced.
         let generation = self.pool.tls.as_ref().map_or(0, |tls| tls.certificates.generation());
@@ -96,7 +104,7 @@ impl PeerChannels {
     }
 
     /// A call that says who makes it.
-    pub(crate) fn request<T>(&self, message: T) -> Request<T> {
+    pub fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         request.metadata_mut().insert(CLUSTER_KEY, self.pool.cluster.clone());
         request.metadata_mut().insert(NODE_KEY, self.pool.node.clone());

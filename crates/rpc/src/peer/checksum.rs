@@ -1,12 +1,14 @@
 //! What the rows of a replica on another node come to.
 
 use baton_model::ids::ShardId;
-use baton_ports::gateway::Checksum;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 
 use super::channels::PeerChannels;
 use super::reason;
+
+/// Of all rows of a replica. Equal ones are of equal rows.
+pub type Checksum = [u8; 32];
 
 /// A node did not tell a checksum.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -5,7 +5,6 @@ use std::time::Duration;
 use baton_model::format::Format;
 use baton_model::ids::{Epoch, NodeId, ShardId};
 use baton_model::time::from_millis;
-use baton_ports::gateway::Configured;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::ReadClockRequest;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
@@ -16,6 +15,17 @@ use tonic_types::StatusExt;
 use super::channels::PeerChannels;
 use super::reason;
 use crate::status::NODE_REMOVED;
+
+/// What a node's configuration says of it as a place for replicas. It may say something else after a start.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Configured {
+    /// Where services reach it, as `host:port`.
+    pub grpc_address: String,
+    /// Its failure domain.
+    pub zone: String,
+    /// How much it takes beside others.
+    pub capacity: u32,
+}
 
 /// A node did not say what its clock says.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -1,20 +1,73 @@
-//! Joining a cluster, from the side of the node that joins, and the messages of it.
+//! Joining a cluster, from both sides.
 
+use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::format::Format;
 use baton_model::ids::{NodeId, ReplicaId};
-use baton_ports::gateway::{JoinRequest, JoinToken, Joined};
+use baton_net::Origin;
+use baton_ports::errors::MembershipError;
+use baton_ports::routing::Route;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use tokio::time::timeout;
-use tonic::{Code, Status};
+use tonic::{Code, Request, Status};
 
+use super::admission::{PeerRefusal, is_joining};
 use super::channels::PeerChannels;
 use super::reason;
+use crate::deadline::{CALL_MAX, Deadline};
+use crate::forward::Forwarder;
+use crate::method;
+use crate::status::Failure;
 
 /// How long a seed may take: it waits for a quorum of the system group, and outlives an election of it.
 const JOIN_MAX: Duration = Duration::from_secs(10);
+
+/// A node that wants to join.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JoinRequest {
+    /// What it shows.
+    pub token: JoinToken,
+    /// Tells a repetition from a wiped disk.
+    pub nonce: String,
+    /// Where its peers reach it.
+    pub peer_address: String,
+    /// Where services reach it.
+    pub grpc_address: String,
+    /// Its failure domain.
+    pub zone: String,
+    /// How much it takes beside others.
+    pub capacity: u32,
+    /// What it is configured with, if it is.
+    pub shard_count: Option<u32>,
+    /// The newest format that it reads.
+    pub format: Format,
+}
+
+/// A node joined.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Joined {
+    /// Its number.
+    pub node: NodeId,
+    /// Its replica of the system group.
+    pub system_replica: ReplicaId,
+    /// Shards of the cluster.
+    pub shard_count: u32,
+    /// The cluster is closed.
+    pub is_closed: bool,
+}
+
+/// A secret that lets a node join.
+#[derive(Clone, PartialEq, Eq)]
+pub struct JoinToken(pub String);
+
+impl fmt::Debug for JoinToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("JoinToken(…)")
+    }
+}
 
 /// Why a seed did not make the caller a node.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -50,6 +103,33 @@ pub async fn join(peers: &PeerChannels, seed: &str, request: JoinRequest) -> Res
     joined.map(|joined| joined_from_pb(&joined.into_inner())).map_err(|status| error(seed, &status))
 }
 
+/// Answers a join. A node that does not decide asks the one that does, for a caller that is not a node yet: so any node is a seed, and
+/// the call makes one hop more at most.
+pub async fn accept<F: Future<Output = Result<Joined, MembershipError>>>(
+    forwarder: &Forwarder,
+    request: Request<pb::JoinRequest>,
+    here: impl FnOnce(JoinRequest) -> F,
+) -> Result<pb::JoinResponse, Failure> {
+    let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+    let joining = is_joining(request.metadata());
+    let certificate = request.extensions().get::<Arc<Origin>>().and_then(|origin| origin.certificate.as_ref());
+    if joining && certificate.is_some_and(|shown| !shown.names(&request.get_ref().peer_address)) {
+        return Err(PeerRefusal::WrongName.into());
+    }
+    let request = request.into_inner();
+    match forwarder.routing.system() {
+        Route::Peer(peer) if joining => {
+            let peer = forwarder.peer(peer);
+            Ok(peer.ask(deadline, request, method!(PeerServiceClient::join)).await?)
+        }
+        // A route that is behind is no reason to refuse: the system group knows its leader.
+        Route::Here | Route::Peer(_) | Route::NoLeader { .. } => {
+            let joined = deadline.bound(here(from_pb(request))).await?;
+            Ok(joined_to_pb(&joined?))
+        }
+    }
+}
+
 fn error(seed: &str, status: &Status) -> JoinError {
     let (seed, reason) = (seed.to_owned(), reason(status));
     match status.code() {
@@ -68,13 +148,13 @@ fn to_pb(request: JoinRequest) -> pb::JoinRequest {
     pb::JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format }
 }
 
-pub(super) fn from_pb(request: pb::JoinRequest) -> JoinRequest {
+fn from_pb(request: pb::JoinRequest) -> JoinRequest {
     let pb::JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format } = request;
     let (shard_count, format) = ((shard_count != 0).then_some(shard_count), Format(format.max(1)));
     JoinRequest { token: JoinToken(token), nonce, peer_address, grpc_address, zone, capacity, shard_count, format }
 }
 
-pub(super) fn joined_to_pb(joined: &Joined) -> pb::JoinResponse {
+fn joined_to_pb(joined: &Joined) -> pb::JoinResponse {
     let Joined { node, system_replica, shard_count, is_closed } = *joined;
     pb::JoinResponse { node: node.0, system_replica: system_replica.0, shard_count, closed: is_closed }
 }

@@ -3,12 +3,44 @@
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
-use baton_ports::gateway::{Incarnation, RecallRequest, Recalled};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use tokio::time::timeout;
 
 use super::channels::PeerChannels;
+
+/// A moment in the life of a node's disk. Each is on the disk before anybody hears of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Incarnation {
+    /// How often a node was started on it.
+    pub start: u64,
+    /// Made up at that start. A copy that is started has another one.
+    pub id: u64,
+    /// Counts while the node runs.
+    pub beat: u64,
+}
+
+/// What a node asks another one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RecallRequest {
+    /// Who asks.
+    pub from: NodeId,
+    /// Who is meant. Somebody else may answer at an address by now.
+    pub to: NodeId,
+    /// The last that it heard of the other one's disk.
+    pub known: Option<Incarnation>,
+}
+
+/// What a node remembers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Recalled {
+    /// How far its own disk is.
+    pub own: Option<Incarnation>,
+    /// The last that it heard of the disk of whoever asked.
+    pub known: Option<Incarnation>,
+    /// Its disk never came to what it was asked about: it is older.
+    pub forgotten: bool,
+}
 
 /// Asks the node at `address`; `None` if it does not answer within `max`, or is of a release that remembers nothing.
 pub async fn recall(peers: &PeerChannels, address: &str, asked: RecallRequest, max: Duration) -> Option<Recalled> {
@@ -23,11 +55,13 @@ fn request_to_pb(asked: RecallRequest) -> pb::RecallRequest {
     pb::RecallRequest { node: asked.from.0, to: asked.to.0, known: asked.known.map(to_pb) }
 }
 
-pub(super) fn request_from_pb(asked: pb::RecallRequest) -> RecallRequest {
+/// The question of another node.
+pub fn request_from_pb(asked: pb::RecallRequest) -> RecallRequest {
     RecallRequest { from: NodeId(asked.node), to: NodeId(asked.to), known: asked.known.map(from_pb) }
 }
 
-pub(super) fn recalled_to_pb(recalled: Recalled) -> pb::RecallResponse {
+/// The answer to another node.
+pub fn recalled_to_pb(recalled: Recalled) -> pb::RecallResponse {
     let Recalled { own, known, forgotten } = recalled;
     pb::RecallResponse { own: own.map(to_pb), known: known.map(to_pb), forgotten }
 }

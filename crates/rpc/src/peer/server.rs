@@ -3,25 +3,17 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use baton_consensus::network::transport::Inbox;
 use baton_model::ids::ClusterId;
 use baton_net::Incoming;
-use baton_wire::pb::peer::v1::peer_service_server::PeerServiceServer;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use tokio::runtime::Handle;
-use tonic::service::Routes;
 
-use super::service::PeerService;
-use super::{
-    Admission, CONNECTION_WINDOW_BYTES, KEEPALIVE_AFTER, KEEPALIVE_WITHIN, MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES,
-};
-use crate::forward::Way;
+use super::{Admission, CONNECTION_WINDOW_BYTES, KEEPALIVE_AFTER, KEEPALIVE_WITHIN, STREAM_WINDOW_BYTES};
 use crate::server::ServerError;
-use crate::server::api::{self, Port};
 use crate::server::drain::Drain;
 use crate::server::guard::Guard;
-use crate::services::Services;
+use crate::server::routes::{Port, Services};
 
 /// The most calls of one peer at a time: those that it forwards, whose bound is its clients' connections. Further ones wait
 /// there. As many may be given up at once, when their time is over, without the peer being taken for an attacker: that would
@@ -33,8 +25,6 @@ const CALLS_PER_PEER_MAX: u32 = 4096;
 pub struct PeerServices {
     /// Whose nodes may call.
     pub cluster: ClusterId,
-    /// Takes what Raft sends.
-    pub inbox: Arc<dyn Inbox>,
     /// The API. It is answered here and never forwarded.
     pub api: Services,
     /// Where calls of the API run. What nodes say to each other runs where the server does.
@@ -64,29 +54,10 @@ impl PeerServer {
     /// Serves until `shutdown` ends; then streams end, and calls in flight get some seconds to finish.
     pub fn run(self, shutdown: BoxFuture<'static, ()>) -> BoxFuture<'static, Result<(), ServerError>> {
         Box::pin(async move {
-            let PeerServices { cluster, inbox, api, calls } = self.services;
+            let PeerServices { cluster, api, calls } = self.services;
             let drain = Drain::new();
-            let way = Way { routing: api.routing.clone(), peers: api.peers.clone(), port: Port::Peer };
-            let (membership, placement) = (api.membership.clone(), api.placement.clone());
-            let (definitions, access) = (api.definitions.clone(), api.access.clone());
             let admission = Admission { cluster, gatekeeper: Arc::clone(&api.entrance.gatekeeper) };
-            let suppressions = api.suppressions.clone();
-            let service = PeerService {
-                inbox,
-                membership,
-                placement,
-                definitions,
-                access,
-                suppressions,
-                way,
-                ending: drain.ending(),
-            };
-            let service = PeerServiceServer::new(service);
-            let service =
-                service.max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX);
-            let mut routes = Routes::builder();
-            routes.add_service(service);
-            api::add(&mut routes, api, Port::Peer, drain.ending(), Some(calls));
+            let routes = api.routes(Port::Peer, drain.ending(), Some(calls));
             let server = tonic::transport::Server::builder()
                 .max_concurrent_streams(CALLS_PER_PEER_MAX)
                 .http2_max_pending_accept_reset_streams(Some(CALLS_PER_PEER_MAX as usize))

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use baton_model::ids::{DefinitionsVersion, NodeId, ReplicaId, ShardId};
 use baton_placement::operation::{Seat, Seen, Sending, Step};
-use baton_ports::gateway::Steered;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_wire::pb::peer::v1::steer_request::Step as PbStep;
@@ -13,6 +12,21 @@ use tokio::time::timeout;
 
 use super::channels::PeerChannels;
 use super::reason;
+
+/// What a node has of a shard.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Steered {
+    /// Its replica, if it has one.
+    pub replica: Option<ReplicaId>,
+    /// The documents under which its newest entry was decided.
+    pub definitions_version: DefinitionsVersion,
+    /// Active customers whom it is still to read into its warm standby.
+    pub customers_to_read: u64,
+    /// Customers in its warm standby: in memory, in case it leads next.
+    pub standby_customers: u64,
+    /// What it sees of the group, if it leads it.
+    pub seen: Option<Seen>,
+}
 
 /// A node did not make a step, or it is not known whether it did. It may be asked again.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -50,7 +64,8 @@ fn to_pb(shard: ShardId, step: Step) -> pb::SteerRequest {
     pb::SteerRequest { shard: shard.0, step }
 }
 
-pub(super) fn from_pb(request: pb::SteerRequest) -> (ShardId, Step) {
+/// The request of another node.
+pub fn from_pb(request: pb::SteerRequest) -> (ShardId, Step) {
     let step = match request.step {
         None => Step::Look,
         Some(PbStep::Add(seat)) => Step::Add(Seat { replica: ReplicaId(seat.replica), node: NodeId(seat.node) }),
@@ -61,7 +76,8 @@ pub(super) fn from_pb(request: pb::SteerRequest) -> (ShardId, Step) {
     (ShardId(request.shard), step)
 }
 
-pub(super) fn steered_to_pb(steered: Steered) -> pb::SteerResponse {
+/// The answer to another node.
+pub fn steered_to_pb(steered: Steered) -> pb::SteerResponse {
     let group = steered.seen.map(|seen| {
         let Seen { leader, term, members, voters, joint, last_index, matched, sending } = seen;
         let matched = matched.into_iter().map(|(replica, index)| (replica.0, index)).collect();

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use baton_ports::gateway::Confirmation;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use futures::future::BoxFuture;
@@ -11,6 +10,19 @@ use tonic::Code;
 use tonic::codegen::Bytes;
 
 use super::{MESSAGE_BYTES_MAX, PeerChannels, reason};
+
+/// What a node knows of a group that every node has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Confirmation {
+    /// The last applied entry, if the node leads the group and a quorum follows it.
+    pub index: Option<u64>,
+    /// With `index`, for the system group: a hash of the rows that senders depend on.
+    pub digest: u64,
+    /// The node hears a leader.
+    pub has_quorum: bool,
+    /// The node has just confirmed that its own copies are current.
+    pub is_current: bool,
+}
 
 /// Asks the node at `address` about the list's group, or else the system group, within `max`. `Ok(None)` if it runs a release that does
 /// not know the call. The error is for people.

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use baton_consensus::network::transport::Inbox;
 use baton_consensus::network::transport::{Frames, Transport, TransportError};
 use baton_consensus::type_config::Member;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
@@ -10,14 +11,19 @@ use baton_wire::pb::peer::v1::{RaftFrame, SnapshotAnswer, SnapshotPart};
 use futures::FutureExt;
 use futures::StreamExt;
 use futures::future::BoxFuture;
+use futures::stream::BoxStream;
 use futures::stream::unfold;
 use tokio::sync::mpsc;
+use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::Status;
 use tonic::transport::Channel;
+use tonic::{Request, Streaming};
 
 use super::channels::PeerChannels;
 use super::{FRAME_BYTES_MAX, MESSAGE_BYTES_MAX, PART_MAX, reason};
+use crate::deadline::Deadline;
+use crate::status::Failure;
 
 /// Frames that wait for the network. When there are more, the sender waits: it collects larger frames meanwhile.
 const FRAMES_MAX: usize = 4;
@@ -86,4 +92,25 @@ fn told(member: &Member, status: &Status) -> TransportError {
 fn failed(member: &Member, reason: impl fmt::Display) -> TransportError {
     let Member { node, address, .. } = member;
     TransportError { reason: format!("node {node} at {address}: {reason}") }
+}
+
+/// The receiving side of a stream of frames: the answers of `inbox`, until the server ends.
+pub fn accept(
+    inbox: &dyn Inbox,
+    frames: Streaming<RaftFrame>,
+    mut ending: watch::Receiver<bool>,
+) -> BoxStream<'static, Result<RaftFrame, Status>> {
+    let cut = |status: Status| TransportError { reason: status.message().to_owned() };
+    let incoming = frames.map(move |frame| frame.map_err(cut)).boxed();
+    let ended = async move {
+        // An error means that the sender is gone, which is the end as well.
+        let _ = ending.wait_for(|ending| *ending).await;
+    };
+    inbox.accept(incoming).take_until(ended.boxed()).map(Ok).boxed()
+}
+
+/// The receiving side of one part of a snapshot.
+pub async fn receive_snapshot(inbox: &dyn Inbox, request: Request<SnapshotPart>) -> Result<SnapshotAnswer, Failure> {
+    let deadline = Deadline::of(request.metadata(), PART_MAX)?;
+    Ok(deadline.bound(inbox.put_snapshot(request.into_inner())).await?)
 }

@@ -1,67 +1,87 @@
 //! The server of a node that belongs to no cluster yet: it founds one, and says of every other call why it cannot.
 
 use std::convert::Infallible;
-use std::future::{Ready, ready};
-use std::marker::PhantomData;
+use std::future::ready;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use baton_model::access::Method;
+use baton_model::ids::ClusterId;
 use baton_net::Incoming;
-use baton_ports::gateway::{ClusterError, Membership};
+use baton_ports::errors::{ClusterError, MembershipError};
 use baton_wire::pb::admin::v1 as pb;
-use baton_wire::pb::admin::v1::access_service_server::AccessServiceServer;
-use baton_wire::pb::admin::v1::backup_service_server::BackupServiceServer;
-use baton_wire::pb::admin::v1::cluster_service_server::ClusterServiceServer;
-use baton_wire::pb::v1::approval_service_server::ApprovalServiceServer;
-use baton_wire::pb::v1::catalog_service_server::CatalogServiceServer;
-use baton_wire::pb::v1::customer_service_server::CustomerServiceServer;
-use baton_wire::pb::v1::definition_service_server::DefinitionServiceServer;
-use baton_wire::pb::v1::event_service_server::EventServiceServer;
-use baton_wire::pb::v1::inbox_service_server::InboxServiceServer;
-use baton_wire::pb::v1::journey_service_server::JourneyServiceServer;
-use baton_wire::pb::v1::message_service_server::MessageServiceServer;
-use baton_wire::pb::v1::source_service_server::SourceServiceServer;
-use baton_wire::pb::v1::suppression_service_server::SuppressionServiceServer;
 use futures::future::BoxFuture;
 use tonic::body::Body;
 use tonic::codegen::{Service, http};
-use tonic::server::NamedService;
-use tonic::service::Routes;
+use tonic::server::{Grpc, UnaryService};
+use tonic::service::{AxumBody, Routes};
 use tonic::{Request, Response, Status};
+use tonic_prost::ProstCodec;
 
 use super::drain::Drain;
 use super::guard::Guard;
 use super::{Entrance, ServerError, add_reflection};
-use crate::access::AccessService;
-use crate::approvals::ApprovalService;
-use crate::backups::BackupService;
-use crate::catalogs::CatalogService;
-use crate::cluster::found::found;
-use crate::customers::CustomerService;
-use crate::definitions::DefinitionService;
-use crate::events::EventService;
-use crate::inboxes::InboxService;
-use crate::journeys::JourneyService;
-use crate::messages::MessageService;
-use crate::sources::SourceService;
+use crate::deadline::{CALL_MAX, Deadline};
+use crate::peer::join::JoinToken;
+use crate::request::{RequestError, who, wrong};
 use crate::status::{Failure, answer};
-use crate::suppressions::SuppressionService;
+
+const INIT: &str = "/baton.admin.v1.ClusterService/Init";
+
+/// What the cluster is to be.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FoundRequest {
+    /// How many nodes are to be there before the shards are made.
+    pub nodes: u32,
+    /// Its id; made up if there is none.
+    pub cluster: Option<ClusterId>,
+    /// Who asks for it.
+    pub by: String,
+}
+
+/// A cluster was founded.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Founded {
+    /// Its id.
+    pub cluster: ClusterId,
+    /// What a node needs to join.
+    pub token: JoinToken,
+    /// The peer address of the first node.
+    pub seed: String,
+}
+
+/// Founds a cluster with this node as its first.
+pub type InitCluster = Arc<dyn Fn(FoundRequest) -> Result<Founded, MembershipError> + Send + Sync>;
+
+/// Checks the request that founds a cluster.
+pub fn parse_init(request: &Request<pb::InitRequest>) -> Result<FoundRequest, RequestError> {
+    Deadline::of(request.metadata(), CALL_MAX)?;
+    let pb::InitRequest { nodes, cluster_id, by } = request.get_ref();
+    if *nodes == 0 {
+        return Err(wrong("nodes", "is missing: write how many nodes the cluster begins with, such as 3"));
+    }
+    let cluster = match cluster_id.as_str() {
+        "" => None,
+        digits => Some(digits.parse().map_err(|error| wrong("cluster_id", error))?),
+    };
+    Ok(FoundRequest { nodes: *nodes, cluster, by: who(by.clone())? })
+}
 
 /// Serves one address until a cluster is founded. After that the address is free for [`super::Server`].
 pub struct FoundingServer {
     incoming: Incoming,
     entrance: Entrance,
     local: SocketAddr,
-    membership: Arc<dyn Membership>,
+    found: InitCluster,
 }
 
 impl FoundingServer {
     /// Listens on `address`; with port 0 the system picks one. Nothing is answered before [`FoundingServer::run`]. Must be
     /// called within a tokio runtime.
-    pub fn bind(address: SocketAddr, membership: Arc<dyn Membership>, entrance: Entrance) -> Result<Self, ServerError> {
+    pub fn bind(address: SocketAddr, found: InitCluster, entrance: Entrance) -> Result<Self, ServerError> {
         let (incoming, local) = entrance.listen(address)?;
-        Ok(Self { incoming, entrance, local, membership })
+        Ok(Self { incoming, entrance, local, found })
     }
 
     /// Where it listens.
@@ -75,22 +95,12 @@ impl FoundingServer {
             let drain = Drain::new();
             let mut routes = Routes::builder();
             add_reflection(&mut routes)?;
-            routes
-                .add_service(ClusterServiceServer::new(FoundingService { membership: self.membership }))
-                .add_service(Absent::<AccessServiceServer<AccessService>>::new())
-                .add_service(Absent::<BackupServiceServer<BackupService>>::new())
-                .add_service(Absent::<ApprovalServiceServer<ApprovalService>>::new())
-                .add_service(Absent::<JourneyServiceServer<JourneyService>>::new())
-                .add_service(Absent::<EventServiceServer<EventService>>::new())
-                .add_service(Absent::<DefinitionServiceServer<DefinitionService>>::new())
-                .add_service(Absent::<CustomerServiceServer<CustomerService>>::new())
-                .add_service(Absent::<CatalogServiceServer<CatalogService>>::new())
-                .add_service(Absent::<SuppressionServiceServer<SuppressionService>>::new())
-                .add_service(Absent::<InboxServiceServer<InboxService>>::new())
-                .add_service(Absent::<SourceServiceServer<SourceService>>::new())
-                .add_service(Absent::<MessageServiceServer<MessageService>>::new());
+            let service = InitOnly { found: self.found };
+            let routes = Method::services().into_iter().fold(routes.routes().into_axum_router(), |routes, name| {
+                routes.route_service(&format!("/{name}/{{*method}}"), service.clone())
+            });
             let server = tonic::transport::Server::builder();
-            let serve = Guard::of_callers(self.entrance).serve(server, routes.routes(), self.incoming, &drain);
+            let serve = Guard::of_callers(self.entrance).serve(server, routes.into(), self.incoming, &drain);
             drain.run(serve, founded).await
         })
     }
@@ -107,85 +117,39 @@ impl From<NoCluster> for Status {
     }
 }
 
-/// Founds a cluster, and nothing else.
-struct FoundingService {
-    membership: Arc<dyn Membership>,
+/// Serves `ClusterService.Init`, and refuses every other call.
+#[derive(Clone)]
+struct InitOnly {
+    found: InitCluster,
 }
 
-/// A service that founds clusters, and refuses every other call of it.
-macro_rules! founds_only {
-    ($($call:ident($request:ident) -> $response:ident),* $(,)?) => {
-        #[tonic::async_trait]
-        impl pb::cluster_service_server::ClusterService for FoundingService {
-            async fn init(&self, request: Request<pb::InitRequest>) -> Result<Response<pb::InitResponse>, Status> {
-                answer(found(&*self.membership, request)).await
-            }
-
-            $(async fn $call(&self, _: Request<pb::$request>) -> Result<Response<pb::$response>, Status> {
-                Err(NoCluster.into())
-            })*
-        }
-    };
-}
-
-founds_only! {
-    get_cluster(GetClusterRequest) -> Cluster,
-    check(CheckRequest) -> CheckResponse,
-    get_settings(GetSettingsRequest) -> Settings,
-    set_settings(SetSettingsRequest) -> Settings,
-    drain(DrainRequest) -> DrainResponse,
-    advance_clock(AdvanceClockRequest) -> AdvanceClockResponse,
-    plan_rebalance(PlanRebalanceRequest) -> Plan,
-    apply_plan(ApplyPlanRequest) -> Operations,
-    move_replica(MoveReplicaRequest) -> Operation,
-    transfer_leader(TransferLeaderRequest) -> TransferLeaderResponse,
-    pin_leader(PinLeaderRequest) -> PinLeaderResponse,
-    list_operations(ListOperationsRequest) -> Operations,
-    cancel_operation(CancelOperationRequest) -> Operation,
-    set_maintenance(SetMaintenanceRequest) -> Operations,
-    decommission(DecommissionRequest) -> Operations,
-    recommission(RecommissionRequest) -> Operations,
-    remove_node(RemoveNodeRequest) -> Operations,
-    pause_balancer(PauseBalancerRequest) -> Balancer,
-    resume_balancer(ResumeBalancerRequest) -> Balancer,
-    set_throttles(SetThrottlesRequest) -> Balancer,
-    set_kill_switch(SetKillSwitchRequest) -> KillSwitches,
-    preview_catch_up(PreviewCatchUpRequest) -> CatchUpPreview,
-    get_audit_log(GetAuditLogRequest) -> AuditLog,
-    get_join_token(GetJoinTokenRequest) -> JoinToken,
-    renew_join_token(RenewJoinTokenRequest) -> JoinToken,
-    get_diagnostics(GetDiagnosticsRequest) -> Diagnostics,
-}
-
-/// Stands in the place of the service `S` and refuses each of its calls.
-struct Absent<S>(PhantomData<fn() -> S>);
-
-impl<S> Absent<S> {
-    fn new() -> Self {
-        Self(PhantomData)
-    }
-}
-
-impl<S> Clone for Absent<S> {
-    fn clone(&self) -> Self {
-        Self::new()
-    }
-}
-
-impl<S: NamedService> NamedService for Absent<S> {
-    const NAME: &'static str = S::NAME;
-}
-
-impl<S> Service<http::Request<Body>> for Absent<S> {
+impl Service<http::Request<AxumBody>> for InitOnly {
     type Response = http::Response<Body>;
     type Error = Infallible;
-    type Future = Ready<Result<Self::Response, Infallible>>;
+    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, _: http::Request<Body>) -> Self::Future {
-        ready(Ok(Status::from(NoCluster).into_http()))
+    fn call(&mut self, request: http::Request<AxumBody>) -> Self::Future {
+        if request.uri().path() != INIT {
+            return Box::pin(ready(Ok(Status::from(NoCluster).into_http())));
+        }
+        let this = self.clone();
+        Box::pin(async move { Ok(Grpc::new(ProstCodec::default()).unary(this, request).await) })
+    }
+}
+
+impl UnaryService<pb::InitRequest> for InitOnly {
+    type Response = pb::InitResponse;
+    type Future = BoxFuture<'static, Result<Response<pb::InitResponse>, Status>>;
+
+    fn call(&mut self, request: Request<pb::InitRequest>) -> Self::Future {
+        let found = Arc::clone(&self.found);
+        Box::pin(answer(async move {
+            let Founded { cluster, token, seed } = found(parse_init(&request)?)?;
+            Ok(pb::InitResponse { cluster_id: cluster.to_string(), join_token: token.0, seeds: vec![seed] })
+        }))
     }
 }

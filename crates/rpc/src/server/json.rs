@@ -44,7 +44,7 @@ pub(super) enum Asked {
 
 /// Why a request is no call.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum JsonError {
+pub enum JsonError {
     #[error("there is no such method: POST to one such as /baton.v1.EventService/Ingest; {OPENAPI_PATH} lists them")]
     NoMethod,
     #[error("this method is a stream, and takes gRPC")]

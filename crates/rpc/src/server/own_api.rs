@@ -6,21 +6,19 @@ use tokio::sync::watch;
 use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::codegen::http::{Request, Response};
-use tonic::service::Routes;
 
-use super::api::{self, Port};
 use super::guard::{Guard, Guarded};
-use crate::services::Services;
+use super::routes::{Port, Services};
 
 /// Serves unary calls without a connection.
 pub struct OwnApi(Guarded);
 
 impl OwnApi {
     /// The API of the node that has these services.
-    pub fn new(services: Services) -> Self {
-        let (guard, mut routes) = (Guard::of_callers(services.entrance.clone()), Routes::builder());
+    pub fn new(services: &Services) -> Self {
+        let guard = Guard::of_callers(services.entrance.clone());
         // Only streams ask whether the server ends.
-        api::add(&mut routes, services, Port::Public, watch::channel(false).1, None);
+        let routes = services.routes(Port::Public, watch::channel(false).1, None);
         Self(guard.before(routes.routes()))
     }
 

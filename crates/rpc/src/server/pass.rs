@@ -21,10 +21,11 @@ use crate::status::Failure;
 const ADMIT_EVERY: Duration = Duration::from_millis(250);
 
 /// An admitted call of a service or a person. Its request has it as an extension, in an `Arc`.
-pub(crate) struct Pass {
+pub struct Pass {
     pub(super) gatekeeper: Arc<dyn Gatekeeper>,
     pub(super) visit: Visit,
-    pub(crate) principal: Principal,
+    /// Who calls.
+    pub principal: Principal,
     /// How long the request of a unary call may take to arrive.
     pub(super) request_max: Duration,
     /// Its place among the streams.
@@ -33,7 +34,7 @@ pub(crate) struct Pass {
 
 impl Pass {
     /// The secret of the API key by which the call was admitted.
-    pub(crate) fn secret(&self) -> Option<&str> {
+    pub fn secret(&self) -> Option<&str> {
         self.visit.key.as_deref().filter(|_| matches!(self.principal, Principal::Key(_)))
     }
 

@@ -1,12 +1,10 @@
 //! The faults of documents in a status: as many as fit the headers, as `BadRequest` violations and as a structured list.
 
-use baton_ports::gateway::DocumentFault;
+use baton_ports::errors::DocumentFault;
 use baton_wire::document_faults;
 use baton_wire::pb::v1 as pb;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt};
-
-use crate::definitions::fault_to_pb;
 
 /// The most bytes of faults in one status. Details travel in a header, in base64, and clients take 8 KiB of headers by
 /// default. The others are left out; `total_count` says how many there are, and `Validate` answers with all.
@@ -42,4 +40,10 @@ fn message(faults: &[DocumentFault], told: usize) -> String {
     let plural = if count == 1 { "fault" } else { "faults" };
     let rest = if told < count { format!(", the first {told} in the details, all by Validate") } else { String::new() };
     format!("nothing was published: the documents have {count} {plural}{rest}")
+}
+
+/// A fault as a message.
+pub fn fault_to_pb(fault: &DocumentFault) -> pb::DocumentError {
+    let DocumentFault { file, line, column, path, message } = fault.clone();
+    pb::DocumentError { file, line, column, path, message }
 }

@@ -40,8 +40,8 @@ async fn each_event_gets_its_own_answer_in_the_order_of_the_request() {
         "accepted",
     ];
     assert_eq!(ingest(&fixture, batch).await.unwrap(), expected);
-    assert_eq!(fixture.batches(), [["m1", "m3", "m5", "m6", "m7", "m8"]], "bad events do not reach the gateway");
-    let mut counted = fixture.gateway.counted.lock().unwrap().clone();
+    assert_eq!(fixture.batches(), [["m1", "m3", "m5", "m6", "m7", "m8"]], "bad events do not reach the node");
+    let mut counted = fixture.scripted.counted.lock().unwrap().clone();
     counted.sort_unstable();
     assert_eq!(counted, [("accepted", 2), ("duplicate", 1), ("rejected", 3), ("retry", 1), ("unknown", 1)]);
 }

@@ -1,28 +1,31 @@
 //! Starts a server and connects to it.
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use baton_model::ids::{ClusterId, NodeId};
+use baton_wire::pb::peer::v1::peer_service_server::PeerServiceServer;
 use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_server::CustomerServiceServer;
+use baton_wire::pb::v1::event_service_server::EventServiceServer;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tonic::transport::{Channel, Endpoint};
 
+use super::peers::{CLUSTER, channels};
 use super::scripted::Scripted;
-use super::scripted_access::{Open, entrance};
-use super::scripted_cluster::ScriptedRouting;
+use super::scripted_access::entrance;
+use super::scripted_cluster::{Echo, ScriptedRouting};
+use super::scripted_services::{Customers, Peers};
+use crate::events::EventService;
 use crate::events::router::Router;
-use crate::forward::Way;
-use crate::peer::{Caller, PeerChannels};
-use crate::server::api::Port;
+use crate::forward::Forwarder;
+use crate::peer::PeerChannels;
+use crate::server::routes::{Port, PortRoutes, Services};
 use crate::server::{Server, ServerError};
-use crate::services::Services;
 
 /// A running server.
 pub(super) struct Fixture {
-    pub(super) gateway: Arc<Scripted>,
+    pub(super) scripted: Arc<Scripted>,
     pub(super) channel: Channel,
     pub(super) address: SocketAddr,
     shutdown: oneshot::Sender<()>,
@@ -31,18 +34,13 @@ pub(super) struct Fixture {
 
 impl Fixture {
     pub(super) async fn start() -> Self {
-        let gateway = Arc::new(Scripted::default());
-        Self::serve(services(&gateway), gateway).await
+        Self::forwarding(ScriptedRouting::alone(), channels(CLUSTER)).await
     }
 
     /// A server that asks other nodes as well.
     pub(super) async fn forwarding(routing: ScriptedRouting, peers: PeerChannels) -> Self {
-        let gateway = Arc::new(Scripted::default());
-        let services = Services { routing: Arc::new(routing), peers, ..services(&gateway) };
-        Self::serve(services, gateway).await
-    }
-
-    async fn serve(services: Services, gateway: Arc<Scripted>) -> Self {
+        let scripted = Arc::new(Scripted::default());
+        let services = services(&scripted, routing, peers, Arc::default());
         let server = Server::bind((Ipv4Addr::LOCALHOST, 0).into(), services).unwrap();
         let address = server.local_addr();
         let (shutdown, ended) = oneshot::channel();
@@ -50,7 +48,7 @@ impl Fixture {
             let _ = ended.await;
         })));
         let channel = Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap();
-        Self { gateway, channel, address, shutdown, server }
+        Self { scripted, channel, address, shutdown, server }
     }
 
     /// Tells the server to end; gives what waits for its end.
@@ -59,41 +57,44 @@ impl Fixture {
         self.server
     }
 
-    /// The message ids of each batch that the gateway was asked about.
+    /// The message ids of each batch that the node was asked about.
     pub(super) fn batches(&self) -> Vec<Vec<String>> {
-        self.gateway.batches.lock().unwrap().clone()
+        self.scripted.batches.lock().unwrap().clone()
     }
 }
 
-/// Everything goes to that gateway.
-pub(crate) fn router(gateway: &Arc<Scripted>) -> Arc<Router> {
-    let Services { events, routing, peers, .. } = services(gateway);
-    Arc::new(Router { local: events, way: Way { routing, peers, port: Port::Public } })
+/// Takes every event to that node.
+pub(crate) fn router(scripted: &Arc<Scripted>) -> Arc<Router> {
+    let forwarder =
+        Forwarder { routing: Arc::new(ScriptedRouting::alone()), peers: channels(CLUSTER), port: Port::Public };
+    Arc::new(Router { local: scripted.clone(), forwarder })
 }
 
-pub(super) fn services(gateway: &Arc<Scripted>) -> Services {
-    Services {
-        events: gateway.clone(),
-        definitions: gateway.clone(),
-        customers: gateway.clone(),
-        messages: gateway.clone(),
-        approvals: gateway.clone(),
-        journeys: gateway.clone(),
-        sources: gateway.clone(),
-        inboxes: gateway.clone(),
-        catalogs: gateway.clone(),
-        suppressions: gateway.clone(),
-        cluster: gateway.clone(),
-        membership: gateway.clone(),
-        placement: gateway.clone(),
-        backups: gateway.clone(),
-        access: Arc::new(Open),
-        entrance: entrance(),
-        routing: Arc::new(ScriptedRouting::alone()),
-        peers: PeerChannels::new(Caller { cluster: ClusterId(1), node: NodeId(1) }, BTreeMap::new(), None),
-        readiness: gateway.clone(),
-        observer: gateway.clone(),
-    }
+pub(super) fn services(
+    scripted: &Arc<Scripted>,
+    routing: ScriptedRouting,
+    peers: PeerChannels,
+    inbox: Arc<Echo>,
+) -> Services {
+    let (routing, node) = (Arc::new(routing), Arc::clone(scripted));
+    let add = move |routes: &mut PortRoutes| {
+        let (port, ending) = (routes.port(), routes.ending());
+        let (forwarder, bytes_max) =
+            (Forwarder { routing: routing.clone(), peers: peers.clone(), port }, port.message_bytes_max().0);
+        let events = EventService::new(
+            Router { local: node.clone(), forwarder: forwarder.clone() },
+            routes.observer(),
+            ending.clone(),
+        );
+        routes.add(EventServiceServer::new(events).max_decoding_message_size(bytes_max));
+        routes.add(CustomerServiceServer::new(Customers { node: node.clone(), forwarder: forwarder.clone() }));
+        if port == Port::Peer {
+            let peers = Peers { node: node.clone(), inbox: inbox.clone(), forwarder, ending };
+            let peers = PeerServiceServer::new(peers).max_decoding_message_size(bytes_max);
+            routes.add_for_raft(peers.max_encoding_message_size(bytes_max));
+        }
+    };
+    Services { add: Arc::new(add), entrance: entrance(), readiness: scripted.clone(), observer: scripted.clone() }
 }
 
 /// An event of `customer` with that message id, whose name says how it is answered.

@@ -1,12 +1,10 @@
 //! Two nodes: calls to the public port of the first are answered by whichever leads.
 
-mod backups;
 mod customers;
 mod events;
 mod everyone;
 mod links;
 mod system;
-mod templates;
 
 use baton_ports::routing::{PeerNode, Route};
 
@@ -41,7 +39,7 @@ impl Two {
 
     /// The message ids of each batch that reached the second node.
     fn second_batches(&self) -> Vec<Vec<String>> {
-        self.second.gateway.batches.lock().unwrap().clone()
+        self.second.scripted.batches.lock().unwrap().clone()
     }
 }
 

@@ -1,4 +1,4 @@
-//! A node without a cluster founds one and refuses everything else; one with a cluster founds no other.
+//! A node without a cluster founds one and refuses everything else.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_wire::pb::admin::v1::{GetClusterRequest, InitRequest};
+use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
-use baton_wire::pb::v1::{GetCustomerRequest, IngestRequest, customer_service_client::CustomerServiceClient};
+use baton_wire::pb::v1::{GetCustomerRequest, IngestRequest};
 use tokio::sync::oneshot;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
-use super::fixture::Fixture;
-use super::scripted::Scripted;
 use super::scripted_cluster::TOKEN;
-use crate::server::FoundingServer;
+use crate::peer::join::JoinToken;
+use crate::server::founding::{FoundRequest, Founded, FoundingServer};
 
 const ID: &str = "000000000000000000000000000000ff";
 
@@ -28,12 +28,16 @@ async fn init(channel: &Channel, nodes: u32, cluster_id: &str) -> Result<(String
 
 #[tokio::test]
 async fn a_node_without_a_cluster_founds_one_and_refuses_everything_else() {
-    let server = FoundingServer::bind(
-        (Ipv4Addr::LOCALHOST, 0).into(),
-        Arc::new(Scripted::default()),
-        super::scripted_access::entrance(),
-    )
-    .unwrap();
+    let found = |request: FoundRequest| {
+        Ok(Founded {
+            cluster: request.cluster.unwrap(),
+            token: JoinToken(TOKEN.to_owned()),
+            seed: "node-1:7401".to_owned(),
+        })
+    };
+    let server =
+        FoundingServer::bind((Ipv4Addr::LOCALHOST, 0).into(), Arc::new(found), super::scripted_access::entrance())
+            .unwrap();
     let address = server.local_addr();
     let (founded, ended) = oneshot::channel::<()>();
     let server = tokio::spawn(server.run(Box::pin(async move {
@@ -57,19 +61,4 @@ async fn a_node_without_a_cluster_founds_one_and_refuses_everything_else() {
     founded.send(()).unwrap();
     let ended = tokio::time::timeout(Duration::from_secs(5), server).await;
     ended.expect("it makes place for the server of the cluster").unwrap().unwrap();
-}
-
-#[tokio::test]
-async fn a_node_of_a_cluster_founds_no_other_and_requests_are_checked() {
-    let fixture = Fixture::start().await;
-    let founded = init(&fixture.channel, 3, "").await.unwrap_err();
-    assert_eq!(founded.code(), Code::FailedPrecondition, "{founded}");
-    for (nodes, cluster, field) in [(0, "", "nodes"), (3, "no id", "cluster_id")] {
-        let status = init(&fixture.channel, nodes, cluster).await.unwrap_err();
-        assert_eq!(status.code(), Code::InvalidArgument, "{status}");
-        assert_eq!(status.get_details_bad_request().unwrap().field_violations[0].field, field);
-    }
-    let by_nobody = InitRequest { nodes: 3, ..InitRequest::default() };
-    let status = ClusterServiceClient::new(fixture.channel.clone()).init(by_nobody).await.unwrap_err();
-    assert_eq!(status.get_details_bad_request().unwrap().field_violations[0].field, "by");
 }

@@ -18,16 +18,16 @@ use tokio::task::JoinHandle;
 use super::fixture::services;
 use super::scripted::Scripted;
 use super::scripted_cluster::{Echo, ScriptedRouting};
-use crate::peer::{Caller, PeerChannels, PeerServer, PeerServices};
+use crate::peer::server::{PeerServer, PeerServices};
+use crate::peer::{Caller, PeerChannels};
 use crate::server::ServerError;
-use crate::services::Services;
 
 /// The cluster of all nodes here.
 pub(crate) const CLUSTER: ClusterId = ClusterId(0xba70);
 
 /// The peer port of a node.
 pub(super) struct PeerPort {
-    pub(super) gateway: Arc<Scripted>,
+    pub(super) scripted: Arc<Scripted>,
     inbox: Arc<Echo>,
     pub(super) address: SocketAddr,
     shutdown: oneshot::Sender<()>,
@@ -44,16 +44,16 @@ impl PeerPort {
     }
 
     fn bound(address: SocketAddr, routing: ScriptedRouting) -> Self {
-        let (gateway, inbox) = (Arc::new(Scripted::default()), Arc::new(Echo::default()));
-        let api = Services { routing: Arc::new(routing), peers: channels(CLUSTER), ..services(&gateway) };
-        let services = PeerServices { cluster: CLUSTER, inbox: inbox.clone(), api, calls: Handle::current() };
+        let (scripted, inbox) = (Arc::new(Scripted::default()), Arc::new(Echo::default()));
+        let api = services(&scripted, routing, channels(CLUSTER), inbox.clone());
+        let services = PeerServices { cluster: CLUSTER, api, calls: Handle::current() };
         let server = PeerServer::bind(address, services).unwrap();
         let address = server.local_addr();
         let (shutdown, ended) = oneshot::channel();
         let server = tokio::spawn(server.run(Box::pin(async move {
             let _ = ended.await;
         })));
-        Self { gateway, inbox, address, shutdown, server }
+        Self { scripted, inbox, address, shutdown, server }
     }
 
     /// The node as a member of a group.

@@ -3,15 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::access::{Key, Principal, Refusal};
+use baton_model::access::{Principal, Refusal};
 use baton_model::ids::NodeId;
-use baton_model::text_id::KeyName;
 use baton_ports::gatekeeper::{Gatekeeper, Listed, Visit};
-use baton_ports::gateway::{Access, AccessReport, CloseRequest, Closing, ClusterError, IssuedKey, NewKey};
-use futures::future::{BoxFuture, ready};
-use jiff::SignedDuration;
 
-use crate::Entrance;
+use crate::server::Entrance;
 
 pub(super) struct Open;
 
@@ -50,34 +46,4 @@ impl Gatekeeper for Open {
     fn node(&self, _: NodeId) -> Listed {
         Listed::Unknown
     }
-}
-
-impl Access for Open {
-    fn create_key(&self, _: NewKey, _: String) -> BoxFuture<'_, Result<IssuedKey, ClusterError>> {
-        refused()
-    }
-
-    fn rotate_key(&self, _: KeyName, _: SignedDuration, _: String) -> BoxFuture<'_, Result<IssuedKey, ClusterError>> {
-        refused()
-    }
-
-    fn revoke_key(&self, _: KeyName, _: String) -> BoxFuture<'_, Result<(), ClusterError>> {
-        refused()
-    }
-
-    fn keys(&self) -> BoxFuture<'_, Vec<Key>> {
-        Box::pin(ready(Vec::new()))
-    }
-
-    fn close(&self, _: CloseRequest) -> BoxFuture<'_, Result<Closing, ClusterError>> {
-        refused()
-    }
-
-    fn report(&self, _: bool) -> BoxFuture<'_, AccessReport> {
-        Box::pin(ready(AccessReport::default()))
-    }
-}
-
-fn refused<T: Send + 'static>() -> BoxFuture<'static, Result<T, ClusterError>> {
-    Box::pin(ready(Err(ClusterError::Refused { reason: "no keys here".to_owned() })))
 }

@@ -1,25 +1,18 @@
-//! The other nodes of a scripted gateway: which of them leads what, who may join, and an inbox that answers what it is sent.
+//! The other nodes of a scripted node: which of them leads what, and an inbox that answers what it is sent.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use baton_consensus::network::transport::{Inbox, TransportError};
-use baton_model::format::Format;
-use baton_model::ids::{ClusterId, Epoch, NodeId, ReplicaId, ShardId};
+use baton_model::ids::{NodeId, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::{
-    Configured, FoundRequest, Founded, JoinRequest, JoinToken, Joined, Membership, MembershipError, RecallRequest,
-    Recalled,
-};
 use baton_ports::routing::{PeerNode, Route, Routing};
 use baton_wire::pb::peer::v1::snapshot_answer::Result as SnapshotResult;
 use baton_wire::pb::peer::v1::{RaftFrame, RaftMessage, SnapshotAnswer, SnapshotPart};
 use futures::future::{BoxFuture, ready};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
-
-use super::scripted::Scripted;
 
 /// Shards of the scripted cluster.
 pub(crate) const SHARDS: u32 = 4;
@@ -126,62 +119,6 @@ pub(crate) const REMOVED: NodeId = NodeId(5);
 
 /// The token of the scripted cluster.
 pub(crate) const TOKEN: &str = "open sesame";
-
-impl Membership for Scripted {
-    fn found(&self, request: FoundRequest) -> BoxFuture<'_, Result<Founded, MembershipError>> {
-        let founded = match request.cluster {
-            Some(cluster) if request.nodes == 3 => {
-                Ok(Founded { cluster, token: JoinToken(TOKEN.to_owned()), seed: "node-1:7401".to_owned() })
-            }
-            _ => Err(MembershipError::Founded { cluster: ClusterId(1) }),
-        };
-        ready(founded).boxed()
-    }
-
-    /// The node gets the number of its shards.
-    fn join(&self, request: JoinRequest) -> BoxFuture<'_, Result<Joined, MembershipError>> {
-        let joined = if request.token == JoinToken(TOKEN.to_owned()) {
-            let shard_count = request.shard_count.unwrap_or(SHARDS);
-            Ok(Joined { node: NodeId(9), system_replica: ReplicaId(17), shard_count, is_closed: false })
-        } else {
-            Err(MembershipError::WrongToken)
-        };
-        self.joins.lock().unwrap().push(request);
-        ready(joined).boxed()
-    }
-
-    fn wall_clock_ms(&self) -> i64 {
-        1_234
-    }
-
-    fn format(&self) -> Format {
-        Format::NEWEST
-    }
-
-    fn declines_leadership(&self) -> bool {
-        false
-    }
-
-    fn configured(&self) -> Option<Configured> {
-        Some(Configured { grpc_address: "node-1:7400".to_owned(), zone: "a".to_owned(), capacity: 2 })
-    }
-
-    fn was_removed(&self, node: NodeId) -> bool {
-        node == REMOVED
-    }
-
-    fn cannot_reach(&self, _node: NodeId) -> bool {
-        false
-    }
-
-    fn led_shards(&self) -> Vec<(ShardId, Epoch)> {
-        vec![(ShardId(1), Epoch(7))]
-    }
-
-    fn recall(&self, _request: RecallRequest) -> Recalled {
-        Recalled::default()
-    }
-}
 
 /// Answers every message of a frame with the numbers of sender and receiver exchanged, one frame for each.
 #[derive(Default)]

@@ -17,13 +17,19 @@ use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
 use super::fixture::{Fixture, services};
-use super::scripted::Scripted;
+use super::peers::{CLUSTER, channels};
+use super::scripted_cluster::ScriptedRouting;
 use crate::server::Server;
 
 #[tokio::test]
 async fn an_address_that_is_taken_is_named() {
     let fixture = Fixture::start().await;
-    let error = Server::bind(fixture.address, services(&Arc::new(Scripted::default()))).err().unwrap();
+    let error = Server::bind(
+        fixture.address,
+        services(&Arc::default(), ScriptedRouting::alone(), channels(CLUSTER), Arc::default()),
+    )
+    .err()
+    .unwrap();
     let expected = format!("cannot listen on {}: ", fixture.address);
     assert!(error.to_string().starts_with(&expected), "{error}");
 }
@@ -39,10 +45,11 @@ async fn health_follows_readiness() {
         let next =
             tokio::time::timeout(Duration::from_secs(5), watch.next()).await.expect("health follows within a second");
         seen.push(next.unwrap().unwrap().status());
-        fixture.gateway.not_ready.store(true, Ordering::SeqCst);
+        fixture.scripted.not_ready.store(true, Ordering::SeqCst);
     }
     let whole = client.check(HealthCheckRequest::default()).await.unwrap().into_inner();
     assert_eq!(whole.status(), ServingStatus::NotServing);
+    client.check(HealthCheckRequest { service: "baton.admin.v1.BackupService".to_owned() }).await.unwrap();
 }
 
 #[tokio::test]
@@ -62,6 +69,7 @@ async fn reflection_knows_every_service() {
     names.sort_unstable();
     let expected = [
         "baton.admin.v1.AccessService",
+        "baton.admin.v1.BackupService",
         "baton.admin.v1.ClusterService",
         "baton.v1.ApprovalService",
         "baton.v1.CatalogService",
@@ -101,5 +109,5 @@ async fn calls_are_told_with_their_method_and_code() {
     let refused = made_up.unary(Request::new(pb::GetCustomerRequest::default()), path, codec).await.unwrap_err();
     assert_eq!(refused.code(), Code::Unimplemented);
     let expected = ["ok", "not_found", "resource_exhausted"].map(|code| ("CustomerService/Get".to_owned(), code));
-    assert_eq!(*fixture.gateway.calls.lock().unwrap(), expected, "and nothing under a name that a client makes up");
+    assert_eq!(*fixture.scripted.calls.lock().unwrap(), expected, "and nothing under a name that a client makes up");
 }

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::LazyLock;
 
-use baton_model::catalogue::Catalogue;
 use baton_model::history::History;
 use baton_model::profile::Profile;
 use baton_model::sends::Sends;
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId};
 use baton_model::value::Value;
 use jiff::Timestamp;
@@ -100,7 +100,7 @@ static NOBODY: LazyLock<Nobody> = LazyLock::new(|| Nobody {
     sends: Sends::default(),
     segments: BTreeMap::new(),
     live_journeys: BTreeSet::new(),
-    catalogue: Catalogue::default(),
+    taxonomy: Taxonomy::default(),
     zone: TimeZone::UTC,
 });
 
@@ -111,13 +111,13 @@ struct Nobody {
     sends: Sends,
     segments: BTreeMap<SegmentId, Timestamp>,
     live_journeys: BTreeSet<JourneyId>,
-    catalogue: Catalogue,
+    taxonomy: Taxonomy,
     zone: TimeZone,
 }
 
 impl Nobody {
     fn facts(&self) -> Facts<'_> {
-        let Self { id, profile, history, sends, segments, live_journeys, catalogue, zone } = self;
-        Facts { customer: id, profile, history, sends, segments, undecided: &[], live_journeys, catalogue, zone }
+        let Self { id, profile, history, sends, segments, live_journeys, taxonomy, zone } = self;
+        Facts { customer: id, profile, history, sends, segments, undecided: &[], live_journeys, taxonomy, zone }
     }
 }

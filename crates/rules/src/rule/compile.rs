@@ -82,18 +82,18 @@ impl<'c, 'n> Compiler<'c, 'n> {
             }
             RuleDocument::Subscribed(topic) => {
                 self.reads.subscriptions = true;
-                self.known("topic", topic, self.names.catalogue.topics.keys())?;
+                self.known("topic", topic, self.names.taxonomy.topics.keys())?;
                 Some(Condition::Subscribed(topic.clone()))
             }
             RuleDocument::Consent(purpose) => {
                 self.reads.consents = true;
-                self.known("purpose", purpose, self.names.catalogue.purposes.keys())?;
+                self.known("purpose", purpose, self.names.taxonomy.purposes.keys())?;
                 Some(Condition::Consent(purpose.clone()))
             }
             RuleDocument::Reachable(channel) => {
                 self.reads.addresses = true;
-                self.known("channel", channel, self.names.catalogue.channels.keys())?;
-                Some(Condition::Reachable(Box::new(self.names.catalogue.channels.get(channel)?.clone())))
+                self.known("channel", channel, self.names.taxonomy.channels.keys())?;
+                Some(Condition::Reachable(Box::new(self.names.taxonomy.channels.get(channel)?.clone())))
             }
             RuleDocument::InJourney(journey) => {
                 self.reads.journeys.insert(journey.clone());
@@ -232,7 +232,7 @@ impl<'c, 'n> Compiler<'c, 'n> {
             self.known("step", step, named.flat_map(|(_, steps)| steps))?;
         }
         if let Some(channel) = &message.channel {
-            self.known("channel", channel, self.names.catalogue.channels.keys())?;
+            self.known("channel", channel, self.names.taxonomy.channels.keys())?;
         }
         let mut statuses = message.status.0.clone();
         if statuses.is_empty() {

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use baton_model::bucket::HashVersion;
-use baton_model::catalogue::Channel;
+use baton_model::taxonomy::Channel;
 use baton_model::text_id::{JourneyId, PurposeId, SegmentId, TopicId};
 
 use super::aggregate::Aggregate;

@@ -25,7 +25,7 @@ impl Evaluation<'_, '_> {
     /// Whether a topic is wanted.
     pub(super) fn subscribed<T: Trace>(&mut self, topic: &TopicId, trace: &mut T) -> Outcome {
         let stated = self.facts.profile.subscription(Some(topic)).map(|stated| stated.value);
-        let default = self.facts.catalogue.topics.get(topic).map(|topic| topic.default);
+        let default = self.facts.taxonomy.topics.get(topic).map(|topic| topic.default);
         let value = stated.or(default) == Some(Subscription::Subscribed);
         let source = if stated.is_some() { "the customer" } else { "the topic's default" };
         trace.operand("stated by", || source.into());

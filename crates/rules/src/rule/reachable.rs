@@ -1,6 +1,6 @@
 //! `reachable`: there is an address for a channel, and the channel is not on the customer's suppression list.
 
-use baton_model::catalogue::Channel;
+use baton_model::taxonomy::Channel;
 
 use super::condition::Evaluation;
 use crate::outcome::Outcome;

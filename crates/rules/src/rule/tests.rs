@@ -6,11 +6,11 @@ mod never_panics;
 
 use std::sync::Arc;
 
-use baton_model::catalogue::{Channel, ChannelKind, Topic};
 use baton_model::explain::{Explain, Misfit, Operand};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
 use baton_model::profile::{Consent, Stated, Subscription, Ticket};
 use baton_model::send::{Category, Engagement, Send, SendKind, SendState};
+use baton_model::taxonomy::{Channel, ChannelKind, Topic};
 use baton_model::value::Value;
 use jiff::Timestamp;
 
@@ -40,16 +40,16 @@ fn customer() -> Customer {
     customer.live_journeys.insert("cart".parse().unwrap());
     for (id, default) in [("news", Subscription::Subscribed), ("tips", Subscription::Unsubscribed)] {
         let topic = Topic { id: id.parse().unwrap(), default, channels: Vec::new() };
-        customer.catalogue.topics.insert(topic.id.clone(), topic);
+        customer.taxonomy.topics.insert(topic.id.clone(), topic);
     }
     for id in ["marketing", "profiling", "sharing"] {
-        let purpose = baton_model::catalogue::Purpose { id: id.parse().unwrap(), legal_basis: "consent".to_owned() };
-        customer.catalogue.purposes.insert(purpose.id.clone(), purpose);
+        let purpose = baton_model::taxonomy::Purpose { id: id.parse().unwrap(), legal_basis: "consent".to_owned() };
+        customer.taxonomy.purposes.insert(purpose.id.clone(), purpose);
     }
     for (id, kind) in [("email", ChannelKind::Email), ("sms", ChannelKind::Sms), ("push", ChannelKind::Push)] {
         let id: baton_model::text_id::ChannelId = id.parse().unwrap();
         let channel = Channel::new(id.clone(), kind);
-        customer.catalogue.channels.insert(id, channel);
+        customer.taxonomy.channels.insert(id, channel);
     }
     customer.profile.traits = fields(r#"{"email": "a@example.com", "phone": "+49", "plan": "pro"}"#);
     customer.profile.suppressed.insert("sms".parse().unwrap(), stated("STOP".to_owned()));

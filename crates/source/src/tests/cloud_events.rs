@@ -5,7 +5,7 @@ use baton_model::source::Payload;
 use serde_json::json;
 
 use super::{compile, message_ids, payload, properties, reasons};
-use crate::{Mapped, Unreadable, Way};
+use crate::{CustomerLookup, Mapped, Unreadable};
 
 /// A request: the JSON of an event, or headers, an empty line and the data.
 macro_rules! example {
@@ -33,7 +33,7 @@ fn without_lines_the_subject_is_the_customer_and_source_and_id_are_the_message_i
     let mapped = source.map(&example!("spec-example.json"), Format::NEWEST).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0//https://github.com/cloudevents/spec/pull A234-1234-1234"]);
     let draft = &mapped.drafts[0];
-    assert_eq!(draft.ways, [Way::Id("123".parse().unwrap())]);
+    assert_eq!(draft.lookups, [CustomerLookup::Id("123".parse().unwrap())]);
     assert_eq!(draft.event.name.as_str(), "com.github.pull_request.opened");
     assert_eq!(draft.event.timestamp, "2018-04-05T17:31:00Z".parse().ok());
     let nobody = source.map(&example!("structured-object.json"), Format::NEWEST).unwrap();
@@ -79,9 +79,9 @@ fn each_event_of_a_batch_stands_alone() {
 fn headers_are_decoded_in_http_and_not_in_kafka() {
     let subject = |prefix: &str, written: &str| {
         let head = format!("?specversion: 1.0\n?id: 1\n?source: s\n?type: t\n?subject: {written}\n\n");
-        map(&request(&head.replace('?', prefix))).map(|mut mapped| mapped.drafts.remove(0).ways.remove(0))
+        map(&request(&head.replace('?', prefix))).map(|mut mapped| mapped.drafts.remove(0).lookups.remove(0))
     };
-    let id = |text: &str| Ok(Way::Id(text.parse().unwrap()));
+    let id = |text: &str| Ok(CustomerLookup::Id(text.parse().unwrap()));
     assert_eq!(subject("ce-", "Euro%20%E2%82%AC%20%F0%9F%98%80"), id("Euro € 😀"));
     assert_eq!(subject("ce-", r#""a \"b\"""#), id(r#"a "b""#));
     assert_eq!(subject("ce_", "100%25"), id("100%25"));

@@ -8,8 +8,8 @@ use super::by_line;
 use crate::{Customers, Draft};
 
 fn draft(body: &Value) -> Draft {
-    let ways = json!(["item.user", {"trait": "email", "is": "item.email"}, "item.otherwise"]);
-    by_line(&json!({"customer": ways, "traits": {"email": "item.email"}}), body).drafts.remove(0)
+    let lookups = json!(["item.user", {"trait": "email", "is": "item.email"}, "item.otherwise"]);
+    by_line(&json!({"customer": lookups, "traits": {"email": "item.email"}}), body).drafts.remove(0)
 }
 
 fn index() -> Customers {

@@ -6,7 +6,7 @@ use baton_model::source::{LeftoverKind, Payload};
 use serde_json::{Value, json};
 
 use super::{by_line, compile, message_ids, payload, properties, reasons};
-use crate::Way;
+use crate::CustomerLookup;
 
 fn line(more: &Value) -> Value {
     let mut line = json!({"customer": "item.user", "event": "Seen"});
@@ -51,8 +51,8 @@ fn only_an_id_of_the_item_replaces_its_position_and_only_when_all_nodes_know_tha
 
 #[test]
 fn bytes_that_are_not_utf8_make_no_id() {
-    let ways = json!(["item.user", {"trait": "email", "is": "item.email"}, "'anybody'"]);
-    let source = compile(json!({"events": [line(&json!({"customer": ways, "id": "item.id"}))]})).unwrap();
+    let lookups = json!(["item.user", {"trait": "email", "is": "item.email"}, "'anybody'"]);
+    let source = compile(json!({"events": [line(&json!({"customer": lookups, "id": "item.id"}))]})).unwrap();
     let form = [("content-type", "application/x-www-form-urlencoded")];
     let map = |body: &str| source.map(&payload(body, &form), Format::NEWEST).unwrap();
     for body in ["user=Zo%EB", "email=zo%EB@example.org"] {
@@ -102,7 +102,7 @@ fn a_line_with_traits_alone_is_an_identify() {
 fn an_id_is_the_same_however_it_is_written() {
     for user in [json!(70_001), json!(70_001.0), json!("70001"), json!(" 70001\u{200b}")] {
         let mapped = by_line(&line(&json!({"id": "item.user"})), &json!({"user": user}));
-        assert_eq!(mapped.drafts[0].ways, [Way::Id("70001".parse().unwrap())], "{user}");
+        assert_eq!(mapped.drafts[0].lookups, [CustomerLookup::Id("70001".parse().unwrap())], "{user}");
         assert_eq!(message_ids(&mapped), ["shop/0//70001"], "{user}");
     }
     let long = |last| by_line(&line(&json!({"id": "item.id"})), &json!({"user": "a", "id": "x".repeat(900) + last}));
@@ -144,8 +144,8 @@ fn bodies_are_read_as_senders_write_them() {
         ("{\"user\": \"zoë b\"}", &form, 1),
     ] {
         let drafts = source.map(&payload(body, headers), Format::NEWEST).unwrap().drafts;
-        let ways: Vec<_> = drafts.into_iter().flat_map(|draft| draft.ways).collect();
-        assert_eq!(ways, vec![Way::Id("zoë b".parse().unwrap()); events], "{body}");
+        let lookups: Vec<_> = drafts.into_iter().flat_map(|draft| draft.lookups).collect();
+        assert_eq!(lookups, vec![CustomerLookup::Id("zoë b".parse().unwrap()); events], "{body}");
     }
     assert_eq!(
         source.map(&payload("", &[]), Format::NEWEST).unwrap().left[0].kind,

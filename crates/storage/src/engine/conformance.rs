@@ -9,7 +9,7 @@ use std::fs;
 use std::path::Path;
 
 use baton_ports::record_store::{KEY_BYTES_MAX, KeyRange, Keyspace, KeyspaceName, Records, Row};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use tempfile::TempDir;
 

@@ -8,7 +8,7 @@ use std::error::Error;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Rows};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use tokio::sync::watch;
 

@@ -20,7 +20,7 @@ use ::fjall::{Database, Guard, Keyspace as Tree, KeyspaceCreateOptions, PersistM
 use baton_ports::record_store::{
     KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Row, Rows, check_keys, until_error,
 };
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use self::tiered_compaction::Compactor;

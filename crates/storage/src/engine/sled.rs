@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Rows};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use tokio::time::Instant;
 

@@ -2,7 +2,7 @@
 //!
 //! * What was written is there after a power loss only once [`LogFile::sync`] returned; a created, renamed or removed
 //!   name only once [`LogDisk::sync_names`] returned.
-//! * [`FolderDisk`] is a real folder, locked against a second process. [`super::power_loss::PowerLossDisk`] is one in
+//! * [`FolderDisk`] is a real folder, locked against a second process. `PowerLossDisk` is one in
 //!   memory that forgets what was not synced.
 
 use std::fs::{File, OpenOptions};

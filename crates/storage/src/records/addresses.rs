@@ -11,7 +11,7 @@ use baton_model::address::{Address, AddressKind};
 use baton_model::profile::Profile;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::cluster::{one, write};

@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use baton_customer::Customer;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::key::{self, Kind};

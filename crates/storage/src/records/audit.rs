@@ -4,7 +4,7 @@
 
 use baton_model::audit::{AuditRecord, Change};
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 
 use super::cluster::{each, write};
 use super::layout::layout_struct;

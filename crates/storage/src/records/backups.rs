@@ -5,7 +5,7 @@
 use std::ops::Bound;
 
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 
 use super::cluster::{one, write};
 use super::{ReadError, key};

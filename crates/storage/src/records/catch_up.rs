@@ -4,7 +4,7 @@
 
 use baton_model::catch_up::{CatchUp, Finish, Restoration};
 use baton_ports::record_store::Records;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
 use super::ReadError;

@@ -5,7 +5,7 @@
 
 use baton_model::ids::{ClusterId, NodeId, ReplicaId, ShardId};
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 

@@ -19,7 +19,7 @@ use baton_model::history::InputNumber;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 

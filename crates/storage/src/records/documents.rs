@@ -9,7 +9,7 @@ use std::ops::{Bound, RangeInclusive};
 
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::record_store::{KeyRange, Records, Row};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
 use super::layout::layout_struct;

@@ -12,11 +12,11 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_figures::{
+use baton_ports::record_store::Records;
+use baton_shard_protocol::entry::RowWrite;
+use baton_stats::{
     Amount, Calendar, Counts, Depth, Figure, Grain, JournalEntry, Measure, Page, Subject, Variant, pages,
 };
-use baton_ports::record_store::Records;
-use baton_shard::entry::RowWrite;
 use bytes::Bytes;
 
 use super::ReadError;

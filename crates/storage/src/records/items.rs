@@ -6,7 +6,7 @@
 use baton_model::text_id::{CatalogId, ItemId};
 use baton_model::value::Packed;
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::cluster::{VERSION, write};

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use baton_ports::record_store::Records;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 
 use super::cluster::{one, write};
 use super::layout::layout_struct;

@@ -5,7 +5,7 @@
 use baton_model::access::{Browser, Key, KeyHash, Keyring, Role, SigningSecret, WebOrigin};
 use baton_model::encoding::put_text;
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 
 use super::cluster::{VERSION, one, write};
 use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, layout_words, read_row};

@@ -4,7 +4,7 @@
 
 use baton_model::kill_switch::{KillSwitch, KillSwitches, Lifted, Scope};
 use baton_ports::record_store::Records;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 
 use super::cluster::{VERSION, one, write};
 use super::layout::{layout_enum, layout_struct};

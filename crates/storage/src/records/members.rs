@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 
 use super::layout::{read_row, row};
 use super::{ReadError, key};

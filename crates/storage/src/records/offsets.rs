@@ -5,7 +5,7 @@
 
 use baton_model::source::{Leftover, LeftoverKind, Loss, Mark, PartitionId, Pin, Progress, SourceCounts, Stamp};
 use baton_ports::record_store::{KeyRange, Records, Row};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 

@@ -2,10 +2,10 @@
 //!
 //! Key: kind 0x4d, the type of channel, 0x00 and the number. Value, layout version 1.
 
-use baton_model::catalogue::ChannelKind;
 use baton_model::opt_out::{Number, OptOut};
+use baton_model::taxonomy::ChannelKind;
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::cluster::{VERSION, write};

@@ -7,7 +7,7 @@ use baton_model::ids::{NodeId, ShardId};
 use baton_placement::balancer::{Balancer, Pause};
 use baton_placement::operation::{Operation, OperationId, Seat, State};
 use baton_ports::record_store::Records;
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 

@@ -6,7 +6,7 @@
 use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 

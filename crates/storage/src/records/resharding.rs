@@ -16,15 +16,23 @@ use baton_model::decision::Tally;
 use baton_model::ids::{SendId, ShardId, Slot, WorkspaceId};
 use baton_model::source::PartitionId;
 use baton_model::text_id::{CustomerId, SegmentId};
-use baton_ports::gateway::PieceOrigin;
 use baton_ports::record_store::{Records, Row};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::figures::merge_figures;
 use super::key::{self, Kind, MalformedKey};
 use super::layout::read_row;
 use super::{ReadError, cluster, outbox, segment_size_write, segment_sizes, tallies, tally_write};
+
+/// The shard of the backup from which a piece was read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PieceOrigin {
+    /// The shard.
+    pub shard: ShardId,
+    /// How many shards the backup has.
+    pub shard_count: u32,
+}
 
 /// The length of kind and workspace, with which every key begins.
 const PREFIX_BYTES: usize = 1 + size_of::<WorkspaceId>();

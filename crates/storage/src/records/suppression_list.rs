@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::catalogue::ChannelKind;
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_model::suppression::{Action, CanonicalAddress, Cause, Entry, Record, Scope, Statement};
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 

@@ -8,7 +8,7 @@ use baton_model::decision::Tally;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::JourneyId;
 use baton_ports::record_store::{KeyRange, Records};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 
 use super::layout::{layout_struct, read_row, row};
 use super::{ReadError, key};

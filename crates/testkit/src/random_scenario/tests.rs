@@ -5,7 +5,7 @@ mod listening;
 use std::ops::Range;
 use std::path::Path;
 
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 use baton_model::ids::DefinitionsVersion;
 use jiff::{SignedDuration, Timestamp};
 

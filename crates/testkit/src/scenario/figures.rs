@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_customer::{Before, Customer, Decision};
-use baton_figures::{Amount, Fact, JournalEntry, Measure};
 use baton_journey::library::Library;
 use baton_journey::step::call::CALL;
 use baton_model::decision::Verdict;
 use baton_model::ids::SendId;
 use baton_model::send::{MessageStatus, Send, SendState};
+use baton_stats::{Amount, Fact, JournalEntry, Measure};
 
 /// What was counted, and what it is held against.
 #[derive(Default)]

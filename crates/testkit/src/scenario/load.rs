@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 
 use super::line::Line;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_journey::library::Library;
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CustomerId, EventName, MessageId};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use baton_customer::Input;
 use baton_model::ids::SendId;
 use baton_model::send::SendState;
-use baton_shard::entry::Applied;
+use baton_shard_protocol::entry::Applied;
 
 use super::Summary;
 use super::cases::Cases;

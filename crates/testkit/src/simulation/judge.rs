@@ -9,7 +9,7 @@ use baton_customer::{Customer, Environment, HistoryRow, Settings, TimerKey};
 use baton_journey::library::Library;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_shard::entry::{Applied, Batch, Entry};
+use baton_shard_protocol::entry::{Applied, Batch, Entry};
 use baton_storage::records;
 use jiff::Timestamp;
 

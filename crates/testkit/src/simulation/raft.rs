@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use baton_shard::entry::Entry;
+use baton_shard_protocol::entry::Entry;
 
 use crate::seeded::Seeded;
 

@@ -4,9 +4,9 @@
 
 use std::rc::Rc;
 
-use baton_shard::entry::{Applied, Entry};
-use baton_shard::gate::Gate;
-use baton_shard::outcome::Outcome;
+use baton_shard_protocol::entry::{Applied, Entry};
+use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::outcome::Outcome;
 
 use super::fault::Fault;
 use super::raft::{Raft, offset};

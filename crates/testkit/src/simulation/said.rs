@@ -2,7 +2,7 @@
 
 use baton_model::ids::{Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_shard::entry::Applied;
+use baton_shard_protocol::entry::Applied;
 
 /// One thing that left a node, or that it did.
 #[derive(Debug, Clone)]

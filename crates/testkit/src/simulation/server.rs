@@ -15,11 +15,11 @@ use baton_customer::{Answer, Command, Customer, OutboxChange, Settings, TimerCha
 use baton_journey::library::Library;
 use baton_model::ids::{Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_shard::attempts::Attempts;
-use baton_shard::chain::{Bounds, Chain};
-use baton_shard::course::{Course, Round};
-use baton_shard::entry::Batch;
-use baton_shard::past::Past;
+use baton_shard_protocol::attempts::Attempts;
+use baton_shard_protocol::chain::{Bounds, Chain};
+use baton_shard_protocol::course::{Course, Round};
+use baton_shard_protocol::entry::Batch;
+use baton_shard_protocol::past::Past;
 use jiff::Timestamp;
 
 use super::fault::Fault;

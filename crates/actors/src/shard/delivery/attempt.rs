@@ -8,12 +8,12 @@ use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::{Asked, Attempt, HttpCall, Permitted};
 use baton_governance::{AttemptOutcome, destination};
 use baton_journey::definitions::Definitions;
-use baton_model::catalogue::ChannelKind;
 use baton_model::ids::Epoch;
 use baton_model::inbox::InboxMessage;
 use baton_model::queue::Route;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::suppression::{Destination, Subject};
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_model::value::{Fields, Value};
 use baton_ports::channel::{Delivery, Form, Note, Outcome, RenderError, RenderRequest, Rendered, Request, Variables};
@@ -321,7 +321,7 @@ fn told(attempted: courier::Attempted) -> Attempted {
 }
 
 fn kind(documents: &Definitions, channel: &ChannelId) -> Option<ChannelKind> {
-    documents.catalogue.channels.get(channel).map(|channel| channel.kind)
+    documents.taxonomy.channels.get(channel).map(|channel| channel.kind)
 }
 
 fn provider(reason: String) -> Reason {

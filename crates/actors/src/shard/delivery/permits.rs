@@ -9,7 +9,7 @@ use baton_model::ids::SendId;
 use baton_model::queue::QueueId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
-use baton_ports::gateway::RetryReason;
+use baton_ports::events::RetryReason;
 
 use super::outbox::WaitingSend;
 use super::settling::AttemptEnd;

@@ -1,7 +1,7 @@
 //! Telling customers how attempts at their sends ended, until each has taken it.
 //!
 //! Invariant: what a provider said is kept until a decision about it is applied, whatever becomes of the epoch, of the send's place in the
-//! outbox, and of the customer's mailbox. See [`baton_shard::attempts`].
+//! outbox, and of the customer's mailbox. See [`baton_shard_protocol::attempts`].
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -12,8 +12,8 @@ use baton_customer::{Answer, Asked, Attempt, Command};
 use baton_governance::AttemptOutcome;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
-use baton_ports::gateway::RetryReason;
-use baton_shard::attempts::Attempts;
+use baton_ports::events::RetryReason;
+use baton_shard_protocol::attempts::Attempts;
 
 use super::outbox::WaitingSend;
 use crate::shard::ShardActor;

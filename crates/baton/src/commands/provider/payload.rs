@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use baton_config::LoadedConfig;
 use baton_ctl::{Answer, Exit, Failure};
-use baton_node::Trial;
-use baton_node::config::LoadedConfig;
-use baton_recipe::{Keyword, Named, News, Reply, Report};
+use baton_delivery::providers::Trial;
+use baton_provider_recipe::{Keyword, Named, Reply, Report, WebhookReport};
 use serde_json::{Value, json};
 
 use crate::commands::config::refused;
@@ -35,7 +35,7 @@ impl TryPayload {
         let form = ("content-type".to_owned(), "application/x-www-form-urlencoded".to_owned());
         let headers: BTreeMap<_, _> = [form].into_iter().chain(self.headers).collect();
         let news = recipe.unverified_news(&headers, body.trim_ascii_end());
-        let News { reports, replies, ignored, without_sender, subscribe_url } =
+        let WebhookReport { reports, replies, ignored, without_sender, subscribe_url } =
             news.map_err(|error| Failure::new(Exit::Refused, error.to_string(), ""))?;
         let reports: Vec<Value> = reports.iter().map(report).collect();
         let replies: Vec<Value> = replies.iter().map(reply).collect();

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use baton_ports::record_store::{
     KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Row, Rows, check_keys,
 };
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 type Table = BTreeMap<Bytes, Bytes>;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, ReplicaId, Seq};
 use baton_ports::record_store::{KeyRange, RecordStore, Records};
-use baton_shard::entry::{Activate, Applied, Batch, Entry, RowWrite};
+use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use baton_storage::engine::Engine;
 use baton_storage::log::RaftLog;
 use baton_storage::log::config::LogConfig;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use baton_model::ids::Seq;
 use baton_ports::replica::{self, Replica, read_rows};
-use baton_shard::entry::{Applied, Entry, RowWrite};
+use baton_shard_protocol::entry::{Applied, Entry, RowWrite};
 use baton_storage::engine::Engine;
 use bytes::Bytes;
 use futures::StreamExt;

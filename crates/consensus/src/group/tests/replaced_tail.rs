@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use baton_model::ids::Epoch;
-use baton_shard::entry::Entry;
+use baton_shard_protocol::entry::Entry;
 use baton_storage::entry::encode;
 use baton_storage::log::RaftLog;
 use baton_storage::log::power_loss::PowerLossDisk;

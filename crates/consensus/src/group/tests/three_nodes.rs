@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_model::ids::NodeId;
 use baton_ports::replica::Replica;
-use baton_shard::entry::Applied;
+use baton_shard_protocol::entry::Applied;
 use tokio::time::Instant;
 
 use super::network::{Net, Peer, founding, leader_of, member};

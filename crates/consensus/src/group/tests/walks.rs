@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use baton_ports::record_store::{KeyRange, RecordError, Records};
-use baton_shard::entry::Applied;
+use baton_shard_protocol::entry::Applied;
 use baton_storage::engine::Engine;
 use baton_storage::log::RaftLog;
 use baton_storage::log::power_loss::PowerLossDisk;

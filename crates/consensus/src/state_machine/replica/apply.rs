@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use baton_shard::entry::{Applied, Entry, RowWrite};
+use baton_shard_protocol::entry::{Applied, Entry, RowWrite};
 use baton_storage::entry::decode;
 use openraft::EntryPayload;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use baton_ports::record_store::{KeyRange, RecordStore};
-use baton_shard::entry::{Activate, Applied, Batch, Entry, RowWrite};
+use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use baton_storage::engine::Engine;
 use baton_storage::entry::encode;
 use bytes::Bytes;

@@ -34,7 +34,7 @@ struct Card {
     ended: u64,
 }
 
-struct Way {
+struct Edge {
     ends: (usize, usize),
     when: String,
     count: u64,
@@ -76,7 +76,7 @@ pub(super) fn of(counted: &Counted<'_>) -> Markup {
 }
 
 /// The entry, each step, then a box for the end and for each way back.
-fn graph(counted: &Counted<'_>) -> (Vec<Card>, Vec<Way>) {
+fn graph(counted: &Counted<'_>) -> (Vec<Card>, Vec<Edge>) {
     let (steps, entered) = (&counted.journey.steps, counted.at("").entered);
     let mut cards = vec![Card {
         kind: "entry",
@@ -92,14 +92,14 @@ fn graph(counted: &Counted<'_>) -> (Vec<Card>, Vec<Way>) {
         ended: total(counted.ended_early(step)),
     }));
     let (end, mut all) = (cards.len(), Vec::new());
-    all.extend(steps.first().map(|first| Way {
+    all.extend(steps.first().map(|first| Edge {
         ends: (0, 1),
         when: String::new(),
         count: entered.min(counted.at(&first.id).entered),
     }));
     for (place, step) in steps.iter().enumerate() {
         let target = |to: &str| steps.iter().position(|other| other.id == to).map_or(end, |there| there + 1);
-        all.extend(ways(step).into_iter().map(|(to, when)| Way {
+        all.extend(ways(step).into_iter().map(|(to, when)| Edge {
             ends: (place + 1, target(to)),
             when,
             count: counted.went(&step.id, to),
@@ -170,7 +170,7 @@ fn path(route: &[Spot]) -> String {
 }
 
 /// In the first lane of a long way, else halfway.
-fn label(way: &Way, route: &[Spot]) -> Markup {
+fn label(way: &Edge, route: &[Spot]) -> Markup {
     let (when, count) = (one_line(&way.when, LABEL_CHARS), number(way.count));
     match route {
         [from, to] => {

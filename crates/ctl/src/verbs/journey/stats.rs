@@ -101,7 +101,7 @@ fn sums_text(stats: &pb::GetStatsResponse) -> String {
     };
     let steps = table(["JOURNEY", "VERSION", "STEP", "ENROLMENTS"], stats.steps.iter().map(row));
     let row = |version: &pb::VersionStats| {
-        let pb::VersionStats { journey, version, entered, sent, goals, exited } = version;
+        let pb::VersionStats { journey, version, entered, sent, goals, exited, .. } = version;
         let numbers = [version, entered, sent, goals, exited].map(u64::to_string);
         let [version, entered, sent, goals, exited] = numbers;
         [journey.clone(), version, entered, sent, goals, exited]

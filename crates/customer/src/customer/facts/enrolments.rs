@@ -1,11 +1,11 @@
 //! The facts of enrolments: where they came and went, where they stand, and what they add to experiments.
 
-use baton_figures::{Amount, Fact, Figure, Measure, Variant};
 use baton_model::decision::{DecisionRecord, Enrolled, Verdict};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{JourneyId, StepId};
 use baton_model::value::Value;
+use baton_stats::{Amount, Fact, Figure, Measure, Variant};
 
 use super::{Facts, Place};
 use crate::{Assignment, Enrolment, Enrolments, TrialGoal, Waiting};

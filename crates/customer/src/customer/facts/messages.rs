@@ -1,11 +1,11 @@
 //! The facts of messages. All that becomes of one counts for the time at which it went out.
 
-use baton_figures::{Amount, Measure};
 use baton_governance::Ledger;
 use baton_journey::step::call::CALL;
 use baton_model::decision::Verdict;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, Send, SendState};
+use baton_stats::{Amount, Measure};
 use jiff::Timestamp;
 
 use super::{Facts, Place};

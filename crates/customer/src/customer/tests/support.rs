@@ -1,12 +1,12 @@
 //! What support does after the fact: a message is written again from what its enrolment carried, and reports of earlier releases are lived
 //! again.
 
-use baton_figures::Measure;
 use baton_governance::Carried;
 use baton_model::decision::SendFate;
 use baton_model::format::Format;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::MessageStatus;
+use baton_stats::Measure;
 
 use super::*;
 use crate::replay::{Documents, Recorded, carried, replay};

@@ -54,7 +54,7 @@ impl Bench {
     }
 
     fn address(&self, channel: &str) -> Option<String> {
-        let channel = &self.library.current().catalogue.channels[&ChannelId::new(channel).unwrap()];
+        let channel = &self.library.current().taxonomy.channels[&ChannelId::new(channel).unwrap()];
         channel.address(self.profile()).map(Into::into)
     }
 }

@@ -1,7 +1,7 @@
 //! What is known of addresses that change, and change back.
 
-use baton_model::catalogue::ChannelKind;
 use baton_model::profile::Stated;
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::ChannelId;
 use baton_model::value::Value;
 use jiff::Timestamp;
@@ -14,13 +14,13 @@ fn channel(id: &str, kind: ChannelKind) -> (ChannelId, Channel) {
     (id, channel)
 }
 
-fn catalogue() -> Catalogue {
+fn taxonomy() -> Taxonomy {
     let channels = [
         channel("news", ChannelKind::Email),
         channel("sms", ChannelKind::Sms),
         channel("whatsapp", ChannelKind::Whatsapp),
     ];
-    Catalogue { channels: channels.into(), ..Catalogue::default() }
+    Taxonomy { channels: channels.into(), ..Taxonomy::default() }
 }
 
 fn stated(word: &str) -> Stated<String> {
@@ -34,7 +34,7 @@ fn with(before: &Profile, name: &str, value: Option<&str>) -> Profile {
         Some(value) => after.traits.insert(name.to_owned(), Value::from(value)),
         None => after.traits.remove(name),
     };
-    follow(before, &mut after, &mut Arc::default(), &catalogue());
+    follow(before, &mut after, &mut Arc::default(), &taxonomy());
     after
 }
 

@@ -10,30 +10,30 @@ use super::check_positive;
 use crate::document::journey::{EntryDocument, JourneyDocument, ScheduleDocument};
 use crate::document::step::wait_for::SegmentChange;
 use crate::journey::{Entry, Existing, Trigger};
-use crate::publish::desk::Desk;
+use crate::publish::compile_context::CompileContext;
 use crate::publish::due_date::{self, DateDocument};
 use crate::schedule::{Calendar, Candidates, Recurrence, Schedule};
-use crate::source::path::Path;
+use crate::text::path::Path;
 
 /// From when a recurrence rule counts that does not say: a Monday.
 const RULE_FROM: DateTime = DateTime::constant(2024, 1, 1, 0, 0, 0, 0);
 
 /// An entry without a fault.
-pub(super) fn compile(body: &JourneyDocument, desk: &mut Desk<'_>) -> Option<Entry> {
+pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Option<Entry> {
     let path = Path::root().field("entry");
     let entry = &body.entry;
-    let filter = desk.rule_if(entry.filter.as_ref(), RulePlace::ENTRY, &path.field("where"));
-    let key = desk.expression_if(entry.key.as_deref(), RulePlace::ENTRY, &path.field("key"));
-    check_existing(entry, &path, desk);
+    let filter = cx.rule_if(entry.filter.as_ref(), RulePlace::ENTRY, &path.field("where"));
+    let key = cx.expression_if(entry.key.as_deref(), RulePlace::ENTRY, &path.field("key"));
+    check_existing(entry, &path, cx);
     let mut schedule = None;
     let on = match (&entry.event, &entry.segment, entry.api, &entry.schedule) {
         (Some(event), None, None, None) => Some(Trigger::Event(event.clone())),
         (None, None, Some(true), None) => Some(Trigger::Started(body.id.clone())),
         (None, None, None, Some(document)) => {
             let path = path.field("schedule");
-            let audience = desk.rule_if(document.audience.as_ref(), RulePlace::ENTRY, &path.field("audience"));
-            let calendar = compile_calendar(document, &path, desk)?;
-            let candidates = candidates([&document.audience, &body.audience, &entry.filter], desk);
+            let audience = cx.rule_if(document.audience.as_ref(), RulePlace::ENTRY, &path.field("audience"));
+            let calendar = compile_calendar(document, &path, cx)?;
+            let candidates = candidates([&document.audience, &body.audience, &entry.filter], cx);
             schedule = Some(Schedule { calendar, audience: audience.ok()?, candidates });
             Some(Trigger::Scheduled)
         }
@@ -42,12 +42,12 @@ pub(super) fn compile(body: &JourneyDocument, desk: &mut Desk<'_>) -> Option<Ent
                 SegmentChange::Enters(segment) => (segment, true),
                 SegmentChange::Exits(segment) => (segment, false),
             };
-            desk.check_segment(segment, &path.field("segment"));
+            cx.check_segment(segment, &path.field("segment"));
             Some(Trigger::Segment { segment: segment.clone(), entered })
         }
         _ => {
             let message = "the entry does not say what lets customers in: write one of `event`, `segment`, `schedule` and `api: true`";
-            desk.fault(&path, message);
+            cx.fault(&path, message);
             None
         }
     };
@@ -58,24 +58,24 @@ pub(super) fn compile(body: &JourneyDocument, desk: &mut Desk<'_>) -> Option<Ent
 }
 
 /// Only a segment has people in it when a journey is published.
-fn check_existing(entry: &EntryDocument, path: &Path, desk: &mut Desk<'_>) {
+fn check_existing(entry: &EntryDocument, path: &Path, cx: &mut CompileContext<'_>) {
     if entry.existing.is_some() && !matches!(entry.segment, Some(SegmentChange::Enters(_))) {
-        desk.fault(
+        cx.fault(
             &path.field("existing"),
             "`existing` is about a segment: write `segment: {enters: ..}`, or leave it out",
         );
     }
     if entry.spread.is_some() && entry.existing.is_none() {
-        desk.fault(&path.field("spread"), "`spread` belongs to `existing: enter`: write that too, or leave it out");
+        cx.fault(&path.field("spread"), "`spread` belongs to `existing: enter`: write that too, or leave it out");
     }
-    check_positive(entry.spread, &path.field("spread"), desk);
+    check_positive(entry.spread, &path.field("spread"), cx);
 }
 
 /// The customers who may pass all of these rules.
-fn candidates(rules: [&Option<RuleDocument>; 3], desk: &Desk<'_>) -> Candidates {
+fn candidates(rules: [&Option<RuleDocument>; 3], cx: &CompileContext<'_>) -> Candidates {
     let conjuncts: Vec<_> = rules.into_iter().flatten().flat_map(conjuncts).collect();
     // A conjunct that reads the event, or uses `now` freely, is only evaluated at the scheduled time.
-    let compile = |rule: &&RuleDocument| Rule::compile(rule, RulePlace::SEGMENT, &desk.shared.names).ok();
+    let compile = |rule: &&RuleDocument| Rule::compile(rule, RulePlace::SEGMENT, &cx.shared.names).ok();
     let conditions: Vec<_> = conjuncts.iter().filter_map(compile).collect();
     let mut reads = Reads::default();
     for condition in &conditions {
@@ -104,24 +104,21 @@ fn required_segments(rule: &RuleDocument) -> Option<BTreeSet<SegmentId>> {
     }
 }
 
-fn compile_calendar(document: &ScheduleDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Calendar> {
+fn compile_calendar(document: &ScheduleDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Calendar> {
     let ScheduleDocument { cron, rrule, from, at, every, offset, local_time, audience: _ } = document;
     if let Some(at) = at {
         if cron.is_some() || rrule.is_some() || from.is_some() {
-            desk.fault(
-                path,
-                "the schedule says twice when: write `at` for a date of the customer, or `cron` or `rrule`",
-            );
+            cx.fault(path, "the schedule says twice when: write `at` for a date of the customer, or `cron` or `rrule`");
         }
         let date = DateDocument { at, every: *every, offset: *offset, local_time: *local_time };
-        let date = due_date::compile(&date, RulePlace::SEGMENT, path, desk)?;
+        let date = due_date::compile(&date, RulePlace::SEGMENT, path, cx)?;
         if let Some(message) = due_date::fault(&date) {
-            desk.fault(&path.field("at"), message);
+            cx.fault(&path.field("at"), message);
         }
         return Some(Calendar::Own(Box::new(date)));
     }
     if every.is_some() || offset.is_some() || local_time.is_some() {
-        desk.fault(
+        cx.fault(
             path,
             "`every`, `offset` and `local_time` belong to `at`: write the date of the customer, or leave them out",
         );
@@ -135,7 +132,7 @@ fn compile_calendar(document: &ScheduleDocument, path: &Path, desk: &mut Desk<'_
         _ => ("", Err("the schedule does not say when: write `cron`, `rrule` or `at`".to_owned())),
     };
     let recurrence = recurrence.map_err(|message| {
-        desk.fault(&if field.is_empty() { path.clone() } else { path.field(field) }, message);
+        cx.fault(&if field.is_empty() { path.clone() } else { path.field(field) }, message);
     });
     Some(Calendar::Common(recurrence.ok()?))
 }

@@ -2,24 +2,24 @@
 
 use crate::document::journey::{JourneyDocument, RunningDocument};
 use crate::journey::{Running, RunningPolicy};
-use crate::publish::desk::Desk;
-use crate::source::path::Path;
+use crate::publish::compile_context::CompileContext;
+use crate::text::path::Path;
 
 /// Checked against the steps of this version; those of earlier ones are looked at by `publish::migrations`.
-pub(super) fn compile(body: &JourneyDocument, desk: &mut Desk<'_>) -> Running {
+pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Running {
     let RunningDocument { policy, redirects, drain_by } = &body.running;
     let path = Path::root().field("running");
     for (step, to) in redirects {
-        desk.target(to, &path.field("redirects").field(step.as_str()));
+        cx.target(to, &path.field("redirects").field(step.as_str()));
     }
     if *policy == RunningPolicy::Pin && !redirects.is_empty() {
         let message =
             "enrolments that stay on their version go nowhere: write `policy: follow`, or leave `redirects` out";
-        desk.fault(&path.field("redirects"), message);
+        cx.fault(&path.field("redirects"), message);
     }
     if *policy != RunningPolicy::Pin && drain_by.is_some() {
         let message = "`drain_by` ends enrolments that stay on their version: write `policy: pin`, or leave it out";
-        desk.fault(&path.field("drain_by"), message);
+        cx.fault(&path.field("drain_by"), message);
     }
     Running { policy: *policy, redirects: redirects.clone(), drain_by: *drain_by }
 }

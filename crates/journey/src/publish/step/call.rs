@@ -3,11 +3,11 @@
 use baton_model::text_id::StepId;
 
 use crate::document::step::call::{CallDocument, MethodDocument};
-use crate::publish::desk::Desk;
+use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::source::path::Path;
 use crate::step::Target;
 use crate::step::call::{CALL, Call, UrlPart};
+use crate::text::path::Path;
 
 /// The most fields, headers and values in a URL.
 const FIELDS_MAX: usize = 64;
@@ -16,31 +16,31 @@ const FIELDS_MAX: usize = 64;
 const RESERVED: [&str; 4] = ["host", "content-length", "content-type", "idempotency-key"];
 
 /// A call without a fault. `next` is the step that follows.
-pub(crate) fn compile(document: &CallDocument, next: Target, path: &Path, desk: &mut Desk<'_>) -> Option<Call> {
+pub(crate) fn compile(document: &CallDocument, next: Target, path: &Path, cx: &mut CompileContext<'_>) -> Option<Call> {
     let CallDocument { method, url, params, headers, body, timeout, output, on_2xx, on_4xx, on_timeout } = document;
-    check_positive(Some(*timeout), &path.field("timeout"), desk);
+    check_positive(Some(*timeout), &path.field("timeout"), cx);
     for (field, len) in [("params", params.len()), ("headers", headers.len()), ("body", body.len())] {
-        desk.check_at_most(&path.field(field), len, "fields", FIELDS_MAX);
+        cx.check_at_most(&path.field(field), len, "fields", FIELDS_MAX);
     }
     if let Some(output) = output {
-        desk.check_word(&path.field("output"), output);
+        cx.check_word(&path.field("output"), output);
     }
     for name in headers.keys().filter(|name| RESERVED.contains(&name.to_ascii_lowercase().as_str())) {
-        desk.fault(&path.field("headers").field(name), format!("`{name}` is written by Baton: leave it out"));
+        cx.fault(&path.field("headers").field(name), format!("`{name}` is written by Baton: leave it out"));
     }
     if *method == MethodDocument::Get && !body.is_empty() {
-        desk.fault(&path.field("body"), "a GET has no body: put the values into `url`, or write `method: POST`");
+        cx.fault(&path.field("body"), "a GET has no body: put the values into `url`, or write `method: POST`");
     }
-    let url = split_url(url, document, &path.field("url"), desk);
-    let mut target = |id: &Option<StepId>, field| desk.target_or(id.as_ref(), next, &path.field(field));
+    let url = split_url(url, document, &path.field("url"), cx);
+    let mut target = |id: &Option<StepId>, field| cx.target_or(id.as_ref(), next, &path.field(field));
     let (on_success, on_refusal) = (target(on_2xx, "on_2xx"), target(on_4xx, "on_4xx"));
     let on_timeout = target(on_timeout, "on_timeout");
     Some(Call {
         method: method.name(),
         url: url?,
-        params: desk.bindings(params, &path.field("params"))?,
+        params: cx.bindings(params, &path.field("params"))?,
         headers: headers.clone(),
-        body: desk.bindings(body, &path.field("body"))?,
+        body: cx.bindings(body, &path.field("body"))?,
         timeout: *timeout,
         output: output.clone(),
         on_success,
@@ -59,19 +59,19 @@ pub(crate) fn names_host(url: &str) -> bool {
 }
 
 /// The URL in pieces.
-fn split_url(url: &str, document: &CallDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Vec<UrlPart>> {
+fn split_url(url: &str, document: &CallDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Vec<UrlPart>> {
     if !names_host(url) {
-        desk.fault(path, format!("`{url}` names no host: write a URL such as `https://api.example.com/score/{{id}}`"));
+        cx.fault(path, format!("`{url}` names no host: write a URL such as `https://api.example.com/score/{{id}}`"));
         return None;
     }
     let (mut parts, mut left) = (Vec::new(), url);
     while let Some((text, rest)) = left.split_once('{') {
         let Some((name, rest)) = rest.split_once('}') else {
-            desk.fault(path, "a `{` has no `}`: write `{name}`, with `name` in `params`");
+            cx.fault(path, "a `{` has no `}`: write `{name}`, with `name` in `params`");
             return None;
         };
         if !document.params.contains_key(name) {
-            desk.fault(path, format!("nothing stands for `{{{name}}}`: write `params: {{{name}: ..}}`"));
+            cx.fault(path, format!("nothing stands for `{{{name}}}`: write `params: {{{name}: ..}}`"));
         }
         parts.extend([UrlPart::Text(text.to_owned()), UrlPart::Param(name.to_owned())]);
         left = rest;

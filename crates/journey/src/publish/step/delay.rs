@@ -4,58 +4,55 @@ use baton_model::weekdays::Weekdays;
 use baton_rules::RulePlace;
 
 use crate::document::step::delay::{DelayDocument, FromDocument, PastDocument, RandomDocument, UntilDocument};
-use crate::publish::desk::Desk;
+use crate::publish::compile_context::CompileContext;
 use crate::publish::due_date::{self, DateDocument};
-use crate::source::path::Path;
 use crate::step::delay::{Deadline, Delay, Past};
+use crate::text::path::Path;
 
 /// A delay without a fault.
-pub(crate) fn compile(document: &DelayDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Delay> {
+pub(crate) fn compile(document: &DelayDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Delay> {
     let past = match &document.past {
         None | Some(PastDocument::Continue) => Past::Continue,
         Some(PastDocument::Exit) => Past::Exit,
-        Some(PastDocument::Goto(id)) => Past::Goto(desk.target(id, &path.field("past"))),
+        Some(PastDocument::Goto(id)) => Past::Goto(cx.target(id, &path.field("past"))),
     };
     let deadline = match (document.length, &document.until, &document.random) {
         (Some(length), None, None) => match document.from {
             Some(FromDocument::Entry) => Deadline::SinceEntry(length),
             None => Deadline::For(length),
         },
-        (None, Some(until), None) => until_deadline(until, &path.field("until"), desk)?,
-        (None, None, Some(random)) => random_deadline(random, &path.field("random"), desk),
+        (None, Some(until), None) => until_deadline(until, &path.field("until"), cx)?,
+        (None, None, Some(random)) => random_deadline(random, &path.field("random"), cx),
         _ => {
-            desk.fault(path, "a delay ends in one way: write one of `for`, `until` or `random`");
+            cx.fault(path, "a delay ends in one way: write one of `for`, `until` or `random`");
             return None;
         }
     };
     if document.from.is_some() && document.length.is_none() {
-        desk.fault(&path.field("from"), "`from` belongs to `for`: write how long after the entry, or leave it out");
+        cx.fault(&path.field("from"), "`from` belongs to `for`: write how long after the entry, or leave it out");
     }
     Some(Delay { deadline, past })
 }
 
 /// `until`.
-fn until_deadline(until: &UntilDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Deadline> {
+fn until_deadline(until: &UntilDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Deadline> {
     match (&until.at, until.local_time) {
         (Some(at), time) => {
             if until.days.is_some() {
-                desk.fault(&path.field("days"), "`days` belong to `local_time` without `at`: leave them out");
+                cx.fault(&path.field("days"), "`days` belong to `local_time` without `at`: leave them out");
             }
             let date = DateDocument { at, every: until.every, offset: until.offset, local_time: time };
-            due_date::compile(&date, RulePlace::STEP, path, desk).map(Deadline::At)
+            due_date::compile(&date, RulePlace::STEP, path, cx).map(Deadline::At)
         }
         (None, Some(time)) => {
             for (field, stands) in [("offset", until.offset.is_some()), ("every", until.every.is_some())] {
                 if stands {
-                    desk.fault(
-                        &path.field(field),
-                        format!("`{field}` belongs to `at`: write the date, or leave it out"),
-                    );
+                    cx.fault(&path.field(field), format!("`{field}` belongs to `at`: write the date, or leave it out"));
                 }
             }
             let days = until.days.unwrap_or(Weekdays::EVERY);
             if days.is_empty() {
-                desk.fault(
+                cx.fault(
                     &path.field("days"),
                     "there are no days: write at least one, or leave `days` out for every day",
                 );
@@ -63,16 +60,16 @@ fn until_deadline(until: &UntilDocument, path: &Path, desk: &mut Desk<'_>) -> Op
             Some(Deadline::LocalTime { time: time.0, days })
         }
         (None, None) => {
-            desk.fault(path, "`until` does not say when: write `at`, `local_time`, or both");
+            cx.fault(path, "`until` does not say when: write `at`, `local_time`, or both");
             None
         }
     }
 }
 
 /// `random`.
-fn random_deadline(random: &RandomDocument, path: &Path, desk: &mut Desk<'_>) -> Deadline {
+fn random_deadline(random: &RandomDocument, path: &Path, cx: &mut CompileContext<'_>) -> Deadline {
     if random.max.nominal_seconds() < random.min.nominal_seconds() {
-        desk.fault(
+        cx.fault(
             &path.field("max"),
             format!("`{}` is shorter than `min`: write at least `{}`", random.max, random.min),
         );

@@ -4,48 +4,48 @@ use baton_model::weekdays::Weekdays;
 use baton_rules::RulePlace;
 
 use crate::document::step::digest::{DigestDocument, WindowDocument};
-use crate::publish::desk::Desk;
+use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::source::path::Path;
 use crate::step::digest::{Digest, Window};
+use crate::text::path::Path;
 
 /// The most items that are kept, because they stand in the context.
 const ITEMS_MAX: u32 = 100;
 
 /// A digest without a fault.
-pub(crate) fn compile(document: &DigestDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Digest> {
+pub(crate) fn compile(document: &DigestDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Digest> {
     let DigestDocument { key, window, max_items, order } = document;
     let max_items = max_items.unwrap_or(ITEMS_MAX);
     if !(1..=ITEMS_MAX).contains(&max_items) {
-        desk.fault(&path.field("max_items"), format!("`{max_items}` items: write 1 to {ITEMS_MAX}"));
+        cx.fault(&path.field("max_items"), format!("`{max_items}` items: write 1 to {ITEMS_MAX}"));
     }
-    let key = desk.expression_if(key.as_deref(), RulePlace::STEP, &path.field("key"));
-    let window = compile_window(window, &path.field("window"), desk)?;
+    let key = cx.expression_if(key.as_deref(), RulePlace::STEP, &path.field("key"));
+    let window = compile_window(window, &path.field("window"), cx)?;
     Some(Digest { key: key.ok()?, window, max_items, order: *order })
 }
 
-fn compile_window(document: &WindowDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Window> {
+fn compile_window(document: &WindowDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Window> {
     let WindowDocument { fixed, sliding, longest, local_time, days } = document;
     let windows = [("fixed", fixed), ("sliding", sliding), ("longest", longest)];
     for (field, span) in windows {
-        check_positive(*span, &path.field(field), desk);
+        check_positive(*span, &path.field(field), cx);
     }
     if longest.is_some() && sliding.is_none() {
-        desk.fault(&path.field("longest"), "`longest` belongs to `sliding`: leave it out");
+        cx.fault(&path.field("longest"), "`longest` belongs to `sliding`: leave it out");
     }
     if days.is_some() && local_time.is_none() {
-        desk.fault(&path.field("days"), "`days` belong to `local_time`: leave them out");
+        cx.fault(&path.field("days"), "`days` belong to `local_time`: leave them out");
     }
     let days = days.unwrap_or(Weekdays::EVERY);
     if days.is_empty() {
-        desk.fault(&path.field("days"), "there are no days: write at least one, or leave `days` out for every day");
+        cx.fault(&path.field("days"), "there are no days: write at least one, or leave `days` out for every day");
     }
     match (fixed, sliding, local_time) {
         (Some(span), None, None) => Some(Window::Fixed(*span)),
         (None, Some(silence), None) => Some(Window::Sliding { silence: *silence, longest: *longest }),
         (None, None, Some(time)) => Some(Window::LocalTime { time: time.0, days }),
         _ => {
-            desk.fault(path, "a digest is open in one way: write one of `fixed`, `sliding` or `local_time`");
+            cx.fault(path, "a digest is open in one way: write one of `fixed`, `sliding` or `local_time`");
             None
         }
     }

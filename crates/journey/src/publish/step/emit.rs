@@ -1,16 +1,16 @@
 //! `emit`.
 
 use crate::document::step::emit::EmitDocument;
-use crate::publish::desk::Desk;
-use crate::source::path::Path;
+use crate::publish::compile_context::CompileContext;
 use crate::step::emit::Emit;
+use crate::text::path::Path;
 
 /// The most properties of an event that a step makes.
 const PROPERTIES_MAX: usize = 64;
 
 /// An event without a fault.
-pub(crate) fn compile(document: &EmitDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Emit> {
+pub(crate) fn compile(document: &EmitDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Emit> {
     let at = path.field("properties");
-    desk.check_at_most(&at, document.properties.len(), "properties", PROPERTIES_MAX);
-    Some(Emit { event: document.event.clone(), properties: desk.bindings(&document.properties, &at)? })
+    cx.check_at_most(&at, document.properties.len(), "properties", PROPERTIES_MAX);
+    Some(Emit { event: document.event.clone(), properties: cx.bindings(&document.properties, &at)? })
 }

@@ -1,10 +1,10 @@
 //! `recommend`.
 
 use crate::document::step::recommend::RecommendDocument;
-use crate::publish::desk::Desk;
+use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::source::path::Path;
 use crate::step::recommend::{Recommend, thousandths};
+use crate::text::path::Path;
 
 /// The most candidates, because each is shown every time.
 const CANDIDATES_MAX: usize = 100;
@@ -13,31 +13,31 @@ const CANDIDATES_MAX: usize = 100;
 const SHOWN_MAX: usize = 32;
 
 /// A recommendation without a fault.
-pub(crate) fn compile(document: &RecommendDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Recommend> {
+pub(crate) fn compile(document: &RecommendDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Recommend> {
     let RecommendDocument { model, candidates, show, output, confidence_min, fallback, requires_approval, timeout } =
         document;
-    desk.check_word(&path.field("model"), model);
-    desk.check_word(&path.field("output"), output);
-    desk.check_len(&path.field("candidates"), candidates.len(), "candidates", CANDIDATES_MAX);
-    desk.check_at_most(&path.field("show"), show.len(), "values", SHOWN_MAX);
-    check_positive(Some(*timeout), &path.field("timeout"), desk);
+    cx.check_word(&path.field("model"), model);
+    cx.check_word(&path.field("output"), output);
+    cx.check_len(&path.field("candidates"), candidates.len(), "candidates", CANDIDATES_MAX);
+    cx.check_at_most(&path.field("show"), show.len(), "values", SHOWN_MAX);
+    check_positive(Some(*timeout), &path.field("timeout"), cx);
     if !candidates.contains(fallback) {
-        desk.unknown(&path.field("fallback"), "candidate", fallback, candidates.iter().map(String::as_str));
+        cx.unknown(&path.field("fallback"), "candidate", fallback, candidates.iter().map(String::as_str));
     }
     if !(0.0..=1.0).contains(confidence_min) {
-        desk.fault(&path.field("confidence_min"), format!("`{confidence_min}` is no share: write 0 to 1, such as 0.6"));
+        cx.fault(&path.field("confidence_min"), format!("`{confidence_min}` is no share: write 0 to 1, such as 0.6"));
     }
     if let Some(who) = requires_approval {
         let path = path.field("requires_approval");
-        desk.check_word(&path, who);
+        cx.check_word(&path, who);
         if who == model {
-            desk.fault(&path, format!("`{who}` is the model itself: write a person or a team"));
+            cx.fault(&path, format!("`{who}` is the model itself: write a person or a team"));
         }
     }
     Some(Recommend {
         model: model.clone(),
         candidates: candidates.clone(),
-        show: desk.bindings(show, &path.field("show"))?,
+        show: cx.bindings(show, &path.field("show"))?,
         output: output.clone(),
         confidence_min: thousandths(*confidence_min),
         fallback: fallback.clone(),

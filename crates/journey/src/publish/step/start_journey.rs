@@ -10,11 +10,11 @@ use baton_rules::{RuleDocument, RulePlace};
 use crate::binding::Binding;
 use crate::document::step::start_journey::{StartJourneyDocument, WaitDocument};
 use crate::journey::{EventPattern, JOURNEY_STARTED, STARTED_JOURNEY};
-use crate::publish::desk::Desk;
-use crate::source::path::Path;
+use crate::publish::compile_context::CompileContext;
 use crate::step::emit::Emit;
 use crate::step::wait_for::{Condition, Edge, OnRepeat, WaitBranch, WaitFor};
 use crate::step::{OnError, Step, StepIndex, StepKind, Target};
+use crate::text::path::Path;
 
 /// The property that tells the other journey's enrolments apart.
 const KEY: &str = "key";
@@ -23,29 +23,29 @@ const KEY: &str = "key";
 const HEARD_WITHIN: &str = "1m";
 
 /// The event that starts the journey.
-pub(crate) fn compile(document: &StartJourneyDocument, path: &Path, desk: &mut Desk<'_>) -> Option<Emit> {
+pub(crate) fn compile(document: &StartJourneyDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Emit> {
     let journey = &document.journey;
-    if !desk.shared.names.journeys.contains_key(journey) {
-        let known = desk.shared.names.journeys.keys().map(JourneyId::as_str);
-        desk.absent(&path.field("journey"), "journey", journey.as_str(), known);
-    } else if !desk.shared.started.contains(journey) {
+    if !cx.shared.names.journeys.contains_key(journey) {
+        let known = cx.shared.names.journeys.keys().map(JourneyId::as_str);
+        cx.absent(&path.field("journey"), "journey", journey.as_str(), known);
+    } else if !cx.shared.started.contains(journey) {
         let message = format!("`{journey}` is not entered so: write `entry: {{api: true}}` there");
-        desk.fault(&path.field("journey"), message);
+        cx.fault(&path.field("journey"), message);
     }
     if document.context.contains_key(STARTED_JOURNEY) {
         let message = format!("`{STARTED_JOURNEY}` is the journey itself: choose another name");
-        desk.fault(&path.field("context").field(STARTED_JOURNEY), message);
+        cx.fault(&path.field("context").field(STARTED_JOURNEY), message);
     }
     let mut context = document.context.clone();
     if let Some(key) = &document.key
         && context.insert(KEY.to_owned(), key.clone()).is_some()
     {
-        desk.fault(&path.field("key"), format!("`{KEY}` is in `context` already: keep one"));
+        cx.fault(&path.field("key"), format!("`{KEY}` is in `context` already: keep one"));
     }
-    if document.wait == WaitDocument::UntilExit && *journey == desk.journey.id {
-        desk.fault(&path.field("wait"), "the journey would wait for its own end: leave `wait` out");
+    if document.wait == WaitDocument::UntilExit && *journey == cx.journey.id {
+        cx.fault(&path.field("wait"), "the journey would wait for its own end: leave `wait` out");
     }
-    let mut properties = desk.bindings(&context, &path.field("context"))?;
+    let mut properties = cx.bindings(&context, &path.field("context"))?;
     properties.insert(STARTED_JOURNEY.to_owned(), Binding::Literal(Value::from(journey.as_str())));
     Some(Emit { event: JOURNEY_STARTED.parse().expect("it is a name"), properties })
 }
@@ -56,14 +56,14 @@ pub(crate) fn wait(
     steps: &mut Vec<Step>,
     index: usize,
     document: &StartJourneyDocument,
-    desk: &mut Desk<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Option<()> {
     let path = Path::root().field("steps").item(index).field("start_journey");
     let id = |what: &str| StepId::new(&format!("{}/{what}", steps[index].id)).ok();
     let (begun, ended) = (id("begun"), id("ended"));
-    let taken = [&begun, &ended].into_iter().any(|id| id.as_ref().is_none_or(|id| desk.steps.contains_key(id)));
+    let taken = [&begun, &ended].into_iter().any(|id| id.as_ref().is_none_or(|id| cx.steps.contains_key(id)));
     if taken {
-        desk.fault(
+        cx.fault(
             &path.field("wait"),
             "the ids of the steps that wait would be too long, or are taken: choose another `id`",
         );
@@ -74,10 +74,10 @@ pub(crate) fn wait(
     let next = std::mem::replace(&mut steps[index].next, first);
     let journey = &document.journey;
     let heard = RuleDocument::Expr(format!("event.properties.{STARTED_JOURNEY} == {}", Value::from(journey.as_str())));
-    let filter = Some(desk.rule(&heard, RulePlace::WHERE, &path)?);
+    let filter = Some(cx.rule(&heard, RulePlace::WHERE, &path)?);
     let event = JOURNEY_STARTED.parse().expect("it is a name");
     let gone = RuleDocument::Not(Box::new(RuleDocument::InJourney(journey.clone())));
-    let gone = desk.rule(&gone, RulePlace::WAIT, &path)?;
+    let gone = cx.rule(&gone, RulePlace::WAIT, &path)?;
     let heard = Condition::Event(EventPattern { event, filter, match_key: false });
     steps.push(waits_for(begun, heard, second, Some(HEARD_WITHIN.parse().expect("it is a duration"))));
     steps.push(waits_for(ended, Condition::When(gone), next, None));

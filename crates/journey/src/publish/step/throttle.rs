@@ -3,44 +3,49 @@
 use baton_rules::RulePlace;
 
 use crate::document::step::throttle::{OverDocument, ThrottleDocument};
-use crate::publish::desk::Desk;
+use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::source::path::Path;
 use crate::step::throttle::{Over, Throttle};
 use crate::step::{StepIndex, Target};
+use crate::text::path::Path;
 
 /// The most that pass within a window, because each is kept.
 const LIMIT_MAX: u32 = 100;
 
 /// A throttle without a fault. `next` is the step that follows.
-pub(crate) fn compile(document: &ThrottleDocument, next: Target, path: &Path, desk: &mut Desk<'_>) -> Option<Throttle> {
+pub(crate) fn compile(
+    document: &ThrottleDocument,
+    next: Target,
+    path: &Path,
+    cx: &mut CompileContext<'_>,
+) -> Option<Throttle> {
     let ThrottleDocument { key, limit, window, over } = document;
     if !(1..=LIMIT_MAX).contains(limit) {
-        desk.fault(&path.field("limit"), format!("`{limit}` is no limit: write 1 to {LIMIT_MAX}"));
+        cx.fault(&path.field("limit"), format!("`{limit}` is no limit: write 1 to {LIMIT_MAX}"));
     }
-    check_positive(Some(*window), &path.field("window"), desk);
+    check_positive(Some(*window), &path.field("window"), cx);
     let over = match over {
         OverDocument::Defer => Over::Defer,
         OverDocument::Exit => Over::Exit,
-        OverDocument::Skip => Over::Skip(behind(next, &path.field("over"), desk)),
+        OverDocument::Skip => Over::Skip(behind(next, &path.field("over"), cx)),
     };
-    let key = desk.expression_if(key.as_deref(), RulePlace::STEP, &path.field("key")).ok()?;
+    let key = cx.expression_if(key.as_deref(), RulePlace::STEP, &path.field("key")).ok()?;
     Some(Throttle { key, limit: *limit, window: *window, over })
 }
 
 /// Where an enrolment goes on that passes over `next`.
-fn behind(next: Target, path: &Path, desk: &mut Desk<'_>) -> Target {
+fn behind(next: Target, path: &Path, cx: &mut CompileContext<'_>) -> Target {
     let Target::Step(StepIndex(index)) = next else {
-        desk.fault(path, "no step follows that could be passed over: write `exit` or `defer`");
+        cx.fault(path, "no step follows that could be passed over: write `exit` or `defer`");
         return Target::End;
     };
-    let step = &desk.journey.steps[usize::from(index)];
+    let step = &cx.journey.steps[usize::from(index)];
     if step.branch.is_some() || step.split.is_some() || step.goto.is_some() || step.exit.is_some() {
         let message =
             format!("`{}` has no single way behind it: write `exit` or `defer`, or put another step between", step.id);
-        desk.fault(path, message);
+        cx.fault(path, message);
     }
-    let is_last = usize::from(index) + 1 == desk.journey.steps.len();
+    let is_last = usize::from(index) + 1 == cx.journey.steps.len();
     let following = if is_last { Target::End } else { Target::Step(StepIndex(index + 1)) };
-    desk.target_or(step.next.as_ref(), following, path)
+    cx.target_or(step.next.as_ref(), following, path)
 }

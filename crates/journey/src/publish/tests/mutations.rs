@@ -8,7 +8,7 @@ use super::{examples, history};
 use crate::document::Document;
 use crate::parse::parse;
 use crate::publish::publish;
-use crate::source::Source;
+use crate::text::Source;
 
 /// Pieces that have a meaning somewhere in the language.
 const PIECES: &[&str] = &[

@@ -10,8 +10,8 @@ use crate::digest::Digest;
 use crate::document::{Document, Kind, overlay};
 use crate::parse::{parse, parse_all};
 use crate::publish::{publish, revise};
-use crate::source::Source;
 use crate::step::{StepKind, Target};
+use crate::text::Source;
 
 const FIRST: &str = "{kind: Channel, id: app, type: webhook}\n---\n{kind: Topic, id: a, default: subscribed}\n";
 /// The same set, written differently.

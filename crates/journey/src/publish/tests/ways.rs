@@ -21,7 +21,7 @@ fn a_step_that_only_an_error_leads_to_has_its_way() {
     let definitions = publish_texts(&[("tiers.yaml", JOURNEY)]).unwrap();
     let journey = definitions.journeys.values().next().unwrap();
     let ways: Vec<_> = journey
-        .ways(&journey.steps[0])
+        .edges(&journey.steps[0])
         .iter()
         .map(|way| format!("{}: {}", way.when, way.to.as_ref().unwrap()))
         .collect();

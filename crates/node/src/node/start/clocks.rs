@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use baton_config::ClockConfig;
+use baton_control::clock::{ScaledClock, TestClock, Wall, WallClock, Witness};
+use baton_control::peer_watch::PeerWatch;
+use baton_control::system::SystemGroup;
 use baton_ports::clock::Clock;
+use baton_worker::background::Background;
+use baton_worker::health::clock_agreement::{Agreement, Fitness};
+use baton_worker::health::readiness::NodeReadiness;
 use tokio::sync::watch;
 
 use super::raft::Raft;
-use crate::background::Background;
-use crate::clock::agreement::{Agreement, Fitness};
-use crate::clock::{ScaledClock, TestClock, Wall, WallClock, Witness};
-use crate::config::ClockConfig;
-use crate::peer_watch::PeerWatch;
-use crate::readiness::NodeReadiness;
-use crate::system::SystemGroup;
 
 /// A node's clock.
 pub(super) struct Clocks {

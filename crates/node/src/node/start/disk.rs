@@ -4,8 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_config::{RecordEngine, StorageConfig};
 use baton_consensus::group::groups::Groups;
 use baton_consensus::state_machine::generations::ReplicaStore;
+use baton_control::membership::incarnations::{Incarnations, Start};
 use baton_ports::clock::Clock;
 use baton_storage::engine::Engine;
 use baton_storage::engine::fail_stop::{FailStop, RecordsFailed};
@@ -14,13 +16,11 @@ use baton_storage::log::config::LogConfig;
 use baton_storage::log::disk::FolderDisk;
 use baton_storage::log::disk_guard::{DiskGuard, DiskGuardConfig};
 use baton_telemetry::Metrics;
+use baton_worker::health::failure::Failures;
+use baton_worker::health::readiness::NodeReadiness;
 use tokio::sync::watch;
 
 use super::Context;
-use crate::config::{RecordEngine, StorageConfig};
-use crate::failure::Failures;
-use crate::incarnations::{Incarnations, Start};
-use crate::readiness::NodeReadiness;
 use crate::start_error::StartError;
 use crate::timed_disk::TimedDisk;
 

@@ -3,9 +3,9 @@
 use std::io;
 use std::net::SocketAddr;
 
+use baton_config::Config;
 use tokio::net::TcpSocket;
 
-use crate::config::Config;
 use crate::start_error::StartError;
 
 /// Ports that the system gives to no other process that asks for any port. The servers of this process can listen on them.

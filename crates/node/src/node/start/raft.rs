@@ -9,12 +9,13 @@ use std::sync::Arc;
 use baton_consensus::config::Config as GroupConfig;
 use baton_consensus::group::groups::Groups;
 use baton_consensus::snapshot::local::LocalSnapshots;
-use baton_rpc::{PeerChannels, PeerTransport};
+use baton_rpc::peer::channels::PeerChannels;
+use baton_rpc::peer::transport::PeerTransport;
+use baton_worker::observer::GroupsObserver;
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use super::Context;
 use super::disk::Disk;
-use crate::observer::GroupsObserver;
 use crate::start_error::StartError;
 
 /// Raft takes about a fifth of what a node does.

@@ -5,12 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_config::StorageConfig;
 use baton_ports::readiness::Obstacle;
 use baton_storage::log::disk_guard::{DiskGuard, DiskSpace};
 
 use super::disk::{blocking, disk_guard};
 use super::web::Web;
-use crate::config::StorageConfig;
 use crate::start_error::StartError;
 
 /// What must be free, with the reserve given back: a segment of the log.

@@ -5,26 +5,24 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_api::Api;
 use baton_http::{HttpServer, Public};
-use baton_rpc::{OwnApi, OwnCalls, PeerServer, PeerServices, Server as RpcServer, ServerError, Services};
+use baton_ingress::callbacks::ProviderCallbacks;
+use baton_ingress::intake::LibraryIntake;
+use baton_ingress::preferences::CustomerPreferences;
+use baton_ingress::sources::Sources;
+use baton_ingress::tracking::LinkTracker;
+use baton_rpc::peer::server::{PeerServer, PeerServices};
+use baton_rpc::server::routes::Services;
+use baton_rpc::server::{OwnApi, Server as RpcServer, ServerError};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
 use super::Context;
 use super::raft::Raft;
 use super::web::{self, Web};
-use crate::callbacks::ProviderCallbacks;
 use crate::console::ConsoleNode;
-use crate::gateway::Gateway;
-use crate::intake::LibraryIntake;
-use crate::leadership::ShardLeadership;
-use crate::observer::CallsObserver;
-use crate::preferences::CustomerPreferences;
-use crate::reputation;
-use crate::routing::Routes;
-use crate::sources::Sources;
 use crate::start_error::StartError;
-use crate::tracking::LinkTracker;
 
 /// Servers that listen.
 pub(crate) struct Servers {
@@ -35,30 +33,25 @@ pub(crate) struct Servers {
 }
 
 /// Listens, and serves until the node stops; other nodes on the threads of Raft.
-pub(super) fn open(
-    context: &Context,
-    raft: &Raft,
-    gateway: &Arc<Gateway>,
-    leadership: &ShardLeadership,
-    web: Web,
-) -> Result<Servers, StartError> {
-    let (config, background) = (&context.config.node, &context.background);
-    let services = services(context, raft, gateway, leadership);
-    let (cluster, inbox) = (context.cluster(), Arc::new(raft.groups.inbox()));
-    let sources = Sources::new(Arc::clone(gateway), OwnCalls::new(&services));
-    let world = world(context, gateway, &services, &sources)?;
+pub(super) fn open(context: &Context, raft: &Raft, api: &Arc<Api>, web: Web) -> Result<Servers, StartError> {
+    let (config, background, all) = (&context.config.node, &context.background, Arc::clone(api));
+    let services = Services {
+        add: Arc::new(move |routes| all.add_to(routes)),
+        entrance: context.guard.entrance(&context.config),
+        readiness: Arc::clone(&api.readiness) as _,
+        observer: Arc::clone(&api.observer),
+    };
+    let sources = Sources::new(api);
+    let world = world(context, api, &sources)?;
     let public = world.as_ref().map(HttpServer::address);
-    background.spawn(reputation::watch(Arc::clone(gateway), OwnCalls::new(&services)));
-    background
-        .spawn(Arc::clone(&gateway.list).keep_telling(OwnCalls::new(&services), Arc::clone(&gateway.definitions)));
     web.console.serve(ConsoleNode {
-        api: OwnApi::new(services.clone()),
+        api: OwnApi::new(&services),
         gatekeeper: Arc::clone(&services.entrance.gatekeeper),
-        links: gateway.links.clone(),
+        links: api.links.clone(),
         clock: context.clock(),
         background: background.clone(),
     });
-    let peer = PeerServices { cluster, inbox, api: services.clone(), calls: Handle::current() };
+    let peer = PeerServices { cluster: context.cluster(), api: services.clone(), calls: Handle::current() };
     let peer = PeerServer::bind(config.peer, peer)?;
     let rpc = RpcServer::bind(config.grpc, services)?;
     let grpc = rpc.local_addr();
@@ -66,24 +59,20 @@ pub(super) fn open(
     let rpc = tokio::spawn(ended("the gRPC server", rpc.run(Box::pin(background.stopped()))));
     let world = world.map(|world| tokio::spawn(web::run(world, background)));
     background.spawn(sources.read_topics());
-    let (http, web) = web.serves(Arc::clone(&gateway.readiness));
+    let (http, web) = web.serves(Arc::clone(&api.readiness));
     Ok(Servers { grpc, http, public, running: [rpc, peer, web].into_iter().chain(world).collect() })
 }
 
 /// The pages for customers, the Segment API and webhooks, if they are served here.
-fn world(
-    context: &Context,
-    gateway: &Arc<Gateway>,
-    services: &Services,
-    sources: &Arc<Sources>,
-) -> Result<Option<HttpServer>, StartError> {
+fn world(context: &Context, api: &Api, sources: &Arc<Sources>) -> Result<Option<HttpServer>, StartError> {
     let public = &context.config.public;
     let Some(address) = public.listen else { return Ok(None) };
+    let definitions = || Arc::clone(&api.definitions);
     let preferences = CustomerPreferences {
-        links: gateway.links.clone(),
-        list: Arc::clone(&gateway.list),
-        definitions: Arc::clone(&gateway.definitions),
-        calls: OwnCalls::new(services),
+        links: api.links.clone(),
+        list: Arc::clone(&api.list),
+        definitions: definitions(),
+        calls: api.own_calls(),
         clock: context.clock(),
     };
     let public = Public {
@@ -91,38 +80,24 @@ fn world(
         path: public.path().to_owned(),
         request_max: Duration::from_secs(context.config.limits.request_seconds),
         preferences: Arc::new(preferences),
-        tracker: Arc::new(LinkTracker::new(gateway.links.clone(), OwnCalls::new(services))),
-        inboxes: Arc::new(OwnCalls::new(services)),
-        intake: Arc::new(LibraryIntake { gateway: Arc::clone(gateway), calls: OwnCalls::new(services) }),
+        tracker: Arc::new(LinkTracker::new(api.links.clone(), api.own_calls())),
+        inboxes: Arc::new(api.own_calls()),
+        intake: Arc::new(LibraryIntake {
+            definitions: definitions(),
+            clock: context.clock(),
+            warnings: Arc::clone(&api.warnings),
+            calls: api.own_calls(),
+        }),
         webhooks: Arc::clone(sources) as _,
-        callbacks: Arc::new(ProviderCallbacks { gateway: Arc::clone(gateway), calls: OwnCalls::new(services) }),
+        callbacks: Arc::new(ProviderCallbacks {
+            providers: Arc::clone(&api.providers),
+            list: Arc::clone(&api.list),
+            definitions: definitions(),
+            links: api.links.clone(),
+            calls: api.own_calls(),
+        }),
     };
-    Ok(Some(HttpServer::bind_public(address, context.guard.http_entrance(), public)?))
-}
-
-fn services(context: &Context, raft: &Raft, gateway: &Arc<Gateway>, leadership: &ShardLeadership) -> Services {
-    Services {
-        events: Arc::clone(gateway) as _,
-        definitions: Arc::clone(gateway) as _,
-        customers: Arc::clone(gateway) as _,
-        messages: Arc::clone(gateway) as _,
-        inboxes: Arc::clone(gateway) as _,
-        catalogs: Arc::clone(gateway) as _,
-        suppressions: Arc::clone(gateway) as _,
-        approvals: Arc::clone(gateway) as _,
-        journeys: Arc::clone(gateway) as _,
-        sources: Arc::clone(gateway) as _,
-        cluster: Arc::clone(gateway) as _,
-        membership: Arc::clone(gateway) as _,
-        placement: Arc::clone(gateway) as _,
-        backups: Arc::clone(gateway) as _,
-        access: Arc::clone(gateway) as _,
-        entrance: context.guard.entrance(&context.config),
-        routing: Arc::new(Routes::of(context.here(), context.identity.shard_count, leadership)),
-        peers: raft.peers.clone(),
-        readiness: Arc::clone(&gateway.readiness) as _,
-        observer: Arc::new(CallsObserver { metrics: Arc::clone(&context.metrics) }),
-    }
+    Ok(Some(HttpServer::bind_public(address, crate::http_entrance(&context.guard), public)?))
 }
 
 async fn ended(what: &'static str, server: impl Future<Output = Result<(), ServerError>>) {

@@ -3,37 +3,37 @@
 use std::sync::Arc;
 
 use baton_actors::{Arbiters, CustomerMemory, ShardPorts};
+use baton_config::Config;
+use baton_control::definitions::DefinitionStore;
+use baton_control::rule_health::FailingRules;
+use baton_control::settings::{SettingsKeeper, SharedSettings};
+use baton_control::suppression::SuppressionList;
+use baton_control::system::SystemGroup;
+use baton_delivery::courier::{CourierParts, NodeCourier};
+use baton_delivery::delivery_health::NationalNumbers;
+use baton_delivery::items::{CatalogItems, Services};
+use baton_delivery::links::Links;
+use baton_delivery::provider_health::ProviderHealth;
+use baton_delivery::providers::Providers;
+use baton_delivery::reputation::Reputation;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_ports::clock::Clock;
 use baton_ports::courier::Courier;
 use baton_ports::preferences::UnsubscribeLinks;
+use baton_worker::other_replicas::Neighbours;
+use baton_worker::shards::{ShardReplica, Shards, ShardsConfig};
 use tokio::runtime::Handle;
 
 use super::Context;
 use super::disk::Disk;
 use super::raft::Raft;
-use crate::config::Config;
-use crate::courier::{CourierParts, NodeCourier};
-use crate::definitions::DefinitionStore;
-use crate::delivery_health::NationalNumbers;
-use crate::items::{CatalogItems, Services};
-use crate::links::Links;
-use crate::other_replicas::Neighbours;
-use crate::provider_health::ProviderHealth;
-use crate::providers::Providers;
-use crate::reputation::Reputation;
-use crate::rule_health::FailingRules;
-use crate::settings::{SettingsKeeper, SharedSettings};
-use crate::shards::{ShardReplica, Shards, ShardsConfig};
 use crate::start_error::StartError;
-use crate::suppression::SuppressionList;
-use crate::system::SystemGroup;
 
 /// The shards, and the threads of their actors.
 pub(super) struct StartedShards {
     pub(super) shards: Arc<Shards>,
     pub(super) arbiters: Arc<Arbiters>,
-
+    pub(super) settings: Arc<SettingsKeeper>,
     pub(super) items: Arc<CatalogItems>,
     pub(super) courier: NodeCourier,
 }
@@ -54,7 +54,7 @@ pub(super) async fn start(
     let keeper = Arc::new(SettingsKeeper::new(Arc::clone(system), unkeyed.clone(), country));
     let settings = Arc::clone(&keeper.shared);
     definitions.update_before_loading(&keeper);
-    context.background.spawn(keeper.run());
+    context.background.spawn(Arc::clone(&keeper).run());
     let links = Arc::new(Links { system: Arc::clone(system), url: config.public.url.clone() });
     let (clock, metrics) = (context.clock(), Arc::clone(&context.metrics));
     let courier = providers.courier(context.clock(), Some(&(Arc::clone(&links) as _)))?;
@@ -102,7 +102,7 @@ pub(super) async fn start(
         world: Box::new(move |shard| world.ports(shard)),
     });
     shards.match_topology(&system.topology()).await?;
-    Ok(StartedShards { shards, arbiters, items, courier })
+    Ok(StartedShards { shards, arbiters, settings: keeper, items, courier })
 }
 
 fn threads(config: &Config) -> usize {

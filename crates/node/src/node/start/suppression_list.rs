@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use baton_control::suppression::SuppressionList;
+use baton_control::system::SystemGroup;
+
 use super::Context;
 use super::disk::Disk;
 use super::raft::Raft;
 use crate::start_error::StartError;
-use crate::suppression::SuppressionList;
-use crate::system::SystemGroup;
 
 pub(super) async fn open(
     context: &Context,

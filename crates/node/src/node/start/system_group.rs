@@ -5,6 +5,9 @@ use std::sync::Arc;
 use baton_consensus::group::candidacy::Standing;
 use baton_consensus::group::groups::{Beginning, GroupSpec};
 use baton_consensus::state_machine::generations::GroupId;
+use baton_control::controller::upgrade;
+use baton_control::system::SystemGroup;
+use baton_control::system::reconcile::member_of;
 use baton_model::format::Format;
 use baton_storage::records::NodeRecord;
 
@@ -12,9 +15,6 @@ use super::Context;
 use super::disk::Disk;
 use super::raft::Raft;
 use crate::start_error::StartError;
-use crate::system::SystemGroup;
-use crate::system::reconcile::member_of;
-use crate::upgrade;
 
 /// Shard *n* is group *n* + 1.
 const SYSTEM_GROUP: GroupId = GroupId(0);

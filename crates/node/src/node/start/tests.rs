@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use baton_config::{ClusterConfig, NodeConfig, StorageConfig};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 
 use super::*;
-use crate::config::{ClusterConfig, NodeConfig, StorageConfig};
 
 /// As many threads read disks in these tests.
 const DISK_THREADS: usize = 2;

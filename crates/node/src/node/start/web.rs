@@ -7,13 +7,13 @@ use std::sync::{Arc, OnceLock};
 use baton_console::Console;
 use baton_http::HttpServer;
 use baton_ports::readiness::{Obstacle, Readiness};
+use baton_worker::background::Background;
+use baton_worker::health::readiness::NodeReadiness;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Context;
-use crate::background::Background;
-use crate::readiness::NodeReadiness;
 use crate::start_error::StartError;
 
 /// The server while the node starts. A start that fails drops it, which frees the port.
@@ -32,7 +32,7 @@ impl Web {
         let console = Console::default();
         let server = HttpServer::bind(
             context.config.node.http,
-            context.guard.http_entrance(),
+            crate::http_entrance(&context.guard),
             readiness,
             Arc::clone(&context.metrics),
             &console,

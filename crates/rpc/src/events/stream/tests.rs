@@ -1,4 +1,4 @@
-//! What takes a gateway that does not answer: deadlines and the end of credits. The stream is driven without a network.
+//! What takes a node that does not answer: deadlines and the end of credits. The stream is driven without a network.
 
 use futures::channel::mpsc;
 use tonic::Code;
@@ -13,13 +13,13 @@ const WITHIN: Duration = Duration::from_millis(50);
 /// What a client hears that has sent all, each request a first number and events, and that reads a response after each
 /// `pause`: what was not accepted, the last acknowledged number, and the error at the end.
 async fn run(requests: Vec<(u64, Vec<pb::Event>)>, pause: Duration) -> (Vec<String>, u64, Option<Status>) {
-    let gateway = Arc::new(Scripted::default());
+    let scripted = Arc::new(Scripted::default());
     let requests = requests
         .into_iter()
         .map(|(first_sequence, events)| Ok(pb::IngestStreamRequest { workspace: 0, first_sequence, events }));
     let (_end, ending) = watch::channel(false);
     let requests = futures::stream::iter(requests.collect::<Vec<_>>()).boxed();
-    let session = Session::new(router(&gateway), gateway, requests, ending, WITHIN);
+    let session = Session::new(router(&scripted), scripted, requests, ending, WITHIN);
     let mut responses = Box::pin(session.responses());
     let (mut not_accepted, mut acknowledged) = (Vec::new(), 0);
     while let Some(response) = responses.next().await {
@@ -69,10 +69,10 @@ async fn more_than_the_credits_is_refused_and_what_was_sent_before_is_answered()
 
 #[tokio::test]
 async fn a_stream_ends_when_too_many_customers_wait_for_their_events() {
-    let gateway = Arc::new(Scripted::default());
+    let scripted = Arc::new(Scripted::default());
     let (mut client, requests) = mpsc::channel(1);
     let (_end, ending) = watch::channel(false);
-    let session = Session::new(router(&gateway), gateway, requests.map(Ok).boxed(), ending, ANSWER_WITHIN);
+    let session = Session::new(router(&scripted), scripted, requests.map(Ok).boxed(), ending, ANSWER_WITHIN);
     let mut responses = Box::pin(session.responses());
     let mut first_sequence = 1;
     let mut acknowledged = 0;

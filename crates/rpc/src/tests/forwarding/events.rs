@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_ports::gateway::{EventAnswer, IngestEvent, WhenParked};
+use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
 use baton_ports::routing::Route;
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::google::{Kind, Struct, Value};
@@ -16,8 +16,8 @@ use super::links::Link;
 use super::{CLUSTER, NOBODY_THERE, Two, channels, first};
 use crate::deadline::Deadline;
 use crate::events::router::Router;
-use crate::forward::Way;
-use crate::server::api::Port;
+use crate::forward::Forwarder;
+use crate::server::routes::Port;
 use crate::tests::fixture::{Fixture, event, short};
 use crate::tests::peers::PeerPort;
 use crate::tests::scripted::Scripted;
@@ -62,8 +62,8 @@ async fn each_node_takes_its_events_in_order_and_the_answers_keep_the_order_of_t
     assert_eq!(hints, [RoutingHint { shard: 1, node: 2, grpc_address: "grpc-2:7400".to_owned(), epoch: 0 }]);
 
     let counted = |counted: &[(&'static str, u64)]| counted.iter().map(|(_, count)| count).sum::<u64>();
-    assert_eq!(counted(&two.first.gateway.counted.lock().unwrap()), 7);
-    assert_eq!(counted(&two.second.gateway.counted.lock().unwrap()), 0, "an event is counted where it came in");
+    assert_eq!(counted(&two.first.scripted.counted.lock().unwrap()), 7);
+    assert_eq!(counted(&two.second.scripted.counted.lock().unwrap()), 0, "an event is counted where it came in");
 }
 
 #[tokio::test]
@@ -104,8 +104,8 @@ async fn events_wait_a_moment_for_whoever_is_being_elected() {
     let peer = node(2, &second.address.to_string());
     let routing = Arc::new(ScriptedRouting::new(node(1, NOBODY_THERE), vec![peer.clone()]));
     routing.lead(1, no_leader());
-    let way = Way { routing: Arc::clone(&routing) as _, peers: channels(CLUSTER), port: Port::Public };
-    let router = Router { local: Arc::new(Scripted::default()), way };
+    let forwarder = Forwarder { routing: Arc::clone(&routing) as _, peers: channels(CLUSTER), port: Port::Public };
+    let router = Router { local: Arc::new(Scripted::default()), forwarder };
     let CustomerEvent { customer, event } = event("ada1", "m1", "buy").try_into().unwrap();
     let taking =
         router.take(vec![IngestEvent { customer, event }], WhenParked::Retry, Deadline::after(Duration::from_secs(30)));
@@ -124,7 +124,7 @@ async fn events_that_are_on_their_way_when_the_connection_breaks_are_unknown() {
     let first = first(node(2, &link.address.to_string()), |_| {}).await;
     let batch = vec![event("ada1", "m1", "hang"), event("bob0", "m2", "buy"), event("cyd1", "m3", "buy")];
     let cut = async {
-        while second.gateway.batches.lock().unwrap().is_empty() {
+        while second.scripted.batches.lock().unwrap().is_empty() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         drop(link);
@@ -164,7 +164,7 @@ async fn streams_forward_as_batches_do() {
     assert_eq!(told().await, (vec!["2 duplicate".to_owned()], vec![(1, 2)]));
 
     send(vec![event("ada1", "m3", "hang"), event("bob0", "m4", "buy")]);
-    while second.gateway.batches.lock().unwrap().len() < 2 {
+    while second.scripted.batches.lock().unwrap().len() < 2 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     drop(link);
@@ -190,8 +190,8 @@ async fn a_batch_of_the_largest_events_is_handed_on() {
     let second = PeerPort::with(ScriptedRouting::alone());
     let routing = ScriptedRouting::alone();
     routing.lead(1, Route::Peer(node(2, &second.address.to_string())));
-    let way = Way { routing: Arc::new(routing), peers: channels(CLUSTER), port: Port::Public };
-    let router = Router { local: Arc::new(Scripted::default()), way };
+    let forwarder = Forwarder { routing: Arc::new(routing), peers: channels(CLUSTER), port: Port::Public };
+    let router = Router { local: Arc::new(Scripted::default()), forwarder };
     let text = Value { kind: Some(Kind::StringValue("x".repeat(30_000))) };
     let properties = Struct { fields: [("text".to_owned(), text)].into() };
     let event = |at: usize| {

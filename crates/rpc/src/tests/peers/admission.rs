@@ -13,7 +13,9 @@ use tonic::{Code, Request, Status};
 use tonic_types::StatusExt;
 
 use super::{CLUSTER, PeerPort, channels};
-use crate::peer::{Caller, PeerChannels, PeerTransport, read_clock};
+use crate::peer::clock::read_clock;
+use crate::peer::transport::PeerTransport;
+use crate::peer::{Caller, PeerChannels};
 use crate::tests::scripted_cluster::REMOVED;
 
 const OTHER: ClusterId = ClusterId(0xffff);

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
-use baton_ports::gateway::{JoinRequest, JoinToken, Joined};
 use baton_ports::routing::Route;
 
 use super::{CLUSTER, PeerPort};
-use crate::peer::{Caller, JoinError, PeerChannels, join};
+use crate::peer::join::{JoinError, JoinRequest, JoinToken, Joined, join};
+use crate::peer::{Caller, PeerChannels};
 use crate::tests::fixture::Fixture;
 use crate::tests::scripted_cluster::{ScriptedRouting, TOKEN, node};
 
@@ -38,7 +38,7 @@ const JOINED: Joined = Joined { node: NodeId(9), system_replica: ReplicaId(17), 
 async fn a_node_joins_with_all_that_it_says() {
     let seed = PeerPort::start();
     assert_eq!(ask(&seed, CLUSTER, request(TOKEN)).await, Ok(JOINED));
-    assert_eq!(*seed.gateway.joins.lock().unwrap(), [request(TOKEN)]);
+    assert_eq!(*seed.scripted.joins.lock().unwrap(), [request(TOKEN)]);
 }
 
 #[tokio::test]
@@ -53,8 +53,8 @@ async fn a_seed_that_does_not_decide_asks_the_node_that_does_and_no_further() {
         routing.lead_system(Route::Peer(node(2, &decider.address.to_string())));
         let seed = PeerPort::with(routing);
         assert_eq!(ask(&seed, CLUSTER, request(TOKEN)).await, Ok(JOINED));
-        assert_eq!(decider.gateway.joins.lock().unwrap().len(), joins);
-        assert!(seed.gateway.joins.lock().unwrap().is_empty());
+        assert_eq!(decider.scripted.joins.lock().unwrap().len(), joins);
+        assert!(seed.scripted.joins.lock().unwrap().is_empty());
     }
 }
 

@@ -16,7 +16,8 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use super::{CLUSTER, PeerPort, channels, member};
-use crate::peer::{Caller, PeerChannels, PeerTransport};
+use crate::peer::transport::PeerTransport;
+use crate::peer::{Caller, PeerChannels};
 use crate::tests::scripted_cluster::ScriptedRouting;
 
 /// Longer than anything here takes.

@@ -1,10 +1,10 @@
 //! What nodes tell each other of their disks and rows.
 
 use baton_model::ids::{NodeId, ShardId};
-use baton_ports::gateway::{RecallRequest, Recalled};
 
 use super::{CLUSTER, PeerPort, channels};
-use crate::peer::{checksum, recall};
+use crate::peer::checksum::checksum;
+use crate::peer::recall::{RecallRequest, Recalled, recall};
 
 #[tokio::test]
 async fn a_node_tells_what_its_rows_come_to_and_what_it_remembers() {

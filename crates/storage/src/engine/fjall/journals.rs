@@ -45,7 +45,7 @@ pub(super) fn end_at_gap(folder: &Path) -> io::Result<bool> {
 #[cfg(test)]
 mod tests {
     use baton_ports::record_store::KeyspaceName;
-    use baton_shard::entry::RowWrite;
+    use baton_shard_protocol::entry::RowWrite;
     use bytes::Bytes;
 
     use super::*;

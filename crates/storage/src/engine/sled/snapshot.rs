@@ -10,7 +10,7 @@ use std::ops::Bound;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, Weak};
 
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row, Rows, check_keys, until_error};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use sled::IVec;
 

@@ -6,7 +6,7 @@ use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::time::from_millis;
 use baton_ports::record_store::{KeyspaceName, RecordStore};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 
 use super::*;
 use crate::engine::fjall::FjallStore;

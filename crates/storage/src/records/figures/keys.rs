@@ -10,10 +10,10 @@
 
 use std::ops::Range;
 
-use baton_figures::{Depth, Page, Period, Subject};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::JourneyId;
 use baton_ports::record_store::KeyRange;
+use baton_stats::{Depth, Page, Period, Subject};
 use bytes::Bytes;
 use jiff::Timestamp;
 use jiff::civil::Date;

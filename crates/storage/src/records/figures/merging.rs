@@ -1,8 +1,8 @@
 //! Adds the statistics of another shard to this one's. Gauges are left out, because each shard recounts them from its own customers.
 
-use baton_figures::{Counts, JournalEntry};
 use baton_ports::record_store::{Records, Row};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
+use baton_stats::{Counts, JournalEntry};
 
 use super::{VERSION, journal_place, journal_write, keys, read};
 use crate::records::ReadError;

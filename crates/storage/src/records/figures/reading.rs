@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_figures::{Calendar, Counts, Depth, JournalEntry, Page, Period, Query, Subject, Table, pages};
 use baton_model::text_id::JourneyId;
 use baton_ports::record_store::{KeyRange, Records};
+use baton_stats::{Calendar, Counts, Depth, JournalEntry, Page, Period, Query, Subject, Table, pages};
 
 use super::{folded, journal, keys, read};
 use crate::records::ReadError;

@@ -4,9 +4,9 @@
 use std::ops::ControlFlow;
 
 use baton_customer::Customer;
-use baton_figures::{Amount, Depth, Fact, JournalEntry};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
+use baton_stats::{Amount, Depth, Fact, JournalEntry};
 
 use super::{Figures, Whose};
 use crate::records::{ReadError, each_without_past};

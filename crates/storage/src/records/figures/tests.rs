@@ -3,9 +3,9 @@
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use baton_figures::{By, Fact, Period, Query, Table};
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordStore};
+use baton_stats::{By, Fact, Period, Query, Table};
 use jiff::{SignedDuration, Timestamp};
 
 use super::*;

@@ -11,7 +11,7 @@ use baton_customer::{
     TimerKey,
 };
 use baton_journey::library::Library;
-use baton_journey::source::Source;
+use baton_journey::text::Source;
 use baton_model::event::{Event, EventKind};
 use baton_model::format::Format;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
@@ -22,7 +22,7 @@ use baton_model::text_id::{CustomerId, EventName, MessageId, Owner};
 use baton_model::time::{from_millis, saturating_add};
 use baton_model::value::{Fields, Packed, Value};
 use baton_ports::record_store::{Keyspace, KeyspaceName, RecordStore};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
 use proptest::collection::vec;

@@ -54,7 +54,7 @@ proptest! {
         check::<CustomerId>(&choices, flip);
         check::<OutboxRow>(&choices, flip);
         check::<baton_customer::RenderInputs>(&choices, flip);
-        check::<baton_figures::Figure>(&choices, flip);
+        check::<baton_stats::Figure>(&choices, flip);
     }
 }
 

@@ -5,7 +5,7 @@ use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
-use baton_shard::outcome::Told;
+use baton_shard_protocol::outcome::Told;
 
 use super::{MOMENT, Purpose, Server, Setting};
 use crate::simulation::said::{Attempt, Said};

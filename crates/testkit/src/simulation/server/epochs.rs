@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use baton_model::ids::{Epoch, NodeId};
 use baton_model::text_id::CustomerId;
-use baton_shard::attempts::Attempts;
-use baton_shard::chain::Chain;
-use baton_shard::course::{Next, Round};
-use baton_shard::entry::{Activate, Entry};
-use baton_shard::outcome::Outcome;
+use baton_shard_protocol::attempts::Attempts;
+use baton_shard_protocol::chain::Chain;
+use baton_shard_protocol::course::{Next, Round};
+use baton_shard_protocol::entry::{Activate, Entry};
+use baton_shard_protocol::outcome::Outcome;
 use baton_storage::records;
 use jiff::Timestamp;
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use baton_customer::{Answer, IngestAnswer, OutboxChange, PermitAnswer, TimerChange};
-use baton_shard::chain::{Arrivals, Chain, Next, Settled, Stamp};
-use baton_shard::entry::{Batch, Entry};
-use baton_shard::outcome::{Outcome, Told};
+use baton_shard_protocol::chain::{Arrivals, Chain, Next, Settled, Stamp};
+use baton_shard_protocol::entry::{Batch, Entry};
+use baton_shard_protocol::outcome::{Outcome, Told};
 
 use super::{Item, Proposal, Purpose, Server, Setting, Waiting};
 use crate::simulation::fault::Fault;

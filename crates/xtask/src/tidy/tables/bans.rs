@@ -11,7 +11,7 @@ pub struct Ban {
 }
 
 /// Where the clock port is implemented by the machine's clock.
-const REAL_CLOCK: &str = "crates/node/src/clock/";
+const REAL_CLOCK: &str = "crates/control/src/clock/";
 /// Chance enters where the parts of a node are put together, and goes on as an argument.
 const WIRING: &str = "crates/node/src/";
 
@@ -41,8 +41,8 @@ pub const BANS: &[Ban] = &[
     Ban { path: &["env", "vars_os"],        unless: &[], home: PROGRAMS, instead: READ_SETTINGS },
 ];
 
-const PROGRAMS: &[&str] = &["crates/node/", "crates/baton/", "crates/xtask/"];
-const READ_SETTINGS: &str = "take the setting as an argument; `node` reads the environment";
+const PROGRAMS: &[&str] = &["crates/config/", "crates/baton/", "crates/xtask/"];
+const READ_SETTINGS: &str = "take the setting as an argument; `config` reads the environment";
 
 /// Words and paths that a pure crate does not contain outside its tests.
 pub const IMPURE: &[(&[&str], &str)] = &[

@@ -14,39 +14,42 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["fjall", "lsm-tree", "sled"],                            &["baton-storage"]),
     row(&["prost-reflect", "prost-types"],                         &["baton-wire"]),
     // The load generator of the binary encodes a request once and stamps copies of it.
-    row(&["prost", "tonic-prost"],                                 &["baton-wire", "baton", "benches-core"]),
+    row(&["prost"],                                                &["baton-wire", "baton", "benches-core"]),
+    // A node without a cluster serves one method of a service, so rpc decodes that request itself.
+    row(&["tonic-prost"],                                          &["baton-wire", "baton-rpc", "baton", "benches-core"]),
     row(&["protox", "tonic-prost-build"],                          &["baton-wire"]),
     // The client calls the public API; ctl and the binary say through it what is asked.
-    row(&["tonic"],                                                &["baton-wire", "baton-net", "baton-client", "baton-rpc", "baton-console", "baton-ctl", "baton", "tests"]),
+    row(&["tonic"],                                                &["baton-wire", "baton-net", "baton-client", "baton-rpc", "baton-api", "baton-console", "baton-ctl", "baton", "tests"]),
     row(&["tonic-types"],                                          &["baton-wire", "baton-client", "baton-rpc", "baton-ctl", "tests"]),
     row(&["tonic-health", "tonic-reflection"],                     &["baton-rpc"]),
     row(&["axum"],                                                 &["baton-console", "baton-http"]),
     row(&["multer", "tower-http"],                                 &["baton-http"]),
     row(&["maud"],                                                 &["baton-console"]),
-    // The sinks of channels receive what the webhook and the mail relay send.
-    row(&["mailin"],                                               &["baton-channels"]),
-    row(&["hyper"],                                                &["baton-channels", "tests"]),
-    row(&["http-body-util"],                                       &["baton-channels", "baton-rpc", "tests"]),
-    row(&["hyper-util"],                                           &["baton-channels", "baton-net", "tests"]),
+    // The sinks of providers receive what the webhook and the mail relay send.
+    row(&["mailin"],                                               &["baton-providers"]),
+    row(&["hyper"],                                                &["baton-providers", "tests"]),
+    row(&["http-body-util"],                                       &["baton-providers", "baton-rpc", "tests"]),
+    row(&["hyper-util"],                                           &["baton-providers", "baton-net", "tests"]),
     row(&["rcgen", "rustls-native-certs", "tokio-rustls"],         &["baton-net"]),
     row(&["clap"],                                                 &["baton", "baton-ctl", "baton-local-cluster", "xtask"]),
     row(&["clap_complete"],                                        &["baton"]),
-    row(&["lettre", "standardwebhooks"],                           &["baton-channels"]),
+    row(&["lettre", "standardwebhooks"],                           &["baton-providers"]),
     row(&["async-nats"],                                           &["baton-brokers", "tests"]),
     row(&["rdkafka"],                                              &["baton-brokers"]),
-    // channels takes its AWS signatures.
-    row(&["object_store"],                                         &["baton-channels", "baton-ctl"]),
+    // providers takes its AWS signatures.
+    row(&["object_store"],                                         &["baton-providers", "baton-ctl"]),
     // ctl calls it through object_store alone, which leaves the choice of TLS to others.
-    row(&["reqwest"],                                              &["baton-channels", "baton-ctl"]),
+    row(&["reqwest"],                                              &["baton-providers", "baton-ctl"]),
     row(&["cel", "regex"],                                         &["baton-rules"]),
     // Documents are read in one place, those of other systems in another; ctl only writes answers.
     row(&["serde-saphyr"],                                         &["baton-journey", "baton-importer", "baton-ctl"]),
     row(&["chrono", "cronexpr", "rrule"],                          &["baton-journey"]),
-    row(&["html5gum", "mrml"],                                     &["baton-content"]),
+    row(&["html5gum", "mrml"],                                     &["baton-templates"]),
     row(&["age", "csv"],                                           &["baton-ctl"]),
     row(&["prometheus-client", "tracing-subscriber"],              &["baton-telemetry"]),
     // Chance enters through the real ports; a client invents the ids of the messages it sends, and jitters.
-    row(&["rand", "uuid"],                                         &["baton-client", "baton-node", "baton-ctl", "baton", "baton-testkit"]),
+    row(&["rand"],                                                 &["baton-client", "baton-ctl", "baton", "baton-testkit"]),
+    row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-ingress", "baton-ctl", "baton", "baton-testkit"]),
     // Below the programs an error is a type.
     row(&["anyhow"],                                               &["baton-node", "baton-ctl", "baton", "baton-testkit", "xtask"]),
     row(&["proc-macro2", "pulldown-cmark", "syn"],                 &["xtask"]),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ::fjall::KeyspaceCreateOptions;
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordStore};
-use baton_shard::entry::RowWrite;
+use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use proptest::prelude::*;
 

@@ -1,0 +1,148 @@
+//! `baton.admin.v1.AccessService`: API keys, and closing a cluster. The leader of the system group answers.
+
+mod closing;
+pub(crate) mod keys;
+
+use std::sync::Arc;
+
+use baton_control::access::{draw_secret, draw_signing_secret};
+use baton_control::system::audit::Call;
+use baton_model::access::{Browser, Key, KeyHash, Keyring, WebOrigin};
+use baton_model::text_id::KeyName;
+use baton_model::time::{saturating_add, to_millis};
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, who, wrong};
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as pb;
+use baton_wire::pb::admin::v1::access_service_client::AccessServiceClient;
+use jiff::{SignedDuration, Timestamp};
+use tonic::{Request, Response, Status};
+
+use self::keys::{KeyStore, with_uses};
+
+/// The most origins of a key: each request of a page looks through them. More are refused.
+const ORIGINS_MAX: usize = 100;
+
+pub(crate) struct AccessService {
+    pub(crate) keys: Arc<KeyStore>,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::access_service_server::AccessService for AccessService {
+    async fn create_key(&self, request: Request<pb::CreateKeyRequest>) -> Result<Response<pb::IssuedKey>, Status> {
+        let here = async |request: pb::CreateKeyRequest| {
+            let (secret, hash) = draw_secret();
+            let key = new_key(&request, hash, to_millis(self.keys.system.now()))?;
+            let call = Call::new("key create", who(request.by)?);
+            Ok(issued(self.keys.change(call, |keyring| keyring.create(key)).await?, secret))
+        };
+        self.forwarder.decide(request, here, method!(AccessServiceClient::create_key)).await
+    }
+
+    async fn list_keys(&self, request: Request<pb::ListKeysRequest>) -> Result<Response<pb::Keys>, Status> {
+        let here = async |_| {
+            let reports = self.keys.reports(false).await;
+            let keyring = with_uses(&self.keys.system.topology().keyring, &reports);
+            Ok(pb::Keys { keys: keyring.keys.values().map(|key| key_to_pb(key)).collect() })
+        };
+        self.forwarder.decide(request, here, method!(AccessServiceClient::list_keys)).await
+    }
+
+    async fn rotate_key(&self, request: Request<pb::RotateKeyRequest>) -> Result<Response<pb::IssuedKey>, Status> {
+        let here = async |request: pb::RotateKeyRequest| {
+            let (name, overlap) = (name(&request.name)?, length("overlap_ms", request.overlap_ms)?);
+            let call = Call::new("key rotate", who(request.by)?);
+            let (reports, (secret, hash)) = (self.keys.reports(false).await, draw_secret());
+            let rotate = |keyring: &mut Keyring| {
+                *keyring = with_uses(keyring, &reports);
+                keyring.rotate(&name, hash, draw_signing_secret(), overlap, to_millis(self.keys.system.now()))
+            };
+            Ok(issued(self.keys.change(call, rotate).await?, secret))
+        };
+        self.forwarder.decide(request, here, method!(AccessServiceClient::rotate_key)).await
+    }
+
+    async fn revoke_key(
+        &self,
+        request: Request<pb::RevokeKeyRequest>,
+    ) -> Result<Response<pb::RevokeKeyResponse>, Status> {
+        let here = async |request: pb::RevokeKeyRequest| {
+            let name = name(&request.name)?;
+            self.keys.change(Call::new("key revoke", who(request.by)?), |keyring| keyring.revoke(&name)).await?;
+            Ok(pb::RevokeKeyResponse {})
+        };
+        self.forwarder.decide(request, here, method!(AccessServiceClient::revoke_key)).await
+    }
+
+    async fn close_cluster(&self, request: Request<pb::CloseClusterRequest>) -> Result<Response<pb::Closing>, Status> {
+        let here = |request| self.keys.close(request);
+        self.forwarder.decide(request, here, method!(AccessServiceClient::close_cluster)).await
+    }
+}
+
+fn new_key(request: &pb::CreateKeyRequest, hash: KeyHash, issued_at: Timestamp) -> Result<Key, RequestError> {
+    let name = name(&request.name)?;
+    let roles = request.roles.iter().map(|role| role.parse().map_err(|error| wrong("roles", error)));
+    let roles = roles.collect::<Result<_, _>>()?;
+    let lifetime = Some(length("lifetime_ms", request.lifetime_ms)?).filter(|lifetime| !lifetime.is_zero());
+    let expires_at = lifetime.map(|lifetime| saturating_add(issued_at, lifetime));
+    let rate = Some(request.rate).filter(|rate| *rate > 0);
+    let browser = |origins| Browser { origins, signing: draw_signing_secret(), previous_signing: None };
+    let browser = origins(request)?.map(browser);
+    Ok(Key { name, roles, hash, previous: None, issued_at, expires_at, rate, last_used: None, browser })
+}
+
+/// Those of a browser key; `None` for any other.
+fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, RequestError> {
+    match (request.browser, request.roles.is_empty(), request.origins.len()) {
+        (false, _, 0) => Ok(None),
+        (false, ..) => Err(wrong("origins", "are for browser keys: set `browser`, or leave them out")),
+        (true, false, _) => Err(wrong("roles", "are not for a browser key, which everybody has: leave them out")),
+        (true, true, count) if count > ORIGINS_MAX => {
+            Err(wrong("origins", format!("are {count}: write at most {ORIGINS_MAX}, such as `https://*.shop.example`")))
+        }
+        (true, true, _) => {
+            let origins = request.origins.iter().map(|origin| origin.parse().map_err(|error| wrong("origins", error)));
+            origins.collect::<Result<_, _>>().map(Some)
+        }
+    }
+}
+
+/// Without spaces and brackets, so that it cannot pass for another one where it stands beside a person's name.
+fn name(text: &str) -> Result<KeyName, RequestError> {
+    if !text.chars().all(|sign| sign.is_alphanumeric() || "._-@".contains(sign)) {
+        return Err(wrong(
+            "name",
+            "has other signs than letters, digits and `. _ - @`: write one such as `shop-backend`",
+        ));
+    }
+    KeyName::new(text).map_err(|error| wrong("name", error))
+}
+
+fn length(field: &'static str, milliseconds: i64) -> Result<SignedDuration, RequestError> {
+    (milliseconds >= 0)
+        .then(|| SignedDuration::from_millis(milliseconds))
+        .ok_or_else(|| wrong(field, "is negative: write 0 or more"))
+}
+
+fn issued(key: Key, secret: String) -> pb::IssuedKey {
+    let described = Some(key_to_pb(&key));
+    let signing_secret = key.browser.map(|browser| browser.signing.0).unwrap_or_default();
+    pb::IssuedKey { key: described, secret, signing_secret }
+}
+
+fn key_to_pb(key: &Key) -> pb::Key {
+    pb::Key {
+        name: key.name.to_string(),
+        roles: key.roles.iter().map(ToString::to_string).collect(),
+        issue_time: Some(instant::to_pb(key.issued_at)),
+        expire_time: key.expires_at.map(instant::to_pb),
+        last_use_time: key.last_used.map(instant::to_pb),
+        previous_expire_time: key.previous.as_ref().map(|(_, until)| instant::to_pb(*until)),
+        rate: key.rate.unwrap_or(0),
+        browser: key.browser.is_some(),
+        origins: key.browser.iter().flat_map(|browser| &browser.origins).map(ToString::to_string).collect(),
+    }
+}

@@ -1,0 +1,108 @@
+//! Closing a cluster that runs: only when no node, no admin and no caller is locked out by it.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_control::system::audit::Call;
+use baton_control::system::placing::Placing;
+use baton_control::system::topology::Topology;
+use baton_model::access::Role;
+use baton_model::format::Format;
+use baton_net::PeerTls;
+use baton_ports::errors::ClusterError;
+use baton_rpc::peer::access::{OpenCaller, report_access};
+use baton_rpc::request::who;
+use baton_rpc::status::Failure;
+use baton_wire::pb::admin::v1 as pb;
+use futures::future::join_all;
+use jiff::{SignedDuration, Timestamp};
+
+use super::keys::{KeyStore, Reports, with_uses};
+
+/// How long a handshake and a call to another node may take.
+const PROBE_MAX: Duration = Duration::from_secs(2);
+
+/// Whoever called without a key or without TLS within this time still does.
+const STILL_CALLS: SignedDuration = SignedDuration::from_mins(1);
+
+impl KeyStore {
+    pub(super) async fn close(&self, request: pb::CloseClusterRequest) -> Result<pb::Closing, Failure> {
+        let by = who(request.by)?;
+        let (reports, topology, now) = (self.reports(true).await, self.system.topology(), self.system.now());
+        let mut callers: Vec<OpenCaller> =
+            reports.values().flatten().flat_map(|report| report.callers.clone()).collect();
+        callers.sort_by_key(|caller| Reverse(caller.last));
+        let last_call = callers.first().map(|caller| caller.last);
+        let callers = callers.into_iter().map(Into::into).collect();
+        if topology.keyring.is_closed {
+            return Ok(pb::Closing { closed: true, obstacles: Vec::new(), callers });
+        }
+        let mut found = obstacles(&topology, &reports, now);
+        if !request.force && last_call.is_some_and(|last| now.duration_since(last) < STILL_CALLS) {
+            found.push("somebody called without a key or without TLS within the last minute: give them both, or cut them off with --force".to_owned());
+        }
+        if request.dry_run || !found.is_empty() {
+            return Ok(pb::Closing { closed: false, obstacles: found, callers });
+        }
+        let close = |placing: &mut Placing| {
+            // A node may have joined meanwhile, or the admin's key be gone.
+            if let Some(reason) = obstacles(&placing.topology, &reports, now).into_iter().next() {
+                return Err(ClusterError::Refused { reason });
+            }
+            placing.change_keyring(|keyring| {
+                keyring.close();
+                Ok(())
+            })
+        };
+        self.system.administer(Call::new("close", by), close).await?;
+        self.spread().await;
+        Ok(pb::Closing { closed: true, obstacles: Vec::new(), callers })
+    }
+
+    /// Calls each other node as it would in a closed cluster, and says what fails.
+    pub(super) async fn probe_mutual_tls(&self) -> Vec<String> {
+        let here = self.system.node();
+        let Some(certificates) = self.guard.certificates.clone() else {
+            return vec![format!("node {here} has no certificate: write its section `tls`, and restart it")];
+        };
+        let tls = PeerTls { certificates, is_required: Arc::new(true.into()) };
+        let peers = self.peers.with_tls(tls);
+        let topology = self.system.topology();
+        let probes = topology.nodes.values().filter(|node| node.node != here).map(async |node| {
+            let reason = report_access(&peers, &node.peer_address, false, PROBE_MAX).await.err()?;
+            Some(format!("node {here} does not reach node {} by mutual TLS: {reason}", node.node))
+        });
+        join_all(probes).await.into_iter().flatten().collect()
+    }
+}
+
+/// What would lock a node or the admins out.
+fn obstacles(topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<String> {
+    let mut found = Vec::new();
+    if topology.format() < Some(Format::KEYS) {
+        found.push(format!(
+            "not every node reads format {}: upgrade them all, and leave cluster.format_max out",
+            Format::KEYS
+        ));
+    }
+    for node in topology.nodes.keys() {
+        match reports.get(node) {
+            Some(Ok(report)) => found.extend(report.obstacles.iter().cloned()),
+            Some(Err(reason)) => found.push(format!("node {node} does not say whether it is prepared: {reason}")),
+            None => found.push(format!("node {node} has just joined: try again")),
+        }
+    }
+    let keyring = with_uses(&topology.keyring, reports);
+    if !keyring
+        .keys
+        .values()
+        .any(|key| key.has(Role::Admin) && !key.has_expired(now) && key.last_used >= Some(key.issued_at))
+    {
+        found.push(
+            "no admin's key has worked yet: make one with `baton key create NAME --role admin`, and call with it"
+                .to_owned(),
+        );
+    }
+    found
+}

@@ -1,0 +1,88 @@
+//! `baton.v1.ApprovalService`: what journeys ask people. The node that leads a customer's shard takes the answer; a list is put
+//! together from all of them.
+
+mod list;
+
+use std::sync::Arc;
+
+use baton_customer::{Answer, Choice, Command, Enrolment, Waiting};
+use baton_journey::step::recommend::thousandths;
+use baton_model::ids::EnrolmentId;
+use baton_model::text_id::CustomerId;
+use baton_model::value::Packed;
+use baton_ports::errors::AskError;
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::{owner, wrong};
+use baton_rpc::status::{Failure, answer};
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
+use baton_worker::customers::LocalCustomers;
+use jiff::Timestamp;
+use tonic::{Request, Response, Status};
+
+pub(crate) struct ApprovalService {
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::approval_service_server::ApprovalService for ApprovalService {
+    async fn list(
+        &self,
+        request: Request<pb::ListApprovalsRequest>,
+    ) -> Result<Response<pb::ListApprovalsResponse>, Status> {
+        answer(self.list_of_all(request)).await
+    }
+
+    async fn decide(
+        &self,
+        request: Request<pb::DecideApprovalRequest>,
+    ) -> Result<Response<pb::DecideApprovalResponse>, Status> {
+        let here = |request, customer| self.decide_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(ApprovalServiceClient::decide)).await
+    }
+}
+
+impl ApprovalService {
+    async fn decide_here(
+        &self,
+        request: pb::DecideApprovalRequest,
+        customer: CustomerId,
+    ) -> Result<pb::DecideApprovalResponse, Failure> {
+        let pb::DecideApprovalRequest { approval_id, answer, by, reason, choice, confidence, .. } = request;
+        let approved = match pb::ApprovalAnswer::try_from(answer) {
+            Ok(pb::ApprovalAnswer::Approve) => true,
+            Ok(pb::ApprovalAnswer::Reject) => false,
+            _ => {
+                return Err(
+                    wrong("answer", "is missing: write APPROVAL_ANSWER_APPROVE or APPROVAL_ANSWER_REJECT").into()
+                );
+            }
+        };
+        let enrolment: EnrolmentId = approval_id.parse().map_err(|error| wrong("approval_id", error))?;
+        if !(0.0..=1.0).contains(&confidence) {
+            return Err(wrong("confidence", format!("`{confidence}` is no share: write 0 to 1")).into());
+        }
+
+        let choice = (!choice.is_empty()).then(|| Choice { value: choice, confidence: thousandths(confidence) });
+        let command = Command::Approve { enrolment, approved, by: owner(&by)?, reason, choice };
+        let not_found = || Failure::from(AskError::NotFound { what: "approval", id: enrolment.to_string() });
+        let known = self.customers.customer(&customer).await?;
+        known.sections().enrolments.live.get(&enrolment).and_then(question).ok_or_else(not_found)?;
+        match self.customers.command(customer, command).await? {
+            Answer::Done => Ok(pb::DecideApprovalResponse {}),
+            // Another answer was quicker, or its deadline.
+            Answer::Unknown => Err(not_found()),
+            other => Err(AskError::internal(format!("the command was answered {other:?}")).into()),
+        }
+    }
+}
+
+/// What an enrolment asks, if it waits for a person. One that a pause holds was answered already.
+fn question(enrolment: &Enrolment) -> Option<(&String, &Packed, &Option<Timestamp>)> {
+    match &enrolment.position.waiting {
+        Waiting::Approval { who, shown, deadline } if enrolment.held.is_none() => Some((who, shown, deadline)),
+        _ => None,
+    }
+}

@@ -1,0 +1,126 @@
+//! The open questions, in the order of shard, customer and enrolment.
+
+use baton_customer::Customer;
+use baton_model::ids::{EnrolmentId, ShardId};
+use baton_model::text_id::{CustomerId, JourneyId};
+use baton_ports::errors::AskError;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::CALL_MAX;
+use baton_rpc::places::{self, Page, Place};
+use baton_rpc::request::{check_workspace, optional};
+use baton_rpc::status::Failure;
+use baton_rpc::{method, page};
+use baton_storage::records::{ReadError, approvals, load_customer};
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
+use baton_wire::{fields, instant};
+use tonic::Request;
+
+use super::{ApprovalService, question};
+
+/// Index rows that are read at once.
+const ROWS_AT_ONCE: usize = 100;
+
+/// The place of a question among those of its shard.
+type Row = (CustomerId, EnrolmentId);
+
+/// A question with its place in the list.
+type Listed = (Place<EnrolmentId>, pb::Approval);
+
+/// Which questions to list.
+#[derive(Clone)]
+struct Filter {
+    /// Only what that person or team is asked.
+    who: Option<String>,
+    journey: Option<JourneyId>,
+}
+
+impl ApprovalService {
+    pub(super) async fn list_of_all(
+        &self,
+        request: Request<pb::ListApprovalsRequest>,
+    ) -> Result<pb::ListApprovalsResponse, Failure> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+        let pb::ListApprovalsRequest { workspace, who, journey, page_size, page_token } = request.get_ref();
+        check_workspace(*workspace)?;
+        let list = format!("approvals {who}\0{journey}");
+        let who = Some(who.clone()).filter(|who| !who.is_empty());
+        let filter = Filter { who, journey: optional("journey", journey, JourneyId::new)? };
+        let (after, limit) = (places::after(&list, page_token)?, page::size(*page_size)?);
+        let response = |page: Page<EnrolmentId, _>| {
+            let (approvals, next_page_token) = page.with_token(&list);
+            pb::ListApprovalsResponse { approvals, next_page_token }
+        };
+        let here = async { Ok(response(self.list_here(&filter, after, limit).await?)) };
+        let merge = |pages: Vec<pb::ListApprovalsResponse>| {
+            let pages = pages.into_iter().map(|page| (page.approvals, page.next_page_token));
+            Ok(response(places::merge(&list, pages, place_of, limit)?))
+        };
+        self.forwarder.ask_leaders(deadline, request.get_ref(), here, method!(ApprovalServiceClient::list), merge).await
+    }
+
+    async fn list_here(
+        &self,
+        filter: &Filter,
+        after: Option<Place<EnrolmentId>>,
+        limit: usize,
+    ) -> Result<Page<EnrolmentId, pb::Approval>, AskError> {
+        let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
+        let mut found = Vec::new();
+        for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
+            let shard = served.shard;
+            let mut after = after.clone().filter(|place| place.0 == shard).map(|(_, customer, id)| (customer, id));
+            // Some at a time: others want to read as well.
+            while found.len() <= limit {
+                let filter = filter.clone();
+                let (more, last) = served.read(move |records| some(records, shard, &filter, after.as_ref())).await?;
+                found.extend(more);
+                let Some(last) = last else { break };
+                after = Some(last);
+            }
+        }
+        Ok(Page::first(found, limit))
+    }
+}
+
+/// The matching questions of the next rows, and the last row if there may be more.
+fn some(
+    records: &dyn Records,
+    shard: ShardId,
+    filter: &Filter,
+    after: Option<&Row>,
+) -> Result<(Vec<Listed>, Option<Row>), ReadError> {
+    let rows = approvals(records, after, ROWS_AT_ONCE)?;
+    let (mut found, mut customer): (Vec<Listed>, Option<Customer>) = (Vec::new(), None);
+    for (id, enrolment) in &rows {
+        if customer.as_ref().is_none_or(|customer| customer.id() != id) {
+            customer = load_customer(records, id)?;
+        }
+        let approval = customer.as_ref().and_then(|customer| approval(shard, customer, *enrolment, filter));
+        found.extend(approval.map(|approval| ((shard, id.clone(), *enrolment), approval)));
+    }
+    let last = rows.last().filter(|_| rows.len() == ROWS_AT_ONCE).cloned();
+    Ok((found, last))
+}
+
+fn approval(shard: ShardId, customer: &Customer, enrolment: EnrolmentId, filter: &Filter) -> Option<pb::Approval> {
+    let enrolment = customer.sections().enrolments.live.get(&enrolment)?;
+    let (who, shown, expires_at) = question(enrolment)?;
+    let matches = filter.who.as_ref().is_none_or(|wanted| wanted == who)
+        && filter.journey.as_ref().is_none_or(|journey| *journey == enrolment.journey);
+    matches.then(|| pb::Approval {
+        id: enrolment.id.to_string(),
+        customer_id: customer.id().to_string(),
+        journey: enrolment.journey.to_string(),
+        step: enrolment.position.step.to_string(),
+        who: who.clone(),
+        show: Some(fields::to_pb(&shown.to_fields())),
+        ask_time: Some(instant::to_pb(enrolment.position.entered_at)),
+        expire_time: expires_at.map(instant::to_pb),
+        shard: Some(shard.0),
+    })
+}
+
+fn place_of(approval: &pb::Approval) -> Option<Place<EnrolmentId>> {
+    Some((ShardId(approval.shard?), CustomerId::new(&approval.customer_id).ok()?, approval.id.parse().ok()?))
+}

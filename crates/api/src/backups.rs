@@ -1,0 +1,211 @@
+//! `baton.admin.v1.BackupService`: everything a cluster knows, part by part. The node that leads a part answers.
+
+mod read;
+mod restore;
+
+use std::sync::Arc;
+
+use baton_control::definitions::DefinitionStore;
+use baton_control::suppression::SuppressionList;
+use baton_control::system::SystemGroup;
+use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, Seq, ShardId, Slot};
+use baton_ports::clock::Clock;
+use baton_ports::errors::ClusterError;
+use baton_ports::replica::Replica;
+use baton_ports::routing::Route;
+use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::forward::fan_out::name;
+use baton_rpc::forward::{Forwarder, PeerError};
+use baton_rpc::method;
+use baton_rpc::request::{self, RequestError, who, wrong};
+use baton_rpc::status::{Failure, answer};
+use baton_shard_protocol::gate::Gate;
+use baton_storage::records::resharding::PieceOrigin;
+use baton_wire::pb::admin::v1 as pb;
+use baton_wire::pb::admin::v1::backup_service_client::BackupServiceClient;
+use baton_worker::shards::Shards;
+use bytes::Bytes;
+use futures::stream::{BoxStream, StreamExt};
+use jiff::Timestamp;
+use tonic::{Request, Response, Status};
+
+use crate::access::keys::KeyStore;
+
+pub(crate) struct BackupService {
+    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) shards: Arc<Shards>,
+    pub(crate) shard_count: u32,
+    pub(crate) list: Arc<SuppressionList>,
+    pub(crate) definitions: Arc<DefinitionStore>,
+    pub(crate) keys: Arc<KeyStore>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) forwarder: Forwarder,
+}
+
+/// What is read at one instant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Part {
+    /// Every published document.
+    Documents,
+    /// The customers of a shard.
+    Shard(ShardId),
+    /// How far the partitions of a shard are read. Its pieces are given back among those of the shard.
+    Offsets(ShardId),
+    /// API keys and browser keys.
+    Keys,
+}
+
+/// Some rows of a part, on their way back.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Piece {
+    /// Of which backup.
+    backup: String,
+    /// Of which cluster, if the caller says.
+    cluster: Option<ClusterId>,
+    /// The newest customer time in the backup.
+    backup_at: Timestamp,
+    /// Of which part.
+    part: Part,
+    /// Where the part stood.
+    as_of: Gate,
+    /// As they were read.
+    rows: Bytes,
+    /// Who asks.
+    by: String,
+    /// Set if the backup has a different number of shards than this cluster.
+    origin: Option<PieceOrigin>,
+    /// With [`Part::Keys`]: the names of keys that are not restored.
+    excluded_keys: Vec<String>,
+}
+
+/// The pieces of a part.
+type Pieces = BoxStream<'static, Result<pb::PartPiece, Status>>;
+
+#[tonic::async_trait]
+impl pb::backup_service_server::BackupService for BackupService {
+    type ReadPartStream = Pieces;
+
+    async fn read_part(&self, request: Request<pb::ReadPartRequest>) -> Result<Response<Pieces>, Status> {
+        answer(async {
+            // The pieces may take longer: the reader waits for each.
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let request = request.into_inner();
+            let route = self.route(part(request.shard), deadline).await?;
+            match self.read_by(route, request, deadline).await {
+                Err(Failure::Peer(PeerError::NotReached { .. } | PeerError::NoLeader { .. })) if request.survivors => {
+                    self.read_survivor(request, deadline).await
+                }
+                read => read,
+            }
+        })
+        .await
+    }
+
+    async fn restore_piece(
+        &self,
+        request: Request<pb::RestorePieceRequest>,
+    ) -> Result<Response<pb::RestorePieceResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            match self.route(part(request.get_ref().shard), deadline).await? {
+                Route::Here => {
+                    let piece = piece(request.into_inner())?;
+                    Ok(deadline.bound(Box::pin(self.restore_here(piece))).await??)
+                }
+                Route::Peer(node) => {
+                    let there = method!(BackupServiceClient::restore_piece);
+                    Ok(self.forwarder.peer(node).ask(deadline, request.into_inner(), there).await?)
+                }
+                Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
+            }
+        })
+        .await
+    }
+}
+
+impl BackupService {
+    async fn route(&self, part: Part, deadline: Deadline) -> Result<Route, RequestError> {
+        if !self.forwarder.forwards() {
+            return Ok(Route::Here);
+        }
+        let Part::Shard(shard) = part else { return Ok(self.forwarder.routing.system()) };
+        let shards = self.forwarder.routing.shards();
+        if !shards.is_empty() && !shards.contains(&shard) {
+            return Err(wrong("shard", format!("is {shard}: the cluster has shards 0 to {}", shards.len() - 1)));
+        }
+        Ok(self.forwarder.once_led(self.forwarder.routing.shard(shard), shard, deadline).await)
+    }
+
+    async fn read_by(&self, route: Route, request: pb::ReadPartRequest, deadline: Deadline) -> Result<Pieces, Failure> {
+        match route {
+            Route::Here => Ok(deadline.bound(self.read_here(request)).await??),
+            Route::Peer(node) => {
+                let there = method!(BackupServiceClient::read_part);
+                let read = self.forwarder.peer(node.clone()).ask(deadline, request, there).await;
+                Ok(read.map_err(|error| name(&node, error.into()))?.boxed())
+            }
+            Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
+        }
+    }
+
+    /// From a node that has the rows. Every node has the documents.
+    async fn read_survivor(&self, request: pb::ReadPartRequest, deadline: Deadline) -> Result<Pieces, Failure> {
+        let Part::Shard(shard) = part(request.shard) else {
+            return Ok(deadline.bound(self.read_here(request)).await??);
+        };
+        let holders = self.forwarder.routing.holders(shard);
+        if holders.contains(&self.forwarder.routing.here()) {
+            return Ok(deadline.bound(self.read_here(request)).await??);
+        }
+        let there = method!(BackupServiceClient::read_part);
+        Ok(self.forwarder.ask_holder(&holders, deadline, request, there).await?.boxed())
+    }
+
+    fn replica(&self, shard: ShardId) -> Result<Arc<dyn Replica>, ClusterError> {
+        let served = self
+            .shards
+            .get(shard)
+            .ok_or_else(|| ClusterError::unavailable(format!("shard {shard} is not on this node")))?;
+        Ok(Arc::clone(&served.replica))
+    }
+}
+
+fn part(shard: Option<u32>) -> Part {
+    shard.map_or(Part::Documents, |shard| Part::Shard(ShardId(shard)))
+}
+
+fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
+    let pb::RestorePieceRequest {
+        backup,
+        shard,
+        as_of,
+        rows,
+        by,
+        origin,
+        keys,
+        excluded_keys,
+        cluster_id,
+        backup_time,
+    } = request;
+    if backup.is_empty() {
+        return Err(wrong("backup", "is missing: write the id of the backup"));
+    }
+    let as_of = as_of.ok_or_else(|| wrong("as_of", "is missing: write that of the part"))?;
+    if origin.is_some_and(|origin| origin.shard >= origin.shard_count || origin.shard_count > Slot::COUNT.into()) {
+        return Err(wrong("origin", format!("is invalid: expected shard < shard_count <= {}", Slot::COUNT)));
+    }
+    let origin = origin.map(|origin| PieceOrigin { shard: ShardId(origin.shard), shard_count: origin.shard_count });
+    let part = if keys && shard.is_none() { Part::Keys } else { part(shard) };
+    let as_of = as_of_from_pb(as_of)?;
+    let cluster =
+        (!cluster_id.is_empty()).then(|| cluster_id.parse()).transpose().map_err(|error| wrong("cluster_id", error))?;
+    let backup_at = request::instant("backup_time", backup_time)?.unwrap_or(as_of.at);
+    Ok(Piece { backup, cluster, backup_at, part, as_of, rows, by: who(by)?, origin, excluded_keys })
+}
+
+fn as_of_from_pb(as_of: pb::AsOf) -> Result<Gate, RequestError> {
+    let pb::AsOf { epoch, seq, definitions_version, at } = as_of;
+    let at = request::instant("as_of.at", at)?.ok_or_else(|| wrong("as_of.at", "is missing"))?;
+    let (epoch, definitions_version) = (Epoch(epoch), DefinitionsVersion(definitions_version));
+    Ok(Gate { epoch, seq: Seq(seq), definitions_version, at })
+}

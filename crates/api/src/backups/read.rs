@@ -1,0 +1,96 @@
+//! Reads the rows of a part as they are at one instant, while the cluster keeps working.
+
+use std::time::Duration;
+
+use baton_consensus::snapshot::chunk::Chunk;
+use baton_consensus::snapshot::{Chunks, SnapshotData};
+use baton_consensus::state_machine::rows::{AppliedState, RowError};
+use baton_ports::errors::ClusterError;
+use baton_ports::record_store::Rows;
+use baton_ports::replica::read_rows;
+use baton_rpc::status::Failure;
+use baton_shard_protocol::gate::Gate;
+use baton_storage::priority::at_low_priority;
+use baton_storage::records::suppression_list::backed_up_rows;
+use baton_storage::records::{keyring_rows, offset_rows, shard_rows, shared_rows};
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as pb;
+use bytes::Bytes;
+use futures::stream::{self, BoxStream, StreamExt, once};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::{BackupService, Part, Pieces, part};
+
+/// How long a quorum may take to say that this node leads: many heartbeats.
+const CONFIRM_WAIT_MAX: Duration = Duration::from_secs(2);
+
+impl BackupService {
+    /// With `survivors` also if no quorum confirms that the rows are complete.
+    pub(super) async fn read_here(&self, request: pb::ReadPartRequest) -> Result<Pieces, ClusterError> {
+        let part = match part(request.shard) {
+            Part::Shard(shard) if request.offsets => Part::Offsets(shard),
+            Part::Documents if request.keys => Part::Keys,
+            part => part,
+        };
+        let survivors = request.survivors;
+        let (replica, ranges) = match part {
+            Part::Documents => (self.system.replica(), shared_rows().to_vec()),
+            Part::Shard(shard) => (self.replica(shard)?, vec![shard_rows()]),
+            Part::Offsets(shard) => (self.replica(shard)?, vec![offset_rows()]),
+            Part::Keys => (self.system.replica(), vec![keyring_rows()]),
+        };
+        let confirmed =
+            timeout(CONFIRM_WAIT_MAX, replica.confirm_leadership()).await.map_err(ClusterError::unavailable);
+        let confirmed = confirmed.and_then(|confirmed| confirmed.map_err(ClusterError::unavailable));
+        if !survivors {
+            confirmed.clone()?;
+        }
+        let of_list = if part == Part::Documents { self.rows_of_list(survivors).await? } else { None };
+        let read = read_rows(replica, move |records| {
+            let gate = AppliedState::read(records)?.gate;
+            let mut runs: Vec<Rows> = ranges.into_iter().map(|range| records.range(range)).collect();
+            // After the key that its hashes are made with, and before the documents: those count with the last piece.
+            runs.splice(1..1, of_list);
+            let chunks = SnapshotData::of_rows(runs).into_chunks();
+            let packed: Chunks = Box::new(chunks.map(|chunk| chunk.map(Chunk::packed)));
+            Ok::<_, RowError>((gate, packed))
+        });
+        let (as_of, chunks) = read.await.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)?;
+        let (as_of, unconfirmed) = (Some(as_of_to_pb(&as_of)), confirmed.is_err());
+        let first = pb::PartPiece { as_of, unconfirmed, ..pb::PartPiece::default() };
+        let pieces = pieces(chunks).map(|piece| match piece {
+            Ok(rows) => Ok(pb::PartPiece { rows, ..pb::PartPiece::default() }),
+            Err(error) => Err(Failure::from(error).into()),
+        });
+        Ok(once(async { Ok(first) }).chain(pieces).boxed())
+    }
+
+    /// The rows of the suppression list at one instant; `None` if the cluster has none.
+    async fn rows_of_list(&self, survivors: bool) -> Result<Option<Rows>, ClusterError> {
+        if !self.list.exists() {
+            return Ok(None);
+        }
+        self.list.catch_up().await.or_else(|error| if survivors { Ok(()) } else { Err(error) })?;
+        Ok(Some(self.list.read(|records, _| Ok(records.range(backed_up_rows()))).await?))
+    }
+}
+
+fn as_of_to_pb(gate: &Gate) -> pb::AsOf {
+    let Gate { epoch, seq, definitions_version, at } = gate;
+    pb::AsOf { epoch: epoch.0, seq: seq.0, definitions_version: definitions_version.0, at: Some(instant::to_pb(*at)) }
+}
+
+/// Chunks as bytes. Each is read and packed when it is pulled, on a thread of low priority.
+fn pieces(chunks: Chunks) -> BoxStream<'static, Result<Bytes, ClusterError>> {
+    let pieces = stream::unfold(Some(chunks), |chunks| async {
+        let mut chunks = chunks?;
+        match spawn_blocking(move || at_low_priority(|| (chunks.next(), chunks))).await {
+            Ok((None, _)) => None,
+            Ok((Some(Ok(chunk)), chunks)) => Some((Ok(chunk.encode().concat().into()), Some(chunks))),
+            Ok((Some(Err(error)), _)) => Some((Err(ClusterError::unavailable(error)), None)),
+            Err(error) => Some((Err(ClusterError::unavailable(error)), None)),
+        }
+    });
+    pieces.boxed()
+}

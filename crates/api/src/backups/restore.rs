@@ -1,0 +1,271 @@
+//! Restores the pieces of a backup into a cluster that has no data.
+//!
+//! A shard is restored under an activation of its own, so its actor writes nothing in between. Its rows name the documents they
+//! were decided under, and no shard decides before it has those: restored last, they wake all shards at once.
+
+use std::sync::Arc;
+
+use baton_consensus::snapshot::chunk::Chunk;
+use baton_control::suppression::{Hasher, statement_of_opt_out};
+use baton_control::system::audit::Call;
+use baton_control::system::placing::Placing;
+use baton_model::catch_up::Restoration;
+use baton_model::format::Format;
+use baton_model::ids::{DefinitionsVersion, Seq, ShardId};
+use baton_model::kill_switch::KillSwitches;
+use baton_model::suppression::{self, Action, Record, Statement};
+use baton_model::text_id::KeyName;
+use baton_ports::errors::ClusterError;
+use baton_ports::record_store::Records;
+use baton_ports::replica::{Replica, read_rows};
+use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
+use baton_shard_protocol::gate::Gate;
+use baton_storage::records::resharding::Share;
+use baton_storage::records::suppression_list::{self, backed_up_rows};
+use baton_storage::records::{
+    LinkKey, ReadError, counting_write, has_customers, indexed_write, keyring_in, offset_rows, restored,
+    restored_write, shard_rows, shared_rows, take_kill_switches, take_link_key, take_opt_outs, take_restoration,
+};
+use baton_wire::pb::admin::v1 as pb;
+
+use super::{BackupService, Part, Piece};
+
+/// The opt-outs of an older backup that are written to the suppression list in one batch.
+const OPT_OUTS_AT_ONCE: usize = 2_000;
+
+/// The most rows that the suppression list may have before a restore.
+const REKEYED_MAX: usize = 10_000;
+
+impl BackupService {
+    /// Writes one piece into a cluster without customers and documents. A piece that comes again changes nothing.
+    pub(super) async fn restore_here(&self, piece: Piece) -> Result<pb::RestorePieceResponse, ClusterError> {
+        let chunk = Chunk::of_bytes(piece.rows.clone()).map_err(damaged)?;
+        let mut rows = chunk.rows().map_err(damaged)?;
+        if piece.part == Part::Keys {
+            return self.restore_keys(&piece, &rows).await;
+        }
+        let ranges =
+            if piece.part == Part::Documents { shared_rows().to_vec() } else { vec![shard_rows(), offset_rows()] };
+        let of_list: Vec<RowWrite> =
+            rows.extract_if(.., |row| piece.part == Part::Documents && backed_up_rows().contains(&row.key)).collect();
+        rows.retain(|row| ranges.iter().any(|range| range.contains(&row.key)));
+        let link_key = take_link_key(&mut rows).map_err(damaged)?;
+        let switches = take_kill_switches(&mut rows).map_err(damaged)?;
+        let restoration = take_restoration(&mut rows).map_err(damaged)?;
+        let opt_outs = if self.list.exists() { take_opt_outs(&mut rows).map_err(damaged)? } else { Vec::new() };
+        let version = self.definitions.version();
+        if version > DefinitionsVersion(0) {
+            if piece.part == Part::Documents && self.has_documents(rows).await? {
+                return Ok(pb::RestorePieceResponse::default());
+            }
+            return Err(ClusterError::refused(format!(
+                "the cluster has documents already, version {version}: restore into one that was founded for it"
+            )));
+        }
+        match piece.part {
+            Part::Documents | Part::Keys => {
+                if let Some(link_key) = link_key {
+                    self.restore_link_key(&piece, link_key).await?;
+                }
+                self.inherit_restoration(&piece, restoration).await?;
+                self.list.write(of_list.into_iter().map(Into::into).collect()).await?;
+                for some in opt_outs.chunks(OPT_OUTS_AT_ONCE) {
+                    self.list
+                        .state(some.iter().map(|(number, said)| statement_of_opt_out(number, said.clone())).collect())
+                        .await?;
+                }
+                self.restore_documents(&piece, rows, chunk.last.then_some(switches)).await?;
+                Ok(pb::RestorePieceResponse::default())
+            }
+            Part::Shard(shard) | Part::Offsets(shard) => self.restore_share(shard, &piece, chunk.number, rows).await,
+        }
+    }
+
+    fn activate(&self, piece: &Piece) -> Activate {
+        Activate { node: self.system.node(), at: self.clock.now(), above: piece.as_of.epoch }
+    }
+
+    /// Writes the rows of a piece that belong to a shard: all of them, unless the backup has a different number of shards.
+    async fn restore_share(
+        &self,
+        shard: ShardId,
+        piece: &Piece,
+        number: u32,
+        rows: Vec<RowWrite>,
+    ) -> Result<pb::RestorePieceResponse, ClusterError> {
+        let (replica, activate) = (self.replica(shard)?, self.activate(piece));
+        let Some(origin) = piece.origin else {
+            return restore_shard(replica, activate, piece, |_| Ok(rows))
+                .await
+                .map(|()| pb::RestorePieceResponse::default());
+        };
+        self.system.check_format(Format::PORTABLE_BACKUPS).map_err(ClusterError::refused)?;
+        let share = Share::of(origin, number, rows, shard, self.shard_count);
+        let share = share.map_err(damaged)?;
+        let other_shards = share.other_shards.iter().map(|shard| shard.0).collect();
+        restore_shard(replica, activate, piece, |records| share.writes(records)).await?;
+        Ok(pb::RestorePieceResponse { other_shards, ..pb::RestorePieceResponse::default() })
+    }
+
+    /// Whether these very rows are there: the answer to the first request was lost.
+    async fn has_documents(&self, rows: Vec<RowWrite>) -> Result<bool, ClusterError> {
+        let has = move |records: &dyn Records| {
+            let mut all = true;
+            for row in &rows {
+                all &= records.get(&row.key)? == row.value;
+            }
+            Ok(all)
+        };
+        self.system.read(has).await.map_err(ClusterError::unavailable)
+    }
+
+    /// Links in messages that the cluster of the backup has sent are to work here. This one has no documents, so it has sent none.
+    async fn restore_link_key(&self, piece: &Piece, link_key: LinkKey) -> Result<(), ClusterError> {
+        if self.list.exists() && self.system.topology().link_key.as_ref() != Some(&link_key) {
+            self.rekey_list(Hasher::new(&link_key)).await?;
+        }
+        let restore = |placing: &mut Placing| {
+            placing.restore_link_key(link_key);
+            Ok(())
+        };
+        self.system.administer(Call::new(format!("restore {}", piece.backup), &piece.by), restore).await
+    }
+
+    /// Moves the entries that were added before the restore, such as a STOP, to the keys that they have under the backup's secret.
+    async fn rekey_list(&self, hasher: Hasher) -> Result<(), ClusterError> {
+        self.list.catch_up().await?;
+        let read = self.list.read(|records, _| {
+            let rows = records.range(backed_up_rows()).take(REKEYED_MAX + 1).collect::<Result<Vec<_>, _>>()?;
+            Ok((rows, suppression_list::records(records, None).take(REKEYED_MAX).collect::<Result<Vec<_>, _>>()?))
+        });
+        let (rows, records) = read.await?;
+        if rows.len() > REKEYED_MAX {
+            return Err(ClusterError::refused(
+                "the suppression list is large already: restore into a new cluster, and import afterwards",
+            ));
+        }
+        let mut changes: Vec<_> = rows.into_iter().map(|row| RowWrite { key: row.key, value: None }.into()).collect();
+        for (_, Record { address, entries, .. }) in records {
+            for (address, suppression::Entry { cause, scope, is_active, at, id, by, detail }) in
+                address.into_iter().cycle().zip(entries)
+            {
+                let action =
+                    if is_active { Action::Suppress(cause, scope) } else { Action::Lift(vec![cause], Some(scope)) };
+                changes.push(hasher.change(Statement { address, action, at: Some(at), id, by, detail }));
+            }
+        }
+        Ok(self.list.write(changes).await.map(drop)?)
+    }
+
+    /// Only the last piece counts as a publish: until then no node reads any of them. With it come the kill switches, which hold
+    /// before anything is decided.
+    async fn restore_documents(
+        &self,
+        piece: &Piece,
+        rows: Vec<RowWrite>,
+        last: Option<KillSwitches>,
+    ) -> Result<(), ClusterError> {
+        let version = if last.is_some() { piece.as_of.definitions_version } else { DefinitionsVersion(0) };
+        if let Some(switches) = last {
+            let now = self.clock.now();
+            let call = Call::new(format!("restore {}", piece.backup), &piece.by);
+            let restore = |placing: &mut Placing| {
+                placing.end_restore(piece.cluster, piece.backup_at, &switches, now);
+                placing.restore_kill_switches(switches, now);
+                Ok(())
+            };
+            self.system.administer(call, restore).await?;
+        }
+        let mut writer = self.system.writer().await.map_err(ClusterError::unavailable)?;
+        if writer.version() > DefinitionsVersion(0) {
+            if self.has_documents(rows).await? {
+                return Ok(());
+            }
+            return Err(ClusterError::refused("somebody has published documents meanwhile: found another cluster"));
+        }
+        writer.write(rows, version).await.map_err(ClusterError::unavailable)
+    }
+
+    /// Takes over the restore of the backed-up cluster, if the piece has it.
+    async fn inherit_restoration(&self, piece: &Piece, backed_up: Option<Restoration>) -> Result<(), ClusterError> {
+        let Some(backed_up) = backed_up else { return Ok(()) };
+        let inherit = |placing: &mut Placing| {
+            placing.inherit_restoration(backed_up);
+            Ok(())
+        };
+        self.system.administer(Call::new(format!("restore {}", piece.backup), &piece.by), inherit).await
+    }
+
+    /// Restores API keys and browser keys. The cluster keeps its own keys, and stays open or closed as it is.
+    async fn restore_keys(&self, piece: &Piece, rows: &[RowWrite]) -> Result<pb::RestorePieceResponse, ClusterError> {
+        let mut backup = keyring_in(rows).map_err(damaged)?;
+        // A typo must not bring a leaked key back.
+        let names: Vec<&str> = backup.keys.keys().map(KeyName::as_str).collect();
+        if let Some(unknown) = piece.excluded_keys.iter().find(|name| !names.contains(&name.as_str())) {
+            let names = names.join(", ");
+            return Err(ClusterError::refused(format!(
+                "the backup has no key `{unknown}` to exclude; its keys are: {names}"
+            )));
+        }
+        backup.keys.retain(|name, _| piece.excluded_keys.iter().all(|excluded| excluded != name.as_str()));
+        let call = Call::new(format!("restore keys {}", piece.backup), &piece.by);
+        let keys = self.keys.change(call, |here| here.restore(&backup)).await?;
+        let keys = keys.into_iter().map(|(old, new)| (old.to_string(), new.to_string())).collect();
+        Ok(pb::RestorePieceResponse { keys, ..pb::RestorePieceResponse::default() })
+    }
+}
+
+/// Writes rows of a shard that knows of no customer, or of those of the same backup only. `writes` reads the shard under the new
+/// activation, so its batch is refused if anything else was written in between.
+async fn restore_shard(
+    replica: Arc<dyn Replica>,
+    activate: Activate,
+    piece: &Piece,
+    writes: impl FnOnce(&dyn Records) -> Result<Vec<RowWrite>, ReadError> + Send + 'static,
+) -> Result<(), ClusterError> {
+    let epoch = match replica.propose(Entry::Activate(activate)).await.map_err(ClusterError::unavailable)? {
+        Applied::Activated(epoch) => epoch,
+        other => return Err(ClusterError::unavailable(format!("the shard could not be activated: {other:?}"))),
+    };
+    let read = read_rows(Arc::clone(&replica), |records| Ok::<_, ReadError>((whose(records)?, writes(records)?)));
+    let (known, mut writes) = read.await.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)?;
+    match known {
+        Whose::Nobody => writes.push(restored_write(&piece.backup)),
+        Whose::Backup(id) if id == piece.backup => {}
+        Whose::Backup(id) => {
+            return Err(ClusterError::refused(format!(
+                "the shard has rows of backup {id}: found another cluster for this one"
+            )));
+        }
+        Whose::Customers => {
+            let reason = "the shard knows of customers already: restore into a cluster that was founded for it";
+            return Err(ClusterError::refused(reason));
+        }
+    }
+    // The backup may be from before the index and the figures, or from the midst of their making.
+    writes.extend([indexed_write(None), counting_write(None)]);
+    let Gate { definitions_version, at, .. } = piece.as_of;
+    match replica.propose(Entry::Batch(Batch { epoch, seq: Seq(1), definitions_version, at, writes })).await {
+        Ok(Applied::Taken) => Ok(()),
+        Ok(_) => Err(ClusterError::unavailable("the shard was activated by somebody else in between")),
+        Err(error) => Err(ClusterError::unavailable(error)),
+    }
+}
+
+/// Of whom a shard knows.
+enum Whose {
+    Nobody,
+    Customers,
+    Backup(String),
+}
+
+fn whose(records: &dyn Records) -> Result<Whose, ReadError> {
+    if let Some(backup) = restored(records)? {
+        return Ok(Whose::Backup(backup));
+    }
+    Ok(if has_customers(records)? { Whose::Customers } else { Whose::Nobody })
+}
+
+fn damaged(error: impl std::fmt::Display) -> ClusterError {
+    ClusterError::refused(format!("the piece is damaged: {error}"))
+}

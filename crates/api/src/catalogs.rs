@@ -1,0 +1,137 @@
+//! `baton.v1.CatalogService`, answered by the leader of the system group.
+
+mod changes;
+
+use std::sync::Arc;
+
+use baton_control::definitions::DefinitionStore;
+use baton_control::system::SystemGroup;
+use baton_model::text_id::{CatalogId, ItemId};
+use baton_model::value::Packed;
+use baton_ports::errors::ClusterError;
+use baton_rpc::forward::Forwarder;
+use baton_rpc::request::{check_workspace, wrong};
+use baton_rpc::status::Failure;
+use baton_rpc::{method, page};
+use baton_storage::records::{item_count, items};
+use baton_wire::fields;
+use baton_wire::limits::PAGE_SIZE_MAX;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::catalog_service_client::CatalogServiceClient;
+use baton_worker::health::readiness::NodeReadiness;
+use tonic::{Request, Response, Status};
+
+use self::changes::{ItemChange, merge};
+use crate::missing::unknown;
+
+/// The bytes at which a page of items ends.
+const PAGE_WEIGHT_MAX: usize = 1 << 20;
+
+pub(crate) struct CatalogService {
+    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) definitions: Arc<DefinitionStore>,
+    pub(crate) readiness: Arc<NodeReadiness>,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::catalog_service_server::CatalogService for CatalogService {
+    async fn upload(
+        &self,
+        request: Request<pb::UploadItemsRequest>,
+    ) -> Result<Response<pb::UploadItemsResponse>, Status> {
+        self.forwarder.decide(request, |request| self.upload_here(request), method!(CatalogServiceClient::upload)).await
+    }
+
+    async fn list(&self, request: Request<pb::ListItemsRequest>) -> Result<Response<pb::ListItemsResponse>, Status> {
+        self.forwarder.decide(request, |request| self.list_here(request), method!(CatalogServiceClient::list)).await
+    }
+}
+
+impl CatalogService {
+    async fn upload_here(&self, request: pb::UploadItemsRequest) -> Result<pb::UploadItemsResponse, Failure> {
+        let pb::UploadItemsRequest { workspace, catalog, items, replace_fields, removed } = request;
+        let catalog = self.catalog(workspace, &catalog)?;
+        if items.len() + removed.len() > PAGE_SIZE_MAX {
+            return Err(
+                wrong("items", format!("are more than {PAGE_SIZE_MAX} with `removed`: send several requests")).into()
+            );
+        }
+        let (mut changes, mut places, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
+        for (index, item) in (0..).zip(&items) {
+            match change(item, replace_fields) {
+                Ok(change) => {
+                    changes.push(change);
+                    places.push(index);
+                }
+                Err(message) => rejected.push(pb::RejectedItem { index, message }),
+            }
+        }
+        // What is no id is not there.
+        changes.extend(removed.iter().filter_map(|id| Some((id.parse().ok()?, ItemChange::Remove))));
+        if self.readiness.disk_is_low() {
+            return Err(ClusterError::unavailable("the disk is almost full").into());
+        }
+        let mut writer = self.system.writer().await.map_err(ClusterError::unavailable)?;
+        let merged = self.system.read(move |records| merge(records, &catalog, changes));
+        let (entries, uploaded) = merged.await.map_err(ClusterError::unavailable)?;
+        for writes in entries {
+            writer.write(writes, writer.version()).await.map_err(ClusterError::unavailable)?;
+        }
+        let refused = uploaded.rejected.into_iter();
+        rejected
+            .extend(refused.filter_map(|(at, message)| Some(pb::RejectedItem { index: *places.get(at)?, message })));
+        rejected.sort_by_key(|item| item.index);
+        Ok(pb::UploadItemsResponse { item_count: u32::try_from(uploaded.count).unwrap_or(u32::MAX), rejected })
+    }
+
+    async fn list_here(&self, request: pb::ListItemsRequest) -> Result<pb::ListItemsResponse, Failure> {
+        let catalog = self.catalog(request.workspace, &request.catalog)?;
+        let list = format!("items {catalog}");
+        let after = page::place(&list, &request.page_token)?.map(|id| id.parse().map_err(|_| page::invalid()));
+        let (after, limit): (Option<ItemId>, _) = (after.transpose()?, page::size(request.page_size)?);
+        let read = self.system.read(move |records| {
+            let item_count = u32::try_from(item_count(records, &catalog)?).unwrap_or(u32::MAX);
+            let (mut page, mut weight) = (pb::ListItemsResponse { item_count, ..Default::default() }, 0);
+            for item in items(records, &catalog, after.as_ref()) {
+                if let Some(last) = page.items.last().filter(|_| page.items.len() == limit || weight > PAGE_WEIGHT_MAX)
+                {
+                    page.next_page_token = page::token(&list, &last.id);
+                    break;
+                }
+                page.items.push(to_pb(&item.inspect(|(_, fields)| weight += fields.weight())?));
+            }
+            Ok(page)
+        });
+        Ok(read.await.map_err(ClusterError::unavailable)?)
+    }
+
+    /// A published catalog.
+    fn catalog(&self, workspace: u32, id: &str) -> Result<CatalogId, Failure> {
+        check_workspace(workspace)?;
+        let catalog: CatalogId = id.parse().map_err(|error| wrong("catalog", error))?;
+        let library = self.definitions.newest();
+        let known: Vec<&str> = library.current().catalogs.keys().map(CatalogId::as_str).collect();
+        if known.contains(&catalog.as_str()) {
+            Ok(catalog)
+        } else {
+            Err(unknown("catalog", catalog.as_str(), &known).into())
+        }
+    }
+}
+
+fn change(item: &pb::Item, replaces: bool) -> Result<(ItemId, ItemChange), String> {
+    let id = ItemId::new(&item.id).map_err(|error| error.to_string())?;
+    let packed = match (item.fields_json.as_str(), &item.fields) {
+        ("", None) => Ok(Packed::default()),
+        ("", Some(object)) => fields::pack(object),
+        (text, _) => fields::pack_json(text),
+    };
+    let fields = packed.map_err(|error| error.to_string())?.to_fields();
+    Ok((id, if replaces { ItemChange::Replace(fields) } else { ItemChange::Merge(fields) }))
+}
+
+fn to_pb((id, packed): &(ItemId, Packed)) -> pb::Item {
+    let all = packed.to_fields();
+    pb::Item { id: id.to_string(), fields: Some(fields::to_pb(&all)), fields_json: fields::exact_text(&all) }
+}

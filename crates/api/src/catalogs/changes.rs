@@ -1,0 +1,123 @@
+//! Applies uploaded changes to the items of a catalog, within the limits.
+
+use std::collections::BTreeMap;
+
+use baton_model::text_id::{CatalogId, ItemId};
+use baton_model::value::{Fields, Packed, Value};
+use baton_ports::record_store::Records;
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::{ReadError, item, item_count, item_count_write, item_counts, item_write};
+
+/// The most items of a catalog, and the most bytes of one: every node has them all. What would pass either is rejected.
+const ITEMS_MAX: u64 = 1_000_000;
+const ITEM_WEIGHT_MAX: usize = 16 * 1024;
+
+/// The most items of all catalogs together. Further items are rejected; those that exist can still be changed.
+const ALL_ITEMS_MAX: u64 = 5_000_000;
+
+/// The most bytes of rows in one entry of the log. An upload with more is written in several.
+const ENTRY_BYTES_MAX: usize = 1 << 20;
+
+/// What becomes of an item.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum ItemChange {
+    /// These fields replace those of their names; a `null` removes one.
+    Merge(Fields),
+    /// It has these fields and no others.
+    Replace(Fields),
+    /// It is gone.
+    Remove,
+}
+
+/// What an upload came to.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) struct Uploaded {
+    /// How many items the catalog has now.
+    pub(super) count: u64,
+    /// The changes that were not taken, by their place, and why.
+    pub(super) rejected: Vec<(usize, String)>,
+}
+
+/// The rows that differ after the changes, by entry of the log; each entry has the count as it is then.
+pub(super) fn merge(
+    records: &dyn Records,
+    catalog: &CatalogId,
+    changes: Vec<(ItemId, ItemChange)>,
+) -> Result<(Vec<Vec<RowWrite>>, Uploaded), ReadError> {
+    let mut uploaded = Uploaded { count: item_count(records, catalog)?, rejected: Vec::new() };
+    let in_others = item_counts(records)?.iter().map(|(_, count)| count).sum::<u64>() - uploaded.count;
+    let (mut changed, mut entries) = (BTreeMap::<ItemId, Option<Packed>>::new(), Vec::new());
+    let (mut writes, mut bytes) = (BTreeMap::new(), 0);
+    let mut changes = changes.into_iter().enumerate().peekable();
+    while let Some((place, (id, change))) = changes.next() {
+        let before = changed.get(&id).cloned().map_or_else(|| item(records, catalog, &id), Ok)?;
+        let after = after(before.as_ref(), change);
+        let count = uploaded.count + u64::from(after.is_some()) - u64::from(before.is_some());
+        let weight = after.as_ref().map_or(0, Packed::weight);
+        if weight > ITEM_WEIGHT_MAX {
+            uploaded
+                .rejected
+                .push((place, format!("the item would have {weight} bytes: write at most {ITEM_WEIGHT_MAX}")));
+        } else if count > ITEMS_MAX {
+            uploaded
+                .rejected
+                .push((place, format!("the catalog has {ITEMS_MAX} items: remove some, or ask a service")));
+        } else if count > uploaded.count && in_others + count > ALL_ITEMS_MAX {
+            let reason = format!("all catalogs together have {ALL_ITEMS_MAX} items: remove some, or ask a service");
+            uploaded.rejected.push((place, reason));
+        } else if after != before {
+            writes.insert(id.clone(), item_write(catalog, &id, after.as_ref()));
+            changed.insert(id, after);
+            (uploaded.count, bytes) = (count, bytes + weight);
+        }
+        if !writes.is_empty() && (bytes > ENTRY_BYTES_MAX || changes.peek().is_none()) {
+            let count = item_count_write(catalog, uploaded.count);
+            entries.push(std::mem::take(&mut writes).into_values().chain([count]).collect());
+            bytes = 0;
+        }
+    }
+    Ok((entries, uploaded))
+}
+
+fn after(before: Option<&Packed>, change: ItemChange) -> Option<Packed> {
+    let (mut fields, stated) = match change {
+        ItemChange::Merge(stated) => (before.map(Packed::to_fields).unwrap_or_default(), stated),
+        ItemChange::Replace(stated) => (Fields::new(), stated),
+        ItemChange::Remove => return None,
+    };
+    for (name, value) in stated {
+        fields.insert(name, value);
+    }
+    fields.retain(|_, value| *value != Value::Null);
+    Some(fields.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use baton_ports::record_store::{KeyspaceName, RecordStore};
+    use baton_storage::engine::fjall::FjallStore;
+
+    use super::*;
+
+    #[test]
+    fn all_catalogs_together_have_a_limit() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
+        let rows = store.open(&KeyspaceName::new("system").unwrap()).unwrap();
+        for (catalog, count) in
+            ["a", "ab", "b", "y", "z"].into_iter().zip([ITEMS_MAX - 1, ITEMS_MAX, ITEMS_MAX, ITEMS_MAX, ITEMS_MAX])
+        {
+            let catalog = catalog.parse().unwrap();
+            let item = item_write(&catalog, &"x".parse().unwrap(), Some(&Packed::default()));
+            rows.write(&[item_count_write(&catalog, count), item]).unwrap();
+        }
+        let put = |id: &str, price: i64| {
+            (id.parse().unwrap(), ItemChange::Merge([("price".to_owned(), Value::from(price))].into_iter().collect()))
+        };
+        let changes =
+            vec![put("1", 1), put("2", 1), put("1", 2), ("1".parse().unwrap(), ItemChange::Remove), put("2", 1)];
+        let (_, uploaded) = merge(rows.as_ref(), &"tea".parse().unwrap(), changes).unwrap();
+        let reason = "all catalogs together have 5000000 items: remove some, or ask a service".to_owned();
+        assert_eq!((uploaded.count, uploaded.rejected), (1, vec![(1, reason)]));
+    }
+}

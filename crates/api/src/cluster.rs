@@ -1,0 +1,308 @@
+//! `baton.admin.v1.ClusterService`: what operators ask. Every node is asked for what it leads, and the answers become one.
+
+mod audit;
+mod balancer;
+mod catch_up;
+mod check;
+mod diagnostics;
+mod join_token;
+mod kill_switches;
+mod merge;
+mod placement;
+pub(crate) mod replicas;
+mod settings;
+mod test_clock;
+mod view;
+
+use std::sync::Arc;
+
+use baton_config::Config;
+use baton_control::access::Guard;
+use baton_control::clock::TestClock;
+use baton_control::controller::operations::Waits;
+use baton_control::definitions::DefinitionStore;
+use baton_control::suppression::SuppressionList;
+use baton_control::system::SystemGroup;
+use baton_control::system::audit::Call;
+use baton_control::system::placing::requests::{BalancerRequest, MoveRequest};
+use baton_delivery::provider_health::ProviderHealth;
+use baton_model::ids::{NodeId, ShardId};
+use baton_placement::operation::OperationId;
+use baton_ports::clock::Clock;
+use baton_ports::errors::MembershipError;
+use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::who;
+use baton_rpc::server::founding::parse_init;
+use baton_rpc::server::pass::Pass;
+use baton_rpc::status::{Failure, answer};
+use baton_telemetry::Metrics;
+use baton_wire::pb::admin::v1 as pb;
+use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
+use baton_worker::customers::LocalCustomers;
+use baton_worker::health::readiness::NodeReadiness;
+use baton_worker::health::vitals::Vitals;
+use baton_worker::shards::Shards;
+use tonic::{Request, Response, Status};
+
+use self::placement::{NodeDuty, begun, node, operation_to_pb, weigh};
+use crate::events::warnings::EventWarnings;
+
+pub(crate) struct ClusterService {
+    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) definitions: Arc<DefinitionStore>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) readiness: Arc<NodeReadiness>,
+    pub(crate) shards: Arc<Shards>,
+    pub(crate) list: Arc<SuppressionList>,
+    /// What operations wait for.
+    pub(crate) waits: Arc<Waits>,
+    pub(crate) vitals: Arc<Vitals>,
+    pub(crate) providers: Arc<ProviderHealth>,
+    pub(crate) warnings: Arc<EventWarnings>,
+    pub(crate) guard: Arc<Guard>,
+    pub(crate) test_clock: Option<Arc<TestClock>>,
+    /// Held while the test clock is stepped, so that two callers do not step it at once.
+    pub(crate) stepping: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) config: Arc<Config>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::cluster_service_server::ClusterService for ClusterService {
+    async fn get_cluster(&self, request: Request<pb::GetClusterRequest>) -> Result<Response<pb::Cluster>, Status> {
+        let may_read = request.extensions().get::<Arc<Pass>>().is_none_or(|pass| pass.principal.may_read());
+        let cluster = self.view(Deadline::of(request.metadata(), CALL_MAX).map_err(Failure::from)?).await?;
+        Ok(Response::new(if may_read { cluster } else { view::routes_only(cluster) }))
+    }
+
+    async fn check(&self, request: Request<pb::CheckRequest>) -> Result<Response<pb::CheckResponse>, Status> {
+        answer(self.check_all(request)).await
+    }
+
+    async fn get_settings(&self, request: Request<pb::GetSettingsRequest>) -> Result<Response<pb::Settings>, Status> {
+        answer(async { Deadline::of(request.metadata(), CALL_MAX).map(|_| self.settings())? }).await
+    }
+
+    async fn set_settings(&self, request: Request<pb::SetSettingsRequest>) -> Result<Response<pb::Settings>, Status> {
+        let here = |request| self.change_settings(request);
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::set_settings)).await
+    }
+
+    async fn advance_clock(
+        &self,
+        request: Request<pb::AdvanceClockRequest>,
+    ) -> Result<Response<pb::AdvanceClockResponse>, Status> {
+        answer(self.advance_all(request)).await
+    }
+
+    async fn init(&self, request: Request<pb::InitRequest>) -> Result<Response<pb::InitResponse>, Status> {
+        let refuse = async {
+            parse_init(&request)?;
+            Err(MembershipError::Founded { cluster: self.customers.cluster }.into())
+        };
+        answer(refuse).await
+    }
+
+    async fn plan_rebalance(&self, request: Request<pb::PlanRebalanceRequest>) -> Result<Response<pb::Plan>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            // The leader of the system group knows who is away.
+            let here = async |_| Ok(self.plan());
+            let there = method!(ClusterServiceClient::plan_rebalance);
+            let mut plan = self.forwarder.ask_system(deadline, request.into_inner(), here, there).await?;
+            weigh(&mut plan, &self.view(deadline).await?.shards);
+            Ok(plan)
+        })
+        .await
+    }
+
+    async fn apply_plan(&self, request: Request<pb::ApplyPlanRequest>) -> Result<Response<pb::Operations>, Status> {
+        let here = async |pb::ApplyPlanRequest { version, by }| {
+            let by = who(by)?;
+            let call = Call::new("apply-plan", &by);
+            Ok(begun(self.system.administer(call, |placing| placing.apply_plan(version, &by)).await?))
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::apply_plan)).await
+    }
+
+    async fn move_replica(&self, request: Request<pb::MoveReplicaRequest>) -> Result<Response<pb::Operation>, Status> {
+        let here = async |pb::MoveReplicaRequest { shard, from, to, by }| {
+            let (from, to, by) = ((from != 0).then_some(NodeId(from)), node("to", to)?, who(by)?);
+            let (call, request) = (Call::new("move", &by), MoveRequest { shard: ShardId(shard), from, to, by });
+            Ok(operation_to_pb(self.system.administer(call, |placing| placing.begin_move(&request)).await?))
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::move_replica)).await
+    }
+
+    async fn transfer_leader(
+        &self,
+        request: Request<pb::TransferLeaderRequest>,
+    ) -> Result<Response<pb::TransferLeaderResponse>, Status> {
+        let here = async |pb::TransferLeaderRequest { shard, to, by }| {
+            let (call, to) = (Call::new("transfer", who(by)?), node("to", to)?);
+            self.system.administer(call, |placing| placing.choose_leader(ShardId(shard), to)).await?;
+            Ok(pb::TransferLeaderResponse {})
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::transfer_leader)).await
+    }
+
+    async fn pin_leader(
+        &self,
+        request: Request<pb::PinLeaderRequest>,
+    ) -> Result<Response<pb::PinLeaderResponse>, Status> {
+        let here = async |pb::PinLeaderRequest { shard, to, by }| {
+            let node = (to != 0).then_some(NodeId(to));
+            let call = Call::new(if node.is_some() { "pin" } else { "pin --off" }, who(by)?);
+            self.system.administer(call, |placing| placing.pin(ShardId(shard), node)).await?;
+            Ok(pb::PinLeaderResponse {})
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::pin_leader)).await
+    }
+
+    async fn list_operations(
+        &self,
+        request: Request<pb::ListOperationsRequest>,
+    ) -> Result<Response<pb::Operations>, Status> {
+        // The leader of the system group knows what they wait for.
+        let here = async |_| Ok(self.operations());
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::list_operations)).await
+    }
+
+    async fn cancel_operation(
+        &self,
+        request: Request<pb::CancelOperationRequest>,
+    ) -> Result<Response<pb::Operation>, Status> {
+        let here = async |pb::CancelOperationRequest { id, by }| {
+            let call = Call::new("cancel", who(by)?);
+            Ok(operation_to_pb(self.system.administer(call, |placing| placing.cancel(OperationId(id))).await?))
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::cancel_operation)).await
+    }
+
+    async fn drain(&self, request: Request<pb::DrainRequest>) -> Result<Response<pb::DrainResponse>, Status> {
+        let here = |request| self.drain_here(request);
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::drain)).await
+    }
+
+    async fn set_maintenance(
+        &self,
+        request: Request<pb::SetMaintenanceRequest>,
+    ) -> Result<Response<pb::Operations>, Status> {
+        let here = async |request: pb::SetMaintenanceRequest| {
+            let duty = if request.on { NodeDuty::Follows } else { NodeDuty::Returns };
+            self.set_duty(request.node, duty, request.by, request.reason, false).await
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::set_maintenance)).await
+    }
+
+    async fn decommission(
+        &self,
+        request: Request<pb::DecommissionRequest>,
+    ) -> Result<Response<pb::Operations>, Status> {
+        let here = async |request: pb::DecommissionRequest| {
+            let pb::DecommissionRequest { node, by, reason, dry_run } = request;
+            self.set_duty(node, NodeDuty::Leaves, by, reason, dry_run).await
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::decommission)).await
+    }
+
+    async fn recommission(
+        &self,
+        request: Request<pb::RecommissionRequest>,
+    ) -> Result<Response<pb::Operations>, Status> {
+        let here = async |request: pb::RecommissionRequest| {
+            self.set_duty(request.node, NodeDuty::Serves, request.by, String::new(), false).await
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::recommission)).await
+    }
+
+    async fn remove_node(&self, request: Request<pb::RemoveNodeRequest>) -> Result<Response<pb::Operations>, Status> {
+        let here = async |request: pb::RemoveNodeRequest| {
+            self.set_duty(request.node, NodeDuty::Gone, request.by, String::new(), false).await
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::remove_node)).await
+    }
+
+    async fn pause_balancer(
+        &self,
+        request: Request<pb::PauseBalancerRequest>,
+    ) -> Result<Response<pb::Balancer>, Status> {
+        let here = async |request: pb::PauseBalancerRequest| {
+            let pb::PauseBalancerRequest { by, reason, duration_ms } = request;
+            self.set_balancer(by, balancer::pause(reason, duration_ms)?).await
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::pause_balancer)).await
+    }
+
+    async fn resume_balancer(
+        &self,
+        request: Request<pb::ResumeBalancerRequest>,
+    ) -> Result<Response<pb::Balancer>, Status> {
+        let here =
+            async |request: pb::ResumeBalancerRequest| self.set_balancer(request.by, BalancerRequest::Resume).await;
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::resume_balancer)).await
+    }
+
+    async fn set_throttles(&self, request: Request<pb::SetThrottlesRequest>) -> Result<Response<pb::Balancer>, Status> {
+        let here = async |request: pb::SetThrottlesRequest| {
+            self.set_balancer(request.by.clone(), balancer::throttle(&request)?).await
+        };
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::set_throttles)).await
+    }
+
+    async fn set_kill_switch(
+        &self,
+        request: Request<pb::SetKillSwitchRequest>,
+    ) -> Result<Response<pb::KillSwitches>, Status> {
+        let here = |request| self.turn_kill_switch(request);
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::set_kill_switch)).await
+    }
+
+    async fn preview_catch_up(
+        &self,
+        request: Request<pb::PreviewCatchUpRequest>,
+    ) -> Result<Response<pb::CatchUpPreview>, Status> {
+        answer(self.preview_all(request)).await
+    }
+
+    async fn get_audit_log(&self, request: Request<pb::GetAuditLogRequest>) -> Result<Response<pb::AuditLog>, Status> {
+        let here = |request| self.audit_log(request);
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::get_audit_log)).await
+    }
+
+    async fn get_join_token(
+        &self,
+        request: Request<pb::GetJoinTokenRequest>,
+    ) -> Result<Response<pb::JoinToken>, Status> {
+        let here = |_| self.join_token();
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::get_join_token)).await
+    }
+
+    async fn renew_join_token(
+        &self,
+        request: Request<pb::RenewJoinTokenRequest>,
+    ) -> Result<Response<pb::JoinToken>, Status> {
+        let here = |request: pb::RenewJoinTokenRequest| self.renew_token(request.by);
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::renew_join_token)).await
+    }
+
+    async fn get_diagnostics(
+        &self,
+        request: Request<pb::GetDiagnosticsRequest>,
+    ) -> Result<Response<pb::Diagnostics>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let request = request.into_inner();
+            let Some(node) = diagnostics::elsewhere(&self.forwarder, request.node)? else {
+                return Ok(diagnostics::of_this_node(&self.config, &self.metrics, &*self.clock));
+            };
+            let there = method!(ClusterServiceClient::get_diagnostics);
+            Ok(self.forwarder.peer(node).ask(deadline, request, there).await?)
+        })
+        .await
+    }
+}

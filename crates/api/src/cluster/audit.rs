@@ -1,0 +1,39 @@
+//! The audit log, newest first.
+
+use baton_model::audit::{AuditRecord, Change};
+use baton_ports::errors::ClusterError;
+use baton_rpc::page;
+use baton_rpc::status::Failure;
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as pb;
+
+use super::ClusterService;
+
+/// The name of the list in its page tokens.
+const AUDIT: &str = "audit";
+
+impl ClusterService {
+    pub(super) async fn audit_log(&self, request: pb::GetAuditLogRequest) -> Result<pb::AuditLog, Failure> {
+        let (before, size) = (page::number(AUDIT, &request.page_token)?, page::size(request.page_size)?);
+        // One more tells whether there is another page.
+        let mut entries = self.system.audit(before, size + 1).await.map_err(ClusterError::unavailable)?;
+        let more = entries.len() > size;
+        entries.truncate(size);
+        let last = entries.last().filter(|_| more);
+        let next_page_token = last.map(|entry| page::token(AUDIT, &entry.number.to_string())).unwrap_or_default();
+        Ok(pb::AuditLog { entries: entries.into_iter().map(entry_to_pb).collect(), next_page_token })
+    }
+}
+
+fn entry_to_pb(entry: AuditRecord) -> pb::AuditEntry {
+    let AuditRecord { number, at, by, action, changes, refused } = entry;
+    let change = |Change { what, before, after }| pb::AuditChange { what, before, after };
+    pb::AuditEntry {
+        number,
+        at: Some(instant::to_pb(at)),
+        by,
+        action,
+        changes: changes.into_iter().map(change).collect(),
+        refused: refused.unwrap_or_default(),
+    }
+}

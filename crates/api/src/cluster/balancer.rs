@@ -1,0 +1,76 @@
+//! Pausing and throttling the balancer.
+
+use std::ops::RangeInclusive;
+
+use baton_control::system::audit::Call;
+use baton_control::system::placing::requests::BalancerRequest;
+use baton_placement::balancer::{Balancer, Pause};
+use baton_rpc::request::{RequestError, who, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as pb;
+use jiff::SignedDuration;
+
+use super::ClusterService;
+
+/// The longest pause. Milliseconds.
+const PAUSE_MAX_MS: i64 = 30 * 24 * 3_600_000;
+/// What the balancer may wait for. Milliseconds.
+const PATIENCE_MS: RangeInclusive<u32> = 1_000..=7 * 24 * 3_600_000;
+/// What may change at a time, in the cluster or on a node.
+const MOVES_AT_ONCE: RangeInclusive<u32> = 1..=1_000;
+/// What a snapshot may take of the network. MiB a second.
+const SNAPSHOT_RATE: RangeInclusive<u32> = 0..=100_000;
+
+impl ClusterService {
+    pub(super) async fn set_balancer(&self, by: String, request: BalancerRequest) -> Result<pb::Balancer, Failure> {
+        let action = match request {
+            BalancerRequest::Pause { .. } => "pause-balancer",
+            BalancerRequest::Resume => "resume-balancer",
+            BalancerRequest::Throttle { .. } => "throttle",
+        };
+        let by = who(by)?;
+        let call = Call::new(action, &by);
+        Ok(to_pb(self.system.administer(call, |placing| Ok(placing.set_balancer(by, request))).await?))
+    }
+}
+
+pub(super) fn pause(reason: String, duration_ms: i64) -> Result<BalancerRequest, RequestError> {
+    let (reason, duration) = because(reason, duration_ms)?;
+    Ok(BalancerRequest::Pause { reason, duration })
+}
+
+/// Why something is held, and for how long.
+pub(super) fn because(reason: String, duration_ms: i64) -> Result<(String, SignedDuration), RequestError> {
+    if reason.is_empty() {
+        return Err(wrong("reason", "is missing: write why, for whoever wonders"));
+    }
+    if !(1..=PAUSE_MAX_MS).contains(&duration_ms) {
+        return Err(wrong("duration_ms", format!("{duration_ms} is not 1 to {PAUSE_MAX_MS}, which is 30 days")));
+    }
+    Ok((reason, SignedDuration::from_millis(duration_ms)))
+}
+
+pub(super) fn throttle(request: &pb::SetThrottlesRequest) -> Result<BalancerRequest, RequestError> {
+    let pb::SetThrottlesRequest { by: _, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } =
+        *request;
+    let within = |field, value: Option<u32>, range: RangeInclusive<u32>| match value {
+        Some(value) if !range.contains(&value) => {
+            Err(wrong(field, format!("{value} is not {} to {}", range.start(), range.end())))
+        }
+        value => Ok(value),
+    };
+    Ok(BalancerRequest::Throttle {
+        patience_ms: within("patience_ms", patience_ms, PATIENCE_MS)?,
+        moves_at_once: within("moves_at_once", moves_at_once, MOVES_AT_ONCE)?,
+        moves_per_node: within("moves_per_node", moves_per_node, MOVES_AT_ONCE)?,
+        snapshot_mib_per_second: within("snapshot_mib_per_second", snapshot_mib_per_second, SNAPSHOT_RATE)?,
+    })
+}
+
+pub(super) fn to_pb(balancer: Balancer) -> pb::Balancer {
+    let Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
+    let pause = |Pause { by, reason, until }| pb::BalancerPause { by, reason, until: Some(instant::to_pb(until)) };
+    let snapshot_mib_per_second = snapshot_mib_per_second.unwrap_or(0);
+    pb::Balancer { paused: paused.map(pause), patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second }
+}

@@ -1,0 +1,119 @@
+//! The preview of what finishing a catch-up would send: each node reports on the shards that it leads, and the reports are added up.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
+
+use baton_customer::catch_up::{add_to_preview, is_behind};
+use baton_customer::{Customer, Environment};
+use baton_model::catch_up::{CatchUp, Finish, OverdueMessages, Preview};
+use baton_model::text_id::CustomerId;
+use baton_ports::errors::ClusterError;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::method;
+use baton_rpc::request;
+use baton_rpc::status::Failure;
+use baton_storage::records::{ReadError, backlogs, deferred, each_without_past, load_customer};
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as pb;
+use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
+use jiff::Timestamp;
+use tonic::Request;
+
+use super::ClusterService;
+
+impl ClusterService {
+    pub(super) async fn preview_all(
+        &self,
+        request: Request<pb::PreviewCatchUpRequest>,
+    ) -> Result<pb::CatchUpPreview, Failure> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
+        let here = self.preview_led(request::instant("drop_before", request.get_ref().drop_before)?);
+        let there = method!(ClusterServiceClient::preview_catch_up);
+        self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, |parts| Ok(sum(parts))).await
+    }
+
+    /// What finishing now would do in the shards that this node leads.
+    async fn preview_led(&self, drop_before: Option<Timestamp>) -> Result<pb::CatchUpPreview, Failure> {
+        let Some(catch_up) = self.system.topology().catch_up() else {
+            let reason =
+                "the cluster is not catching up: that phase begins with a restore under the kill switch of everything";
+            return Err(ClusterError::refused(reason).into());
+        };
+        let mut world = self.customers.world();
+        world.settings.catch_up = Some(CatchUp { finish: Some(Finish { at: world.at, drop_before }), ..catch_up });
+        let world = Arc::new(world);
+        let mut preview = Preview::default();
+        for served in self.customers.led() {
+            let world = Arc::clone(&world);
+            let walk =
+                move |records: &dyn Records| add_shard(records, &world.environment(), &mut preview).map(|()| preview);
+            preview = served.walk(walk).await.map_err(ClusterError::unavailable)?;
+        }
+        Ok(to_pb(preview))
+    }
+}
+
+fn add_shard(records: &dyn Records, environment: &Environment<'_>, preview: &mut Preview) -> Result<(), ReadError> {
+    let mut add = |id: &CustomerId, numbers: Range<u64>| -> Result<(), ReadError> {
+        let customer = load_customer(records, id)?.unwrap_or_else(|| Customer::new(id.clone()));
+        let stored = deferred(records, id, numbers)?.into_iter().map(|stored| (stored.event, stored.received_at));
+        add_to_preview(preview, customer, stored.collect(), environment);
+        Ok(())
+    };
+    let stored = backlogs(records)?;
+    for (id, numbers) in &stored {
+        add(id, numbers.clone())?;
+    }
+    let mut added: Result<(), ReadError> = Ok(());
+    each_without_past(records, None, |customer| {
+        if is_behind(&customer, environment.at) && !stored.contains_key(customer.id()) {
+            added = add(customer.id(), 0..0);
+        }
+        if added.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    })?;
+    added
+}
+
+fn to_pb(preview: Preview) -> pb::CatchUpPreview {
+    let Preview { events, undated_events, skipped_customers, messages } = preview;
+    let messages = messages.into_iter().map(|((journey, step, channel), counted)| pb::OverdueMessages {
+        journey: journey.to_string(),
+        step: step.to_string(),
+        channel: channel.to_string(),
+        send: counted.send,
+        drop: counted.drop,
+        defer: counted.defer,
+        first_due_time: counted.first_due.map(instant::to_pb),
+        customer_ids: counted.customers.iter().map(ToString::to_string).collect(),
+    });
+    pb::CatchUpPreview { events, undated_events, skipped_customers, messages: messages.collect() }
+}
+
+fn sum(previews: Vec<pb::CatchUpPreview>) -> pb::CatchUpPreview {
+    let (mut total, mut by_step) = (pb::CatchUpPreview::default(), BTreeMap::new());
+    for preview in previews {
+        total.events += preview.events;
+        total.undated_events += preview.undated_events;
+        total.skipped_customers += preview.skipped_customers;
+        for more in preview.messages {
+            match by_step.entry((more.journey.clone(), more.step.clone(), more.channel.clone())) {
+                Entry::Vacant(entry) => drop(entry.insert(more)),
+                Entry::Occupied(entry) => add(entry.into_mut(), more),
+            }
+        }
+    }
+    pb::CatchUpPreview { messages: by_step.into_values().collect(), ..total }
+}
+
+fn add(known: &mut pb::OverdueMessages, more: pb::OverdueMessages) {
+    known.send += more.send;
+    known.drop += more.drop;
+    known.defer += more.defer;
+    let times = known.first_due_time.into_iter().chain(more.first_due_time);
+    known.first_due_time = times.min_by_key(|time| (time.seconds, time.nanos));
+    known.customer_ids.extend(more.customer_ids);
+    known.customer_ids.truncate(OverdueMessages::CUSTOMERS_MAX);
+}

@@ -1,0 +1,262 @@
+//! A walk over the customers of a shard: whatever is to wake their enrolments must be there, and every replica must hold the same rows.
+//! `baton cluster check` asks for it, and each node makes it by itself for what it leads, once a day.
+//!
+//! It holds one customer at a time. Rows that belong to nothing are looked for only if there are more rows than customers say.
+
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+use baton_customer::Customer;
+use baton_model::ids::ShardId;
+use baton_model::send::SendState;
+use baton_model::text_id::CustomerId;
+use baton_model::time::saturating_add;
+use baton_ports::errors::{AskError, ClusterError};
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::method;
+use baton_rpc::status::Failure;
+use baton_stats::{Amount, Figure, JournalEntry, Subject};
+use baton_storage::records::{
+    Counting, ReadError, counting, each_customer, has_timer, is_released, lacking, load_customer, released,
+    timers as all_timers,
+};
+use baton_wire::pb::admin::v1 as pb;
+use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
+use baton_worker::customers::World;
+use baton_worker::shards::ServedShard;
+use jiff::SignedDuration;
+use tonic::Request;
+
+use super::ClusterService;
+
+/// The most violations of one report: more say nothing that these do not.
+const VIOLATIONS_MAX: usize = 1_000;
+
+/// How often a node looks at each shard that it leads, in customer time: within that, lost timers come due.
+const WALK_EVERY: SignedDuration = SignedDuration::from_hours(24);
+
+/// The longest sleep between two looks at the clock, which may be stepped.
+const LOOK_EVERY: Duration = Duration::from_mins(1);
+
+impl ClusterService {
+    pub(super) async fn check_all(&self, request: Request<pb::CheckRequest>) -> Result<pb::CheckResponse, Failure> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
+        let here = async {
+            let mut total = pb::CheckResponse::default();
+            for served in self.customers.led() {
+                total = sum([total, self.check_shard(&served).await.map_err(ClusterError::unavailable)?]);
+            }
+            Ok(total)
+        };
+        let there = method!(ClusterServiceClient::check);
+        self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, |reports| Ok(sum(reports))).await
+    }
+
+    /// Walks over a shard, tells the log what is wrong, and counts the enrolments that nothing will wake.
+    async fn check_shard(&self, served: &ServedShard) -> Result<pb::CheckResponse, AskError> {
+        let world = self.customers.world();
+        let shard = served.shard;
+        let mut walk = served.walk(move |records| Walk::over(shard, records, &world)).await?;
+        self.compare_replicas(served, &mut walk.report).await;
+        self.metrics.wake_source_violations.inc_by(walk.unwoken);
+        for pb::Violation { customer_id, what, .. } in &walk.report.violations {
+            let customer = CustomerId::new(customer_id).ok().map(|id| id.pseudonym().to_string());
+            tracing::error!(%shard, customer, what, "a walk over the shard found something wrong");
+        }
+        Ok(walk.report)
+    }
+
+    /// Walks over every shard that this node leads, one after the other, once a day.
+    pub(crate) async fn check_daily(self) {
+        let mut due = saturating_add(self.clock.now(), WALK_EVERY);
+        loop {
+            let wait = self.clock.until(due).unwrap_or(LOOK_EVERY).min(LOOK_EVERY);
+            tokio::time::sleep(wait).await;
+            if self.clock.now() < due {
+                continue;
+            }
+            for served in self.customers.led() {
+                if let Err(error) = self.check_shard(&served).await {
+                    tracing::debug!(shard = %served.shard, %error, "the daily walk over a shard was given up");
+                }
+            }
+            due = saturating_add(self.clock.now(), WALK_EVERY);
+        }
+    }
+}
+
+/// The sums, and the violations in the order of their shards.
+fn sum(reports: impl IntoIterator<Item = pb::CheckResponse>) -> pb::CheckResponse {
+    let mut whole = pb::CheckResponse::default();
+    for report in reports {
+        let pb::CheckResponse { customers, enrolments, timers, violations, equal_replicas, uncompared_replicas } =
+            report;
+        whole.customers += customers;
+        whole.enrolments += enrolments;
+        whole.timers += timers;
+        whole.equal_replicas += equal_replicas;
+        whole.uncompared_replicas += uncompared_replicas;
+        whole.violations.extend(violations);
+    }
+    whole.violations.sort_by_key(|violation| violation.shard);
+    whole.violations.truncate(VIOLATIONS_MAX);
+    whole
+}
+
+/// What the rows of a shard say must agree with what the sections of its customers say.
+struct Walk<'a> {
+    shard: ShardId,
+    records: &'a dyn Records,
+    found: Found,
+    /// Timers and sends of customers that have their rows.
+    timers: u64,
+    sends: u64,
+    /// What the customers add to the figures.
+    gauges: JournalEntry,
+}
+
+/// What a walk found.
+#[derive(Default)]
+struct Found {
+    report: pb::CheckResponse,
+    /// Enrolments, timers and sends that wait for what will not come.
+    unwoken: u64,
+}
+
+impl Walk<'_> {
+    fn over(shard: ShardId, records: &dyn Records, world: &World) -> Result<Found, ReadError> {
+        let mut walk =
+            Walk { shard, records, found: Found::default(), timers: 0, sends: 0, gauges: JournalEntry::default() };
+        let mut failed = None;
+        each_customer(records, None, |customer| match walk.look_at(customer, world) {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(error) => {
+                failed = Some(error);
+                ControlFlow::Break(())
+            }
+        })?;
+        if let Some(error) = failed {
+            return Err(error);
+        }
+        walk.look_for_strays()?;
+        walk.compare_gauges()?;
+        Ok(walk.found)
+    }
+
+    fn look_at(&mut self, mut customer: Customer, world: &World) -> Result<(), ReadError> {
+        let violations = customer.wake_violations(&world.environment());
+        self.gauges.extend(customer.gauges(&world.library));
+        let (id, sections) = (customer.id(), customer.sections());
+        self.found.report.customers += 1;
+        self.found.report.enrolments += u64::try_from(sections.enrolments.live.len()).unwrap_or(u64::MAX);
+        for violation in violations {
+            self.unwoken(id, format!("nothing wakes enrolment {}: {}", violation.enrolment, violation.detail));
+        }
+        for (timer, due) in &sections.timers.armed {
+            if has_timer(self.records, &(*due, id.clone(), *timer))? {
+                self.timers += 1;
+            } else {
+                self.unwoken(id, format!("timer {timer:?} due at {due} has no row"));
+            }
+        }
+        for send in sections.ledger.pending().filter(|send| is_in_outbox(&send.state)) {
+            if is_released(self.records, send.id)? {
+                self.sends += 1;
+            } else {
+                self.unwoken(id, format!("send {} is released and has no row in the outbox", send.id));
+            }
+        }
+        Ok(())
+    }
+
+    /// Rows that no customer knows of.
+    fn look_for_strays(&mut self) -> Result<(), ReadError> {
+        let records = self.records;
+        for row in all_timers(records) {
+            row?;
+            self.found.report.timers += 1;
+        }
+        if self.found.report.timers > self.timers {
+            for row in all_timers(records) {
+                let (due, id, timer) = row?;
+                let customer = load_customer(records, &id)?;
+                let armed = customer.as_ref().and_then(|customer| customer.sections().timers.armed.get(&timer));
+                if armed != Some(&due) {
+                    self.note(&id, format!("the row of timer {timer:?} due at {due} is of no armed timer"));
+                }
+            }
+        }
+        let mut rows = 0;
+        for row in released(records) {
+            row?;
+            rows += 1;
+        }
+        if rows > self.sends {
+            for row in released(records) {
+                let (send, id) = row?;
+                let customer = load_customer(records, &id)?;
+                let known = customer.as_ref().and_then(|customer| customer.sections().ledger.get(send));
+                if !known.is_some_and(|send| is_in_outbox(&send.state)) {
+                    self.note(&id, format!("send {send} has a row in the outbox and is not released"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// What the figures say of the moment must be what the customers say.
+    fn compare_gauges(&mut self) -> Result<(), ReadError> {
+        if counting(self.records)? != Some(Counting::Everybody) {
+            return Ok(());
+        }
+        for ((Subject { journey, version }, _), counts) in
+            lacking(self.records, std::mem::take(&mut self.gauges))?.unwrap_or_default().0
+        {
+            let violation = |(figure, amount): (Figure, Amount)| {
+                let what =
+                    format!("the figures of {journey:?} at version {version} lack {} of {figure:?}", amount.count);
+                pb::Violation { shard: self.shard.0, customer_id: String::new(), what }
+            };
+            self.found.report.violations.extend(counts.into_iter().map(violation));
+        }
+        self.found.report.violations.truncate(VIOLATIONS_MAX);
+        Ok(())
+    }
+
+    fn unwoken(&mut self, customer: &CustomerId, what: String) {
+        self.found.unwoken += 1;
+        self.note(customer, what);
+    }
+
+    fn note(&mut self, customer: &CustomerId, what: String) {
+        let violations = &mut self.found.report.violations;
+        if violations.len() < VIOLATIONS_MAX {
+            violations.push(pb::Violation { shard: self.shard.0, customer_id: customer.to_string(), what });
+        }
+    }
+}
+
+/// A send that is held is out of the outbox until it is let go.
+fn is_in_outbox(state: &SendState) -> bool {
+    matches!(state, SendState::Released { .. } | SendState::Attempting { hold: None, .. })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reports_are_added_up_with_their_violations_in_the_order_of_shards() {
+        let report = |shard| pb::CheckResponse {
+            customers: 10,
+            enrolments: 20,
+            timers: u64::from(shard),
+            violations: vec![pb::Violation { shard, ..Default::default() }],
+            ..Default::default()
+        };
+        let whole = sum([report(2), report(1)]);
+        assert_eq!((whole.customers, whole.enrolments, whole.timers), (20, 40, 3));
+        assert_eq!(whole.violations.iter().map(|violation| violation.shard).collect::<Vec<_>>(), [1, 2]);
+    }
+}

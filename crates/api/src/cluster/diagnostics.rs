@@ -1,0 +1,113 @@
+//! What helps somebody elsewhere to understand this node, made fit to leave the house: no secrets, no customers.
+//!
+//! A customer has another name in it, the same in all lines of one answer, so that lines about one can be told from lines about another.
+//! The pseudonym of the log does not leave the house: ids can be tried against it.
+
+use std::hash::{BuildHasher, RandomState};
+
+use baton_config::Config;
+use baton_model::ids::NodeId;
+use baton_model::redaction::{Pseudonym, redacted, renamed};
+use baton_ports::clock::Clock;
+use baton_ports::routing::PeerNode;
+use baton_rpc::forward::Forwarder;
+use baton_rpc::request::{RequestError, wrong};
+use baton_telemetry::{Metrics, log};
+use baton_wire::pb::admin::v1 as pb;
+use serde_json::{Map, Value, json};
+
+/// The field of a log line that names a customer.
+const CUSTOMER: &str = "customer";
+
+/// The node that is meant, unless it is this one.
+pub(super) fn elsewhere(forwarder: &Forwarder, node: u64) -> Result<Option<PeerNode>, RequestError> {
+    if !forwarder.forwards() || node == 0 || forwarder.routing.here().node == NodeId(node) {
+        return Ok(None);
+    }
+    let mut peers = forwarder.routing.peers().into_iter();
+    let found = peers.find(|peer| peer.node == NodeId(node));
+    found.map(Some).ok_or_else(|| wrong("node", format!("there is no node {node}")))
+}
+
+/// Everything that this node says of itself.
+pub(super) fn of_this_node(config: &Config, metrics: &Metrics, clock: &dyn Clock) -> pb::Diagnostics {
+    let names = RandomState::new();
+    let lines: Vec<String> = log::recent().iter().map(|line| clean_line(line, &names)).collect();
+    let mut settings = serde_json::to_value(config).unwrap_or_default();
+    clean(&mut settings);
+    let files = [
+        ("log.jsonl", lines.join("\n")),
+        ("metrics.txt", metrics.encode_plain()),
+        ("configuration.json", format!("{settings:#}")),
+        ("machine.json", format!("{:#}", machine(clock))),
+    ];
+    pb::Diagnostics { files: files.map(|(name, text)| pb::DiagnosticFile { name: name.to_owned(), text }).into() }
+}
+
+fn machine(clock: &dyn Clock) -> Value {
+    let kernel = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+    json!({
+        "version": env!("CARGO_PKG_VERSION"),
+        "system": std::env::consts::OS,
+        "architecture": std::env::consts::ARCH,
+        "kernel": kernel.trim(),
+        "processors": std::thread::available_parallelism().map_or(0, std::num::NonZero::get),
+        "time": clock.wall_now().to_string(),
+    })
+}
+
+/// A log line without what names people.
+fn clean_line(line: &str, names: &RandomState) -> String {
+    let Ok(mut fields) = serde_json::from_str::<Map<String, Value>>(line) else { return redacted(line) };
+    let customer = match fields.remove(CUSTOMER) {
+        Some(Value::String(id)) => Some(id),
+        other => other.map(|id| id.to_string()),
+    };
+    let other_name = |name: &str| format!("customer-{:08x}", names.hash_one(name) >> 32);
+    for value in fields.values_mut() {
+        if let Value::String(text) = value {
+            for name in Pseudonym::all_in(line).chain(customer.as_deref()) {
+                *text = renamed(text, name, &other_name(name));
+            }
+        }
+        clean(value);
+    }
+    fields.extend(customer.map(|name| (CUSTOMER.to_owned(), other_name(&name).into())));
+    Value::Object(fields).to_string()
+}
+
+/// Cleans every text in a value.
+fn clean(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = redacted(text),
+        Value::Array(values) => values.iter_mut().for_each(clean),
+        Value::Object(fields) => fields.values_mut().for_each(clean),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_tells_everything_but_who_the_customer_is() {
+        let names = RandomState::new();
+        let line = |id: &str| {
+            let line = json!({"level": "ERROR", "customer": id, "shard": 3, "reason": format!("{id} has no rows; ask bo@example.com")});
+            serde_json::from_str::<Value>(&clean_line(&line.to_string(), &names)).unwrap()
+        };
+        let (ada, again, other) = (line("ada"), line("ada"), line("zoe@example.com"));
+        let name = ada["customer"].as_str().unwrap();
+        assert!(name.starts_with("customer-"), "{ada}");
+        assert_eq!(ada["reason"], format!("{name} has no rows; ask (hidden)"));
+        assert_eq!((&ada["level"], &ada["shard"]), (&json!("ERROR"), &json!(3)));
+        assert_eq!(ada, again, "the same customer has the same name");
+        assert_ne!(ada["customer"], other["customer"]);
+        assert!(!other.to_string().contains("zoe"), "{other}");
+        assert_eq!(clean_line("no JSON of bo@example.com", &names), "no JSON of (hidden)");
+        let pseudonym = Pseudonym::of("ada").to_string();
+        let in_error = clean_line(&json!({"error": format!("the row of {pseudonym}")}).to_string(), &names);
+        assert!(!in_error.contains(&pseudonym), "{in_error}");
+    }
+}

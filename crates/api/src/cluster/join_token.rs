@@ -1,0 +1,36 @@
+//! What a node with an empty disk needs to join.
+
+use baton_control::membership::join_secrets::draw_token;
+use baton_control::system::audit::Call;
+use baton_ports::errors::ClusterError;
+use baton_rpc::request::who;
+use baton_rpc::status::Failure;
+use baton_storage::records::join_token;
+use baton_wire::pb::admin::v1 as pb;
+
+use super::ClusterService;
+
+impl ClusterService {
+    pub(super) async fn join_token(&self) -> Result<pb::JoinToken, Failure> {
+        // The node that may write has everything that was written.
+        self.system.writer().await.map_err(ClusterError::unavailable)?;
+        // `cluster init` returns before the first rows are written, and the token is one of them.
+        let topology = self.system.read_topology().await.map_err(ClusterError::unavailable)?;
+        topology.cluster.ok_or_else(|| ClusterError::unavailable("the cluster is still being initialised"))?;
+        let read = self.system.read(join_token).await.map_err(ClusterError::unavailable)?;
+        let reason = "the cluster keeps only a hash of its token, because an earlier release founded it: make another one with \
+                      `baton cluster token --renew`";
+        Ok(self.invitation(read.ok_or_else(|| ClusterError::refused(reason))?.token))
+    }
+
+    pub(super) async fn renew_token(&self, by: String) -> Result<pb::JoinToken, Failure> {
+        let (call, token) = (Call::new("token --renew", who(by)?), draw_token());
+        self.system.administer(call, |placing| placing.renew_join_token(&token)).await?;
+        Ok(self.invitation(token.0))
+    }
+
+    fn invitation(&self, join_token: String) -> pb::JoinToken {
+        let seeds = self.system.topology().nodes.values().map(|node| node.peer_address.clone()).collect();
+        pb::JoinToken { cluster_id: self.customers.cluster.to_string(), join_token, seeds }
+    }
+}

@@ -1,0 +1,82 @@
+//! Kill switches, which hold the messages and steps of a journey, of a channel or of everything.
+
+use baton_control::system::audit::Call;
+use baton_control::system::placing::Placing;
+use baton_model::catch_up::Finish;
+use baton_model::kill_switch::{KillSwitch, Scope};
+use baton_model::profile::Pause;
+use baton_model::text_id::{ChannelId, JourneyId};
+use baton_model::time::saturating_add;
+use baton_ports::errors::ClusterError;
+use baton_rpc::request::{self, owner, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as pb;
+
+use super::ClusterService;
+use super::balancer::because;
+
+impl ClusterService {
+    pub(super) async fn turn_kill_switch(
+        &self,
+        request: pb::SetKillSwitchRequest,
+    ) -> Result<pb::KillSwitches, Failure> {
+        let pb::SetKillSwitchRequest { by, scope, off, reason, duration_ms, drop_before } = request;
+        let scope = match scope {
+            Some(pb::set_kill_switch_request::Scope::Journey(id)) => {
+                Scope::Journey(JourneyId::new(&id).map_err(|error| wrong("journey", error))?)
+            }
+            Some(pb::set_kill_switch_request::Scope::Channel(id)) => {
+                Scope::Channel(ChannelId::new(&id).map_err(|error| wrong("channel", error))?)
+            }
+            Some(pb::set_kill_switch_request::Scope::Everything(true)) => Scope::Everything,
+            _ => return Err(wrong("scope", "is missing: name a journey or a channel, or write `everything`").into()),
+        };
+        let on = if off { None } else { Some(because(reason, duration_ms)?) };
+        let drop_before = request::instant("drop_before", drop_before)?;
+        let by = owner(&by)?;
+        let now = self.clock.now();
+        let off = if on.is_some() { "" } else { " --off" };
+        let call = Call::new(format!("kill-switch {scope}{off}"), by.as_str());
+        let hold =
+            on.map(|(reason, duration)| Pause { by, reason, since: now, until: Some(saturating_add(now, duration)) });
+        let unknown = self.unknown(&scope);
+        let turn = |placing: &mut Placing| {
+            if let Some(reason) = unknown {
+                return Err(ClusterError::Refused { reason });
+            }
+            placing.finish_catch_up(scope == Scope::Everything && hold.is_none(), Finish { at: now, drop_before })?;
+            placing.set_kill_switch(&scope, hold, now);
+            Ok(())
+        };
+        self.system.administer(call, turn).await?;
+        // The rows are applied here; the topology follows in a moment.
+        let read = self.system.read_topology().await;
+        let read = read.map_err(ClusterError::unavailable)?;
+        let on = read.kill_switches.on.iter().filter(|switch| !read.is_backed_up(switch));
+        Ok(pb::KillSwitches { switches: on.map(to_pb).collect() })
+    }
+
+    /// Why a switch would hold nothing.
+    fn unknown(&self, scope: &Scope) -> Option<String> {
+        let definitions = self.definitions.newest();
+        let current = definitions.current();
+        let known = match scope {
+            Scope::Everything => true,
+            Scope::Journey(journey) => current.knows(journey),
+            Scope::Channel(channel) => current.taxonomy.channels.contains_key(channel),
+        };
+        (!known).then(|| format!("there is no {scope}: baton list shows what there is"))
+    }
+}
+
+pub(super) fn to_pb(switch: &KillSwitch) -> pb::KillSwitch {
+    let Pause { by, reason, since, until } = &switch.hold;
+    pb::KillSwitch {
+        scope: switch.scope.to_string(),
+        by: by.to_string(),
+        reason: reason.clone(),
+        since: Some(instant::to_pb(*since)),
+        until: until.map(instant::to_pb),
+    }
+}

@@ -1,0 +1,172 @@
+//! Where replicas are and who leads: plans, operations, and the duties of nodes.
+
+use std::collections::BTreeSet;
+
+use baton_control::controller::operations::Transfer;
+use baton_control::system::audit::Call;
+use baton_control::system::placing::Placing;
+use baton_control::system::placing::requests::Drained;
+use baton_model::ids::{NodeId, ShardId};
+use baton_placement::operation::{Operation, Seat, Sending};
+use baton_placement::plan::{Move, Plan, plan};
+use baton_ports::errors::ClusterError;
+use baton_rpc::request::{RequestError, who, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as pb;
+
+use super::ClusterService;
+
+/// What a node is there for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum NodeDuty {
+    /// Everything, and no longer being decommissioned.
+    Serves,
+    /// In maintenance: it leads nothing.
+    Follows,
+    /// No longer in maintenance.
+    Returns,
+    /// Being decommissioned: it leads nothing, and its replicas go to others.
+    Leaves,
+    /// Not in the cluster any more. Refused while it has a replica.
+    Gone,
+}
+
+impl ClusterService {
+    /// What would make the cluster even, before its moves are [weighed](weigh).
+    pub(super) fn plan(&self) -> pb::Plan {
+        let topology = self.system.topology();
+        let before = topology.layout().while_away(&self.system.away(&topology));
+        let Plan { moves, leaders, stuck, after } = plan(&before);
+        let counts = [before.replicas(), after.replicas(), before.led(), after.led()];
+        let of = |node: &NodeId| {
+            let [replicas, replicas_after, leads, leads_after] =
+                counts.each_ref().map(|counts| u32::try_from(counts[node]).unwrap_or(u32::MAX));
+            pb::NodePlan { node: node.0, replicas, replicas_after, leads, leads_after }
+        };
+        let moves = moves.into_iter().map(|Move { shard, from, to }| pb::Move {
+            shard: shard.0,
+            from: from.map_or(0, |from| from.0),
+            to: to.0,
+            bytes: 0,
+        });
+        pb::Plan {
+            version: topology.placement_version(),
+            moves: moves.collect(),
+            leads: leaders.into_iter().map(lead_to_pb).collect(),
+            stuck: stuck.into_iter().map(lead_to_pb).collect(),
+            nodes: before.nodes.keys().map(of).collect(),
+        }
+    }
+
+    /// Every operation in flight and those that ended last, in the order in which they were begun.
+    pub(super) fn operations(&self) -> pb::Operations {
+        let listed = |operation: &Operation| {
+            let (waits_for, transfer) = self.waits.of(operation.id);
+            pb::Operation { waits_for, transfer: transfer.map(transfer_to_pb), ..operation_to_pb(operation.clone()) }
+        };
+        pb::Operations { operations: self.system.topology().operations.values().map(listed).collect() }
+    }
+
+    pub(super) async fn drain_here(&self, request: pb::DrainRequest) -> Result<pb::DrainResponse, Failure> {
+        let (call, node) = (Call::new("drain", who(request.by)?), node("node", request.node)?);
+        let led = self.led_by(node);
+        let Drained { leaders, stay } = self.system.administer(call, |placing| placing.drain(node, &led)).await?;
+        let (leads, stay) = (leaders.into_iter().map(lead_to_pb), stay.into_iter().map(|shard| shard.0));
+        Ok(pb::DrainResponse { leads: leads.collect(), stay: stay.collect() })
+    }
+
+    /// The shards that a node leads, as it said last.
+    fn led_by(&self, node: NodeId) -> BTreeSet<ShardId> {
+        if node == self.system.node() {
+            return self.customers.led().iter().map(|served| served.shard).collect();
+        }
+        let clocks = self.vitals.leadership.clocks.borrow();
+        clocks.leaders.iter().filter(|(_, (_, leader))| *leader == node).map(|(shard, _)| *shard).collect()
+    }
+
+    /// Changes what a node is there for. Returns the operations that begin with it.
+    pub(super) async fn set_duty(
+        &self,
+        number: u64,
+        duty: NodeDuty,
+        by: String,
+        reason: String,
+        dry_run: bool,
+    ) -> Result<pb::Operations, Failure> {
+        let (node, by) = (node("node", number)?, who(by)?);
+        let action = match duty {
+            NodeDuty::Returns => "maintenance --off",
+            NodeDuty::Serves => "recommission",
+            NodeDuty::Follows => "maintenance",
+            NodeDuty::Leaves => "decommission",
+            NodeDuty::Gone => "remove",
+        };
+        let decide = |placing: &mut Placing| match duty {
+            NodeDuty::Returns => placing.end_maintenance(node).map(|()| Vec::new()),
+            NodeDuty::Serves => placing.recommission(node, &by).map(|()| Vec::new()),
+            NodeDuty::Follows => placing.begin_maintenance(node, &by, &reason).map(|()| Vec::new()),
+            NodeDuty::Leaves => placing.decommission(node, &by, &reason),
+            NodeDuty::Gone => placing.remove(node).map(|()| Vec::new()),
+        };
+        let is_removal = matches!(duty, NodeDuty::Gone);
+        let behind = if is_removal { self.list.nodes_behind().await } else { Vec::new() };
+        if let Some(other) = behind.iter().find(|other| **other != node) {
+            let reason = format!("node {other} has no current copy of the suppression list yet: wait for it");
+            return Err(ClusterError::Refused { reason }.into());
+        }
+        if dry_run {
+            return Ok(begun(self.system.place(|placing| decide(placing).inspect(|_| placing.forget())).await?));
+        }
+        let operations = self.system.administer(Call::new(action, &by), decide).await?;
+        if is_removal {
+            self.list.until_without(node).await;
+        }
+        Ok(begun(operations))
+    }
+}
+
+/// A node that is required.
+pub(super) fn node(field: &'static str, node: u64) -> Result<NodeId, RequestError> {
+    if node == 0 { Err(wrong(field, "is missing: write the number of a node")) } else { Ok(NodeId(node)) }
+}
+
+fn lead_to_pb((shard, node): (ShardId, NodeId)) -> pb::Lead {
+    pb::Lead { shard: shard.0, node: node.0 }
+}
+
+/// Notes what the shards take that a plan moves.
+pub(super) fn weigh(plan: &mut pb::Plan, shards: &[pb::Shard]) {
+    for change in &mut plan.moves {
+        change.bytes = shards.iter().find(|shard| shard.id == change.shard).map_or(0, |shard| shard.bytes);
+    }
+}
+
+pub(super) fn begun(operations: Vec<Operation>) -> pb::Operations {
+    let operations = operations.into_iter().map(operation_to_pb);
+    pb::Operations { operations: operations.collect() }
+}
+
+fn transfer_to_pb(transfer: Transfer) -> pb::Transfer {
+    let Transfer { sending: Sending { sent, total }, bytes_per_second } = transfer;
+    pb::Transfer { sent_bytes: sent, total_bytes: total, bytes_per_second }
+}
+
+/// What is written of an operation.
+pub(super) fn operation_to_pb(operation: Operation) -> pb::Operation {
+    let Operation { id, shard, from, to, leads: _, state, cancelled, target_lost: _, by, begun_at, changed_at } =
+        operation;
+    pb::Operation {
+        id: id.0,
+        shard: shard.0,
+        from: from.map_or(0, |Seat { node, .. }| node.0),
+        to: to.node.0,
+        state: state.as_str().to_owned(),
+        cancelling: cancelled && !state.is_over(),
+        waits_for: String::new(),
+        by,
+        begun_at: Some(instant::to_pb(begun_at)),
+        changed_at: Some(instant::to_pb(changed_at)),
+        transfer: None,
+    }
+}

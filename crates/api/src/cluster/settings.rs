@@ -1,0 +1,43 @@
+//! The settings that are equal on every node.
+
+use baton_control::system::audit::Call;
+use baton_control::system::placing::requests::SettingsChange;
+use baton_ports::errors::ClusterError;
+use baton_rpc::request::{who, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::pb::admin::v1 as pb;
+
+use super::ClusterService;
+
+const HOUR_MS: i64 = 3_600_000;
+
+impl ClusterService {
+    pub(super) fn settings(&self) -> Result<pb::Settings, Failure> {
+        let topology = self.system.topology();
+        let unknown = || ClusterError::unavailable("the settings of the cluster are not known here yet");
+        let cluster = topology.cluster.as_ref().ok_or_else(unknown)?;
+        Ok(pb::Settings {
+            shard_count: cluster.shard_count,
+            fallback_zone: cluster.fallback_zone.clone(),
+            trigger_max_age_ms: i64::from(cluster.trigger_max_age_hours) * HOUR_MS,
+            dedup_retention_ms: i64::from(cluster.dedup_days) * 24 * HOUR_MS,
+            history_retention_ms: i64::from(cluster.history_days) * 24 * HOUR_MS,
+            records_retention_ms: i64::from(cluster.records_days) * 24 * HOUR_MS,
+            test_clock: self.test_clock.is_some(),
+        })
+    }
+
+    pub(super) async fn change_settings(&self, request: pb::SetSettingsRequest) -> Result<pb::Settings, Failure> {
+        let pb::SetSettingsRequest { by, fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days } =
+            request;
+        let change = SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days };
+        if change == SettingsChange::default() {
+            return Err(wrong("fallback_zone", "no setting is there to change: write at least one").into());
+        }
+        let (call, definitions) = (Call::new("settings", who(by)?), &self.definitions);
+        definitions.load().await.map_err(ClusterError::unavailable)?;
+        let fits = |history| definitions.check_history(history).map_err(|error| error.to_string());
+        self.system.administer(call, |placing| placing.set_settings(change, fits)).await?;
+        self.settings()
+    }
+}

@@ -1,0 +1,119 @@
+//! Steps customer time, in development.
+
+use std::time::Duration;
+
+use baton_control::clock::TestClock;
+use baton_ports::errors::ClusterError;
+use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::forward::PeerError;
+use baton_rpc::forward::fan_out::Part;
+use baton_rpc::method;
+use baton_rpc::request::{self, who, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::pb::admin::v1 as pb;
+use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
+use futures::future::join_all;
+use jiff::Timestamp;
+use tonic::Request;
+
+use super::ClusterService;
+
+/// The wait before a row that has not come yet is looked for again.
+const SETTLE_AGAIN_AFTER: Duration = Duration::from_millis(50);
+
+impl ClusterService {
+    pub(super) async fn advance_all(
+        &self,
+        request: Request<pb::AdvanceClockRequest>,
+    ) -> Result<pb::AdvanceClockResponse, Failure> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
+        let to = request::instant("to", request.get_ref().to)?;
+        let to = to.ok_or_else(|| wrong("to", "is missing: write the instant to step to"))?;
+        let by = &who(request.get_ref().by.clone())?;
+        let step = |settle| async move {
+            let stepped = async { if settle { self.settle(to, by).await } else { self.advance(to).await } };
+            deadline.bound(stepped).await??;
+            Ok(pb::AdvanceClockResponse {})
+        };
+        if !self.forwarder.forwards() {
+            return step(request.get_ref().settle).await;
+        }
+        // First every shard comes to the instant, then the clock stands there: a shard that finds another leader in
+        // between begins where all of them began.
+        let ask = |settle| pb::AdvanceClockRequest { settle, ..request.get_ref().clone() };
+        let there = method!(ClusterServiceClient::advance_clock);
+        self.forwarder
+            .ask_leaders(deadline, &ask(false), step(false), there, |_| Ok(pb::AdvanceClockResponse {}))
+            .await?;
+        // A node that is away learns it when it is back.
+        let parts = self.forwarder.ask_as_they_are(deadline, &ask(true), step(true), there).await;
+        settled(parts)
+    }
+
+    /// Everything that is due until `to` happens in the shards that this node leads, in its order.
+    async fn advance(&self, to: Timestamp) -> Result<(), ClusterError> {
+        self.test_clock()?;
+        let _stepping = self.stepping.lock().await;
+        let led = self.customers.led();
+        let walks = led.iter().map(|served| served.handle.advance_clock(to));
+        if join_all(walks).await.into_iter().all(|arrived| arrived) {
+            return Ok(());
+        }
+        let reason = "a shard did not come to the end of its walk; those that did stay there".to_owned();
+        Err(ClusterError::Unavailable { reason })
+    }
+
+    /// Every shard of the cluster has come to `to`, so customer time is `to` on this node, also after a restart.
+    async fn settle(&self, to: Timestamp, by: &str) -> Result<(), ClusterError> {
+        let clock = self.test_clock()?;
+        let mut topology = self.system.watch_topology();
+        loop {
+            if topology.borrow_and_update().test_clock().is_some_and(|at| at >= to) {
+                clock.step_to(to);
+                return Ok(());
+            }
+            // The leader of the system group writes it; all others wait for the row.
+            if let Err(error) = self.system.write_test_clock(to, by).await {
+                tracing::debug!(%error, "the test clock is settled by another node");
+            }
+            let _ = tokio::time::timeout(SETTLE_AGAIN_AFTER, topology.changed()).await;
+        }
+    }
+
+    fn test_clock(&self) -> Result<&TestClock, ClusterError> {
+        let reason =
+            "customer time is not stepped on this cluster: start it with clock.test_start, in development only";
+        self.test_clock.as_deref().ok_or_else(|| ClusterError::Refused { reason: reason.to_owned() })
+    }
+}
+
+/// The clock stands where it was stepped to, on the node that was asked, and for good. One that is away learns it when it is
+/// back; one that says no is told of.
+fn settled(parts: Vec<Part<pb::AdvanceClockResponse>>) -> Result<pb::AdvanceClockResponse, Failure> {
+    for Part { answer, .. } in parts {
+        match answer {
+            Ok(_) | Err(Failure::Peer(PeerError::NotReached { .. } | PeerError::Unknown { .. })) => {}
+            Err(refused) => return Err(refused),
+        }
+    }
+    Ok(pb::AdvanceClockResponse {})
+}
+
+#[cfg(test)]
+mod tests {
+    use baton_model::ids::NodeId;
+    use baton_ports::routing::PeerNode;
+
+    use super::*;
+
+    #[test]
+    fn a_node_that_is_away_does_not_fail_a_step_but_one_that_refuses_does() {
+        let node = PeerNode { node: NodeId(2), peer_address: String::new(), grpc_address: String::new() };
+        let answered = |failure: Failure| settled(vec![Part { node: node.clone(), answer: Err(failure) }]);
+        assert!(
+            answered(PeerError::NotReached { node: node.node, address: String::new(), reason: String::new() }.into())
+                .is_ok()
+        );
+        assert!(answered(ClusterError::refused("no test clock").into()).is_err());
+    }
+}

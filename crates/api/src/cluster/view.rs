@@ -1,0 +1,161 @@
+//! Nodes and shards, as this node sees them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use baton_control::system::audit;
+use baton_control::system::topology::Topology;
+use baton_delivery::provider_health::FailingProvider;
+use baton_model::ids::{NodeId, ShardId};
+use baton_placement::balancer::Balancer;
+use baton_ports::gatekeeper::Gatekeeper;
+use baton_ports::readiness::Readiness;
+use baton_rpc::deadline::Deadline;
+use baton_rpc::method;
+use baton_rpc::status::Failure;
+use baton_storage::records::NodeRecord;
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as pb;
+use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
+use baton_worker::health::vitals::Throughput;
+
+use super::{ClusterService, balancer, kill_switches, merge};
+
+/// How long a node may take to say how it is. One that takes longer is shown as unreachable: whoever asks for the cluster
+/// wants to know about the others.
+const VIEW_MAX: Duration = Duration::from_secs(2);
+
+impl ClusterService {
+    /// The cluster as its nodes see it.
+    pub(super) async fn view(&self, deadline: Deadline) -> Result<pb::Cluster, Failure> {
+        if !self.forwarder.forwards() {
+            return Ok(self.view_here());
+        }
+        let (here, there) = (async { Ok(self.view_here()) }, method!(ClusterServiceClient::get_cluster));
+        merge::views(
+            self.forwarder.ask_as_they_are(deadline.within(VIEW_MAX), &pb::GetClusterRequest {}, here, there).await,
+        )
+    }
+
+    fn view_here(&self) -> pb::Cluster {
+        let (topology, lags, here) = (self.system.topology(), self.vitals.lags(), self.system.node());
+        let known = topology.nodes.values().map(|node| (node.node, self.known_node(node, &lags)));
+        let mut nodes: BTreeMap<_, _> = known.collect();
+        // A node that the cluster does not know yet has neither.
+        let (zone, capacity) = nodes.remove(&here).map(|node| (node.zone, node.capacity)).unwrap_or_default();
+        nodes.insert(here, pb::Node { zone, capacity, ..self.this_node() });
+        for (node, record) in &topology.duties {
+            if let Some(view) = nodes.get_mut(node) {
+                view.duty = audit::duty(record);
+            }
+        }
+        // Also those without a replica here: of one without a leader no other node may tell.
+        let served = self.shards.all().into_iter().map(|served| served.shard);
+        let shards: BTreeSet<ShardId> = topology.shards.keys().copied().chain(served).collect();
+        let shards = shards.into_iter().map(|shard| self.shard_view(shard, &topology)).collect();
+        let balancer = &topology.balancer;
+        let balancer = Balancer { paused: balancer.paused_at(self.system.now()).cloned(), ..balancer.clone() };
+        let switches = self.system.kill_switches(self.clock.now());
+        pb::Cluster {
+            id: self.customers.cluster.to_string(),
+            nodes: nodes.into_values().collect(),
+            shards,
+            definitions_version: self.definitions.version().0,
+            balancer: Some(balancer::to_pb(balancer)),
+            kill_switches: switches.iter().map(kill_switches::to_pb).collect(),
+            catch_up: topology.catch_up().map(|catch_up| pb::CatchUp {
+                backup_time: Some(instant::to_pb(catch_up.backup_at)),
+                start_time: Some(instant::to_pb(catch_up.since)),
+            }),
+            format: topology.format().map_or(0, |format| format.0),
+            controller: self.system.leader().map_or(0, |node| node.0),
+            closed: self.guard.is_closed(),
+        }
+    }
+
+    fn this_node(&self) -> pb::Node {
+        let obstacles: Vec<_> = self.readiness.obstacles().into_iter().map(|obstacle| obstacle.detail).collect();
+        let (disk_free_bytes, disk_size_bytes) =
+            self.vitals.disk.borrow().map_or((0, 0), |disk| (disk.free_bytes, disk.size_bytes));
+        let Throughput { events, messages, within } = *self.vitals.throughput.borrow();
+        let per_second = |count: u32| {
+            if within.is_zero() { 0.0 } else { (f64::from(count) / within.as_secs_f64() * 10.0).round() / 10.0 }
+        };
+        pb::Node {
+            id: self.system.node().0,
+            address: self.forwarder.routing.here().grpc_address,
+            ready: obstacles.is_empty(),
+            obstacles,
+            event_warnings: self.warnings.told(),
+            failing_providers: self.providers.failing().into_iter().map(failing_to_pb).collect(),
+            delivery_problems: self.providers.problems(&self.list),
+            delivery_warnings: self.providers.warnings(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            uptime_seconds: self.vitals.uptime().as_secs(),
+            disk_free_bytes,
+            disk_size_bytes,
+            events_per_second: per_second(events),
+            messages_per_second: per_second(messages),
+            ..Default::default()
+        }
+    }
+
+    /// Another node, of which only its row is known here, and what this one notices of it.
+    fn known_node(&self, record: &NodeRecord, lags: &BTreeMap<NodeId, u64>) -> pb::Node {
+        let NodeRecord { node, grpc_address, zone, capacity, .. } = record;
+        let obstacle = match self.system.topology().replacement_of(record) {
+            Some(new) => format!("node {} has its peer address {} and replaces it", new.node, new.peer_address),
+            None => "not heard of".to_owned(),
+        };
+        pb::Node {
+            id: node.0,
+            address: grpc_address.clone(),
+            obstacles: vec![obstacle],
+            zone: zone.clone(),
+            capacity: *capacity,
+            lag_entries: lags.get(node).copied().unwrap_or(0),
+            away_since_time: self.vitals.peers.of(*node).and_then(|peer| Some(instant::to_pb(peer.away?.since))),
+            ..Default::default()
+        }
+    }
+
+    /// A shard as its replica here knows it; where there is none, only its place is known.
+    fn shard_view(&self, shard: ShardId, topology: &Topology) -> pb::Shard {
+        let served = self.shards.get(shard);
+        let status = served.as_ref().map(|served| served.handle.status()).unwrap_or_default();
+        // One that nobody follows any more decides nothing, and may not know it yet.
+        let leads = status.leading && served.as_ref().is_some_and(|served| served.group.has_quorum());
+        let placed = topology.shards.get(&shard).into_iter().flat_map(|record| &record.replicas);
+        pb::Shard {
+            id: shard.0,
+            leader: if leads { self.system.node().0 } else { 0 },
+            epoch: status.epoch.0,
+            seq: status.seq.0,
+            definitions_version: status.definitions_version.0,
+            apply_lag: served.as_ref().map_or(0, |served| served.lag()),
+            active_customers: count(status.active_customers),
+            outbox: count(status.outbox),
+            replicas: placed.map(|replica| replica.node.0).collect(),
+            bytes: served.as_ref().map_or(0, |served| served.group.disk_bytes()),
+            catching_up: status.catching_up,
+            pinned: topology.placement.pins.iter().any(|pin| pin.shard == shard),
+        }
+    }
+}
+
+/// Where nodes are and who leads, for a caller that may not read: the rest can name customers and people.
+pub(super) fn routes_only(cluster: pb::Cluster) -> pb::Cluster {
+    let pb::Cluster { nodes, shards, closed, .. } = cluster;
+    let node = |pb::Node { id, address, ready, zone, .. }| pb::Node { id, address, ready, zone, ..pb::Node::default() };
+    pb::Cluster { nodes: nodes.into_iter().map(node).collect(), shards, closed, ..pb::Cluster::default() }
+}
+
+fn failing_to_pb(failing: FailingProvider) -> pb::FailingProvider {
+    let FailingProvider { provider, since, answer, answered_at, waiting } = failing;
+    let (since_time, answer_time) = (Some(instant::to_pb(since)), Some(instant::to_pb(answered_at)));
+    pb::FailingProvider { provider, since_time, answer, answer_time, waiting }
+}
+
+fn count(len: usize) -> u64 {
+    u64::try_from(len).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,127 @@
+//! `baton.v1.CustomerService`: asks about one customer, and pauses one. The node that leads the customer's shard answers,
+//! or any that has a replica of it if the answer may be stale.
+
+pub mod addresses;
+mod explain;
+mod overview;
+mod search;
+mod segments;
+mod timeline;
+
+use std::sync::Arc;
+
+use baton_actors::WaitingSends;
+use baton_control::definitions::DefinitionStore;
+use baton_control::system::SystemGroup;
+use baton_customer::Command;
+use baton_model::profile::Pause;
+use baton_ports::clock::Clock;
+use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::{instant, note, owner};
+use baton_rpc::status::answer;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
+use baton_worker::customers::{LocalCustomers, ReadLevel, Staleness};
+use tonic::{Request, Response, Status};
+
+pub(crate) struct CustomerService {
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) definitions: Arc<DefinitionStore>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) waiting: Arc<WaitingSends>,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::customer_service_server::CustomerService for CustomerService {
+    async fn get(&self, request: Request<pb::GetCustomerRequest>) -> Result<Response<pb::Customer>, Status> {
+        let here = |request, customer| self.overview(request, customer);
+        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::get)).await
+    }
+
+    async fn timeline(&self, request: Request<pb::TimelineRequest>) -> Result<Response<pb::TimelineResponse>, Status> {
+        let here = |request, customer| self.timeline_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::timeline)).await
+    }
+
+    async fn explain(&self, request: Request<pb::ExplainRequest>) -> Result<Response<pb::ExplainResponse>, Status> {
+        let here = |request, customer| self.explain_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::explain)).await
+    }
+
+    async fn pause(
+        &self,
+        request: Request<pb::PauseCustomerRequest>,
+    ) -> Result<Response<pb::PauseCustomerResponse>, Status> {
+        let here = |pb::PauseCustomerRequest { by, reason, until, .. }, customer| async move {
+            let (by, reason, until) = (owner(&by)?, note(reason)?, instant("until", until)?);
+            self.customers.customer(&customer).await?;
+            let pause = Pause { by, reason, since: self.clock.now(), until };
+            self.customers.done(customer, Command::Pause(pause)).await?;
+            Ok(pb::PauseCustomerResponse {})
+        };
+        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::pause)).await
+    }
+
+    async fn resume(
+        &self,
+        request: Request<pb::ResumeCustomerRequest>,
+    ) -> Result<Response<pb::ResumeCustomerResponse>, Status> {
+        let here = |request: pb::ResumeCustomerRequest, customer| async move {
+            let by = owner(&request.by)?;
+            self.customers.customer(&customer).await?;
+            self.customers.done(customer, Command::Resume { by, reason: String::new() }).await?;
+            Ok(pb::ResumeCustomerResponse {})
+        };
+        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::resume)).await
+    }
+
+    async fn list_segments(
+        &self,
+        request: Request<pb::ListSegmentsRequest>,
+    ) -> Result<Response<pb::ListSegmentsResponse>, Status> {
+        answer(self.segments(request)).await
+    }
+
+    async fn list_members(
+        &self,
+        request: Request<pb::ListMembersRequest>,
+    ) -> Result<Response<pb::ListMembersResponse>, Status> {
+        answer(self.members(request)).await
+    }
+
+    async fn search(
+        &self,
+        request: Request<pb::SearchCustomersRequest>,
+    ) -> Result<Response<pb::SearchCustomersResponse>, Status> {
+        self.search_on(request).await
+    }
+
+    async fn find(
+        &self,
+        request: Request<pb::FindCustomersRequest>,
+    ) -> Result<Response<pb::FindCustomersResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            self.find_within(request.get_ref(), deadline).await
+        })
+        .await
+    }
+}
+
+/// How new an answer has to be.
+fn level(stale: bool) -> ReadLevel {
+    if stale { ReadLevel::Stale } else { ReadLevel::Linearizable }
+}
+
+/// How old an answer may be.
+fn staleness(staleness: Staleness) -> pb::Staleness {
+    let at_most = match staleness {
+        Staleness::AtMost(age) => age.try_into().ok(),
+        Staleness::Unknown => None,
+    };
+    pb::Staleness { at_most }
+}

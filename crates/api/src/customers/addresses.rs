@@ -1,0 +1,133 @@
+//! Who has an address: every shard knows it of its own customers, so an answer counts only if each has been searched.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_model::address::{Address, AddressKind};
+use baton_model::format::Format;
+use baton_model::text_id::CustomerId;
+use baton_ports::errors::AskError;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::Deadline;
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, check_workspace, wrong};
+use baton_rpc::status::Failure;
+use baton_storage::records::{Indexed, customers_with, indexed};
+use baton_wire::limits::PAGE_SIZE_MAX;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::address::Address as Written;
+use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
+use futures::future::try_join_all;
+use tonic::Status;
+
+use super::CustomerService;
+
+/// How long a node waits for the others when it asks for itself.
+const OWN_CALL_MAX: Duration = Duration::from_secs(2);
+
+/// The customers with one address: the first [`Holders::MAX`] by id.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Holders(pub Vec<CustomerId>);
+
+impl Holders {
+    /// More than a household has. An address that more share, such as `none@example.org`, is nobody's.
+    pub const MAX: usize = 20;
+
+    /// Adds those of other shards.
+    fn add(&mut self, more: Vec<CustomerId>) {
+        self.0.extend(more);
+        self.0.sort();
+        self.0.dedup();
+        self.0.truncate(Self::MAX);
+    }
+}
+
+impl CustomerService {
+    /// For this node itself: any number of addresses.
+    pub(crate) async fn find_all(&self, addresses: Vec<Address>) -> Result<Vec<Holders>, String> {
+        let mut all = Vec::with_capacity(addresses.len());
+        for some in addresses.chunks(PAGE_SIZE_MAX) {
+            let request = pb::FindCustomersRequest { workspace: 0, addresses: some.iter().map(to_pb).collect() };
+            let found = self.find_within(&request, Deadline::after(OWN_CALL_MAX)).await;
+            let found = found.map_err(|failure| Status::from(failure).message().to_owned())?;
+            all.extend(found.holders.iter().map(|holders| Holders(ids(holders))));
+        }
+        Ok(all)
+    }
+
+    pub(super) async fn find_within(
+        &self,
+        request: &pb::FindCustomersRequest,
+        deadline: Deadline,
+    ) -> Result<pb::FindCustomersResponse, Failure> {
+        let addresses = parse(request)?;
+        let (mut all, mut searched) = (vec![Holders::default(); addresses.len()], BTreeSet::new());
+        let merge = |parts: Vec<pb::FindCustomersResponse>| {
+            for part in parts {
+                searched.extend(part.shards);
+                for (holders, more) in all.iter_mut().zip(&part.holders) {
+                    holders.add(ids(more));
+                }
+            }
+            self.forwarder.check_searched(|shard| searched.contains(&shard.0))?;
+            Ok(response(&all, searched.into_iter().collect()))
+        };
+        let there = method!(CustomerServiceClient::find);
+        self.forwarder.ask_leaders(deadline, request, self.find_here(addresses), there, merge).await
+    }
+
+    async fn find_here(&self, addresses: Vec<Address>) -> Result<pb::FindCustomersResponse, Failure> {
+        self.system.check_format(Format::ADDRESS_INDEX)?;
+        let (led, mut all) = (self.customers.led(), vec![Holders::default(); addresses.len()]);
+        let addresses = Arc::new(addresses);
+        let searches = led.iter().map(|served| {
+            let addresses = Arc::clone(&addresses);
+            let search = move |records: &dyn Records| {
+                let holders =
+                    || addresses.iter().map(|address| customers_with(records, address, Holders::MAX)).collect();
+                (indexed(records)? == Some(Indexed::Everybody)).then(holders).transpose()
+            };
+            async move {
+                let found: Option<Vec<_>> = served.read(search).await?;
+                found.ok_or_else(|| AskError::unavailable(served.shard, "its addresses are being indexed"))
+            }
+        });
+        for found in try_join_all(searches).await? {
+            for (holders, more) in all.iter_mut().zip(found) {
+                holders.add(more);
+            }
+        }
+        Ok(response(&all, led.iter().map(|served| served.shard.0).collect()))
+    }
+}
+
+fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<Address>, RequestError> {
+    check_workspace(request.workspace)?;
+    let address = |(place, address): (usize, &pb::Address)| {
+        let read = address.address.as_ref().and_then(|written| match written {
+            Written::Email(text) => Address::new(AddressKind::Email, text),
+            Written::Phone(text) => Address::new(AddressKind::Phone, text),
+        });
+        read.ok_or_else(|| wrong("addresses", format!("[{place}] is none: write an `email`, or a `phone` with digits")))
+    };
+    request.addresses.iter().enumerate().map(address).collect()
+}
+
+fn to_pb(address: &Address) -> pb::Address {
+    let written = match address.kind() {
+        AddressKind::Email => Written::Email(address.as_str().to_owned()),
+        // Whoever reads it takes that away again, and no zeros of the number itself.
+        AddressKind::Phone => Written::Phone(format!("00{}", address.as_str())),
+    };
+    pb::Address { address: Some(written) }
+}
+
+fn ids(holders: &pb::Holders) -> Vec<CustomerId> {
+    holders.customer_ids.iter().filter_map(|id| CustomerId::new(id).ok()).collect()
+}
+
+fn response(holders: &[Holders], shards: Vec<u32>) -> pb::FindCustomersResponse {
+    let to_pb = |holders: &Holders| pb::Holders { customer_ids: holders.0.iter().map(ToString::to_string).collect() };
+    pb::FindCustomersResponse { holders: holders.iter().map(to_pb).collect(), shards }
+}

@@ -1,0 +1,102 @@
+//! What is known of a customer now.
+
+use baton_customer::{Customer, Enrolment, Parked, Waiting};
+use baton_model::cap_use::CapUse;
+use baton_model::text_id::CustomerId;
+use baton_model::time::zone_name;
+use baton_rpc::status::Failure;
+use baton_storage::records::backlog;
+use baton_wire::pb::v1 as pb;
+use baton_wire::{instant, message, profile};
+use baton_worker::customers::Aged;
+
+use super::{CustomerService, level, staleness};
+use crate::text;
+
+impl CustomerService {
+    pub(super) async fn overview(
+        &self,
+        request: pb::GetCustomerRequest,
+        id: CustomerId,
+    ) -> Result<pb::Customer, Failure> {
+        let level = level(request.stale);
+        let Aged { answer: mut customer, staleness: age } = self.customers.customer_at(level, &id).await?;
+        let world = self.customers.world();
+        let mut answer = described(&customer);
+        answer.staleness = age.map(staleness);
+        if request.overview {
+            let environment = world.environment();
+            (answer.name, answer.time) = (customer.sections().profile.name(), Some(instant::to_pb(world.at)));
+            answer.zone = zone_name(&customer.explain_zone(None, &environment)).into_owned();
+            answer.caps = customer.explain_caps(&environment).into_iter().map(cap_use).collect();
+        }
+        if !answer.time_zones.is_empty() && answer.time_zones.iter().all(|stated| stated.zone.is_empty()) {
+            let cluster = self.system.topology().cluster.clone();
+            answer.fallback_zone = cluster.map_or_else(|| "UTC".to_owned(), |cluster| cluster.fallback_zone);
+        }
+        if let Some(parked) = customer.parked(world.library.current().version).map(parking) {
+            let stored =
+                self.customers.read_at(level, customer.id(), move |records| backlog(records, &id)).await?.answer;
+            answer.parking = Some(pb::Parking { stored_events: stored.end - stored.start, ..parked });
+        }
+        Ok(answer)
+    }
+}
+
+/// What the customer's own sections say. Enrolments and messages come oldest first.
+fn described(customer: &Customer) -> pb::Customer {
+    let sections = customer.sections();
+    let mut enrolments: Vec<&Enrolment> = sections.enrolments.live.values().collect();
+    enrolments.sort_by_key(|enrolment| (enrolment.entered_at, enrolment.id));
+    let mut pending: Vec<_> = sections.ledger.pending().collect();
+    pending.sort_by_key(|send| (send.decided_at, send.id));
+    let segments = sections.segments.members.iter().map(|(segment, since)| pb::SegmentMembership {
+        segment: segment.to_string(),
+        since: Some(instant::to_pb(*since)),
+    });
+    pb::Customer {
+        customer_id: customer.id().to_string(),
+        segments: segments.collect(),
+        enrolments: enrolments.into_iter().map(enrolment).collect(),
+        pending_messages: pending.into_iter().map(|send| message::to_pb(customer.id(), send)).collect(),
+        next_deadline: sections.timers.armed.values().min().copied().map(instant::to_pb),
+        ..profile::to_pb(sections.profile)
+    }
+}
+
+/// Without the number of stored events.
+pub(super) fn parking(parked: &Parked) -> pb::Parking {
+    pb::Parking {
+        since: Some(instant::to_pb(parked.since)),
+        dead_letter: parked.dead_letter.clone(),
+        definitions_version: parked.version.0,
+        stored_events: 0,
+    }
+}
+
+fn cap_use(CapUse { policy, scope, used, limit }: CapUse) -> pb::CapUse {
+    pb::CapUse { policy: policy.to_string(), used, limit, scope }
+}
+
+fn enrolment(enrolment: &Enrolment) -> pb::Enrolment {
+    let position = &enrolment.position;
+    let deadline = match &position.waiting {
+        Waiting::Until { deadline } | Waiting::Retry { deadline } => Some(*deadline),
+        Waiting::Conditions { deadline, .. } | Waiting::Sends { deadline } | Waiting::Approval { deadline, .. } => {
+            *deadline
+        }
+        Waiting::Arriving | Waiting::Finishing { .. } | Waiting::Faulted { .. } => None,
+    };
+    pb::Enrolment {
+        id: enrolment.id.to_string(),
+        journey: enrolment.journey.to_string(),
+        version: enrolment.version.0,
+        key: text(enrolment.key.as_ref()),
+        run: enrolment.run.0,
+        start_time: Some(instant::to_pb(enrolment.entered_at)),
+        step: position.step.to_string(),
+        visit: position.visit.0,
+        step_time: Some(instant::to_pb(position.entered_at)),
+        deadline: deadline.map(instant::to_pb),
+    }
+}

@@ -1,0 +1,188 @@
+//! A search through all customers, one part of a shard per call, so that an answer comes soon however many there are. Its token names
+//! the shard whose leader looks next, how many were looked at, and who was last.
+
+use std::cmp::Reverse;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use baton_customer::Customer;
+use baton_model::ids::{DefinitionsVersion, SendId, ShardId};
+use baton_model::printable::one_line;
+use baton_model::text_id::CustomerId;
+use baton_model::value::Value;
+use baton_ports::errors::AskError;
+use baton_ports::record_store::Records;
+use baton_rpc::method;
+use baton_rpc::page;
+use baton_rpc::request::{RequestError, check_workspace, wrong};
+use baton_rpc::status::Failure;
+use baton_storage::records::{Counting, counting, each_needing_attention, each_without_past};
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
+use tonic::{Request, Response, Status};
+
+use super::CustomerService;
+use super::overview::parking;
+use crate::SCAN_MAX;
+use crate::messages::list::{Found, MessageFilter, SendView, matching, parse_filter, views};
+
+/// The most bytes of what is looked for.
+const TEXT_BYTES_MAX: usize = 256;
+
+/// The most messages that are told of one customer, the newest.
+const SENDS_MAX: usize = 100;
+
+/// So much is told of a name or a trait.
+const CHARS_MAX: usize = 200;
+
+/// Whom to look for, and where. All that is said has to hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Search {
+    /// Stands in the id, the name or a trait, in any letter case.
+    text: String,
+    /// The customer has this trait, and `text` stands there.
+    trait_name: Option<String>,
+    /// The customer is parked.
+    parked: bool,
+    /// The customer has such messages; with an id, that one.
+    messages: Option<(MessageFilter, Option<SendId>)>,
+    /// Where to look.
+    shard: ShardId,
+    /// Who was looked at last.
+    after: Option<CustomerId>,
+    /// It ends with so many customers or messages.
+    limit: usize,
+}
+
+/// What a part of a shard has.
+#[derive(Default)]
+struct SearchPage {
+    found: Vec<pb::FoundCustomer>,
+    /// How many were looked at.
+    searched: u64,
+    /// Who was looked at last, unless the shard has no more.
+    after: Option<CustomerId>,
+}
+
+impl CustomerService {
+    pub(super) async fn search_on(
+        &self,
+        request: Request<pb::SearchCustomersRequest>,
+    ) -> Result<Response<pb::SearchCustomersResponse>, Status> {
+        let shard_count = u32::try_from(self.forwarder.routing.shards().len()).unwrap_or(u32::MAX);
+        let list = list_name(request.get_ref());
+        let (search, before) = parse(request.get_ref(), &list, shard_count).map_err(Failure::from)?;
+        let shard = search.shard;
+        let here = |_| async move {
+            let SearchPage { found, searched, after } = self.search_shard(search).await?;
+            let (searched_count, searched_shards) =
+                (before.saturating_add(searched), shard.0 + u32::from(after.is_none()));
+            let place = format!("{searched_shards} {searched_count} {}", after.as_ref().map_or("", CustomerId::as_str));
+            Ok(pb::SearchCustomersResponse {
+                customers: found,
+                next_page_token: if searched_shards < shard_count { page::token(&list, &place) } else { String::new() },
+                searched_count,
+                searched_shards,
+                shard_count,
+            })
+        };
+        self.forwarder.ask_leader(shard, request, here, method!(CustomerServiceClient::search)).await
+    }
+
+    async fn search_shard(&self, mut search: Search) -> Result<SearchPage, AskError> {
+        let served = self.customers.served(search.shard)?;
+        let (version, clock) = (self.definitions.version(), Arc::clone(&self.clock));
+        search.text = search.text.to_lowercase();
+        let walk = move |records: &dyn Records| {
+            let (began, mut page, mut hits, mut count) = (clock.machine_now(), SearchPage::default(), Vec::new(), 0);
+            let look = |customer: Customer| {
+                if let Some((found, sends)) = hit(&customer, &search, version) {
+                    count += sends.len().max(1);
+                    hits.push((customer.id().clone(), found, sends));
+                }
+                (page.searched, page.after) = (page.searched + 1, Some(customer.id().clone()));
+                let is_enough = count >= search.limit || clock.machine_now().since(began) >= SCAN_MAX;
+                if is_enough { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            };
+            let wants_dead =
+                search.messages.as_ref().is_some_and(|(filter, _)| filter.state.as_deref() == Some("dead"));
+            let is_over = if (search.parked || wants_dead) && counting(records)? == Some(Counting::Everybody) {
+                each_needing_attention(records, search.after.as_ref(), look)?
+            } else {
+                each_without_past(records, search.after.as_ref(), look)?
+            };
+            page.after.take_if(|_| is_over);
+            for (customer, found, sends) in hits {
+                let mut sends = views(records, search.shard, &customer, sends)?;
+                for view in &mut sends {
+                    view.attempts.drain(..view.attempts.len().saturating_sub(1));
+                }
+                page.found.push(pb::FoundCustomer { messages: sends.iter().map(SendView::to_pb).collect(), ..found });
+            }
+            Ok(page)
+        };
+        served.walk(walk).await
+    }
+}
+
+/// Everything that narrows the search: a token is good for no other.
+fn list_name(request: &pb::SearchCustomersRequest) -> String {
+    let pb::SearchCustomersRequest { text, trait_name, parked, messages, .. } = request;
+    let pb::MessageSearch { journey, channel, state, id } = messages.clone().unwrap_or_default();
+    format!("search {text}\0{trait_name}\0{parked}\0{}\0{journey}\0{channel}\0{state}\0{id}", messages.is_some())
+}
+
+/// With how many were looked at before.
+fn parse(request: &pb::SearchCustomersRequest, list: &str, shard_count: u32) -> Result<(Search, u64), RequestError> {
+    let pb::SearchCustomersRequest { workspace, text, trait_name, parked, messages, page_size, page_token } =
+        request.clone();
+    check_workspace(workspace)?;
+    if text.len() > TEXT_BYTES_MAX {
+        return Err(wrong("text", format!("has {} bytes: write at most {TEXT_BYTES_MAX}", text.len())));
+    }
+    let messages = messages.map(|pb::MessageSearch { journey, channel, state, id }| {
+        let filter = parse_filter(pb::ListMessagesRequest { journey, channel, state, ..Default::default() }, list)?;
+        Ok((filter, (!id.is_empty()).then(|| id.parse()).transpose().map_err(|error| wrong("id", error))?))
+    });
+    let place = page::place(list, &page_token)?.unwrap_or_else(|| "0 0 ".to_owned());
+    let read = || {
+        let mut parts = place.splitn(3, ' ');
+        let shard = parts.next()?.parse().ok().filter(|shard| *shard < shard_count.max(1))?;
+        Some((ShardId(shard), parts.next()?.parse().ok()?, parts.next()?.parse().ok()))
+    };
+    let (shard, searched, after) = read().ok_or_else(page::invalid)?;
+    let (trait_name, limit) = (Some(trait_name).filter(|name| !name.is_empty()), page::size(page_size)?);
+    Ok((Search { text, trait_name, parked, messages: messages.transpose()?, shard, after, limit }, searched))
+}
+
+/// The customer, if they are looked for, with the messages that are.
+fn hit(customer: &Customer, search: &Search, version: DefinitionsVersion) -> Option<(pb::FoundCustomer, Vec<Found>)> {
+    let (sections, parked) = (customer.sections(), customer.parked(version));
+    if search.parked && parked.is_none() {
+        return None;
+    }
+    let mut sends = Vec::new();
+    if let Some((filter, id)) = &search.messages {
+        sends = matching(sections.ledger, filter);
+        sends.retain(|found| id.is_none_or(|id| id == found.send.id));
+        sends.sort_unstable_by_key(|found| Reverse((found.send.decided_at, found.send.id)));
+        sends.truncate(SENDS_MAX);
+        sends.first()?;
+    }
+    let (traits, name) = (&sections.profile.traits, sections.profile.name());
+    let has_text = |text: &str| text.to_lowercase().contains(&search.text);
+    let telling = match &search.trait_name {
+        Some(named) => Some(traits.get(named).filter(|value| has_text(&plain(value))).map(|_| named)?),
+        None if has_text(customer.id().as_str()) || has_text(&name) => None,
+        None => Some(traits.iter().find(|(_, value)| has_text(&plain(value)))?.0),
+    };
+    let told = ["email", "phone"].into_iter().chain(telling.map(String::as_str));
+    let traits =
+        told.filter_map(|name| Some((name.to_owned(), one_line(&plain(traits.get(name)?), CHARS_MAX)))).collect();
+    let (customer_id, name) = (customer.id().to_string(), one_line(&name, CHARS_MAX));
+    Some((pb::FoundCustomer { customer_id, name, traits, parking: parked.map(parking), messages: Vec::new() }, sends))
+}
+
+fn plain(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}

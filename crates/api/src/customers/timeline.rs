@@ -1,0 +1,136 @@
+//! What happened to a customer and what was decided about it, newest first.
+
+use baton_customer::{Asked, AttemptOutcome, HistoryRow, Input};
+use baton_model::history::StoredEvent;
+use baton_model::ids::SendId;
+use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
+use baton_ports::record_store::Records;
+use baton_rpc::page;
+use baton_rpc::status::Failure;
+use baton_storage::records::{ReadError, decision_records, inputs};
+use baton_wire::pb::v1 as pb;
+use baton_wire::summary;
+use baton_wire::{decision, fields, instant, stored_event};
+use baton_worker::customers::{Aged, no_customer};
+
+use super::{CustomerService, level, staleness};
+
+impl CustomerService {
+    pub(super) async fn timeline_here(
+        &self,
+        request: pb::TimelineRequest,
+        customer: CustomerId,
+    ) -> Result<pb::TimelineResponse, Failure> {
+        let (limit, list, id) = (page::size(request.page_size)?, format!("timeline {customer}"), customer.clone());
+        let before = page::number(&list, &request.page_token)?;
+        let read = move |records: &dyn Records| read_timeline(records, &id, before.unwrap_or(u64::MAX), limit);
+        let Aged { answer: (entries, next), staleness: age } =
+            self.customers.read_at(level(request.stale), &customer, read).await?;
+        if entries.is_empty() && before.is_none() {
+            return Err(no_customer(&customer).into());
+        }
+        let next_page_token = next.map(|next| page::token(&list, &next.to_string())).unwrap_or_default();
+        Ok(pb::TimelineResponse { entries, next_page_token, staleness: age.map(staleness) })
+    }
+}
+
+/// The entries before an input, and the number of the oldest of them if there are older ones.
+fn read_timeline(
+    records: &dyn Records,
+    customer: &CustomerId,
+    before: u64,
+    limit: usize,
+) -> Result<(Vec<pb::TimelineEntry>, Option<u64>), ReadError> {
+    let rows = inputs(records, customer, before, limit + 1)?;
+    let more = rows.len() > limit;
+    let mut entries: Vec<_> = rows.into_iter().take(limit).map(|row| entry(customer, row)).collect();
+    let oldest = entries.last().map_or(u64::MAX, |entry| entry.number);
+    for record in decision_records(records, customer) {
+        let record = record?;
+        if record.input.0 < oldest {
+            break;
+        }
+        // Entries are in descending order of their numbers.
+        if let Ok(place) = entries.binary_search_by(|entry| record.input.0.cmp(&entry.number)) {
+            entries[place].records.insert(0, decision::to_pb(&record));
+        }
+    }
+    Ok((entries, more.then_some(oldest)))
+}
+
+fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
+    let other = |summary| pb::TimelineEntry { summary, ..Default::default() };
+    let fact = match row.input {
+        Input::Event { event, traits, .. } => of_event(customer, &event, &traits),
+        Input::Emitted { event } => of_event(customer, &event, &Fields::new()),
+        Input::Timer { timer, due } => routine(format!("a timer was due at {}", timer.instant(due))),
+        Input::Permit { send, .. } => routine(format!("a sender asked to attempt {send}")),
+        Input::Outcome { send, outcome } => attempted(send, &outcome, &Asked::default(), false),
+        Input::OutcomeNoted { send, outcome } => attempted(send, &outcome, &Asked::default(), true),
+        Input::Attempted { send, outcome, asked, only_noted } => attempted(send, &outcome, &asked, only_noted),
+        Input::Report { send, status, .. } => routine(format!("{send} was reported {}", status.name())),
+        Input::Redelivered { send, by, .. } => other(format!("{by} decided about {send}")),
+        Input::Resent { send, again, by, .. } if again == send.retry() => {
+            other(format!("{by} retried {send} as {again}"))
+        }
+        Input::Resent { send, again, by, reason, .. } => {
+            other(format!("{by} had {send} sent again as {again}: {reason}"))
+        }
+        Input::JourneyEnded { journey, key, by, reason } => {
+            let key = key.map(|key| format!(" with key {key}")).unwrap_or_default();
+            other(format!("{by} ended journey {journey}{key}: {reason}"))
+        }
+        Input::Approved { enrolment, approved, by, reason, .. } => {
+            let answer = if approved { "approved" } else { "rejected" };
+            let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
+            other(format!("{by} {answer} a step of enrolment {enrolment}{why}"))
+        }
+        Input::Paused(pause) => other(format!("{} paused the customer: {}", pause.by, pause.reason)),
+        Input::Resumed { by, .. } => other(format!("{by} resumed the customer")),
+        Input::Unheld => other("a kill switch was turned off".to_owned()),
+        Input::Overdue { send, drop: true } => {
+            other(format!("{send} was due before the failure that led to a restore"))
+        }
+        Input::Overdue { send, drop: false } => routine(format!("{send} was due during a catch-up")),
+        Input::Adopted(version) => routine(format!("version {version} of the documents was adopted")),
+        Input::SetAside { dead_letter, .. } => other(format!("a command was set aside as {dead_letter}")),
+    };
+    pb::TimelineEntry { number: row.number.0, time: Some(instant::to_pb(row.at)), ..fact }
+}
+
+fn of_event(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::TimelineEntry {
+    let (traits_pb, traits_json) = ((!traits.is_empty()).then(|| fields::to_pb(traits)), fields::exact_text(traits));
+    let said = pb::Event { traits: traits_pb, traits_json, ..stored_event::to_pb(customer, event) };
+    pb::TimelineEntry { event: Some(said), summary: summary::event(event, traits), ..Default::default() }
+}
+
+/// The work of the cluster: a timer, an attempt, a report.
+fn routine(summary: String) -> pb::TimelineEntry {
+    pb::TimelineEntry { summary, routine: true, ..Default::default() }
+}
+
+/// How an attempt ended, in words.
+fn attempted(send: SendId, outcome: &AttemptOutcome, asked: &Asked, only_noted: bool) -> pb::TimelineEntry {
+    let ended = match outcome {
+        AttemptOutcome::Accepted => "was accepted",
+        AttemptOutcome::Answered(_) => "was answered",
+        AttemptOutcome::Filed(_) => "put it into the inbox",
+        AttemptOutcome::Prepared(_) => "was prepared with the items of its catalogs",
+        AttemptOutcome::Refused(_) => "was refused for good",
+        AttemptOutcome::Failed(_) => "failed and will be repeated",
+        AttemptOutcome::NotAsked(_) => "was not made and will be",
+        AttemptOutcome::InDoubt(_) => "may have gone out",
+        AttemptOutcome::Exhausted { .. } => "was the last one",
+        AttemptOutcome::RenderError(_) => "could not be rendered",
+    };
+    let said = match (outcome.said(asked), asked.provider.as_str(), outcome.reason()) {
+        (_, "", Some(reason)) => format!(": {reason}"),
+        (said, "", None) if said.is_empty() => said,
+        (said, "", None) => format!(" {said}"),
+        (said, provider, _) if said.is_empty() => format!(" ({provider})"),
+        (said, provider, _) => format!(" ({provider}: {said})"),
+    };
+    let noted = if only_noted { "; nothing was decided about what follows" } else { "" };
+    routine(format!("an attempt of {send} {ended}{said}{noted}"))
+}

@@ -1,0 +1,244 @@
+//! `baton.v1.DefinitionService`: publishes documents, on the leader of the system group, and reads them back, here: every node
+//! has them all.
+
+mod deleting;
+mod preview;
+mod publishing;
+mod test_messages;
+
+use std::sync::Arc;
+
+use baton_control::definitions::DefinitionStore;
+use baton_control::definitions::requests::{ApplyReport, ApplyRequest, Deleting, DocumentChange, DocumentView};
+use baton_control::suppression::SuppressionList;
+use baton_control::system::SystemGroup;
+use baton_delivery::courier::NodeCourier;
+use baton_delivery::items::CatalogItems;
+use baton_delivery::links::Links;
+use baton_journey::document::Kind;
+use baton_model::ids::DefinitionsVersion;
+use baton_ports::clock::Clock;
+use baton_ports::errors::DefinitionsError;
+use baton_rpc::deadline::{CALL_MAX, Deadline, WALK_MAX};
+use baton_rpc::forward::Forwarder;
+use baton_rpc::request::{RequestError, check_workspace, who, wrong};
+use baton_rpc::status::faults::fault_to_pb;
+use baton_rpc::status::{Failure, answer};
+use baton_rpc::{method, page};
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
+use baton_worker::customers::LocalCustomers;
+use baton_worker::health::readiness::NodeReadiness;
+use baton_worker::shards::Shards;
+use tonic::{Request, Response, Status};
+
+use crate::journeys::JourneyService;
+
+pub(crate) struct DefinitionService {
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) definitions: Arc<DefinitionStore>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) readiness: Arc<NodeReadiness>,
+    pub(crate) shards: Arc<Shards>,
+    pub(crate) journeys: JourneyService,
+    pub(crate) items: Arc<CatalogItems>,
+    pub(crate) links: Links,
+    pub(crate) courier: NodeCourier,
+    pub(crate) list: Arc<SuppressionList>,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::definition_service_server::DefinitionService for DefinitionService {
+    async fn apply(&self, request: Request<pb::ApplyRequest>) -> Result<Response<pb::ApplyResponse>, Status> {
+        answer(async {
+            // Waiting for every shard takes as long as the slowest takes to find a leader.
+            let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+            let request = request.into_inner();
+            let publish = |dry_run| {
+                let here = |request| self.publish_here(parse_apply(request));
+                let request = pb::ApplyRequest { dry_run, ..request.clone() };
+                self.forwarder.ask_system(deadline, request, here, method!(DefinitionServiceClient::apply))
+            };
+            if !request.prune {
+                return publish(request.dry_run).await;
+            }
+            let exit = exits(request.running)?;
+            Ok(pb::ApplyResponse {
+                pruned: true,
+                ..self.delete_unused(deadline, request.dry_run, exit, publish).await?
+            })
+        })
+        .await
+    }
+
+    async fn delete(
+        &self,
+        request: Request<pb::DeleteDefinitionsRequest>,
+    ) -> Result<Response<pb::ApplyResponse>, Status> {
+        answer(Box::pin(self.delete_named(request))).await
+    }
+
+    async fn validate(&self, request: Request<pb::ValidateRequest>) -> Result<Response<pb::ValidateResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let pb::ValidateRequest { workspace, files, detailed } = request.into_inner();
+            check_workspace(workspace)?;
+            let request = ApplyRequest { sources: sources(files)?, dry_run: true, ..ApplyRequest::default() };
+            let outcome = deadline.bound(self.publish(request)).await?;
+            let response = match outcome {
+                Ok(ApplyReport { changed, warnings, .. }) => {
+                    let names = pb::ValidateResponse { changed: names(&changed), ..Default::default() };
+                    if detailed {
+                        pb::ValidateResponse {
+                            changes: changed.into_iter().map(change_to_pb).collect(),
+                            warnings,
+                            ..names
+                        }
+                    } else {
+                        names
+                    }
+                }
+                Err(DefinitionsError::Invalid { faults }) => {
+                    pb::ValidateResponse { errors: faults.iter().map(fault_to_pb).collect(), ..Default::default() }
+                }
+                Err(other) => return Err(other.into()),
+            };
+            Ok(response)
+        })
+        .await
+    }
+
+    async fn get(&self, request: Request<pb::GetDefinitionRequest>) -> Result<Response<pb::Definition>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let pb::GetDefinitionRequest { workspace, kind, id, version } = request.into_inner();
+            check_workspace(workspace)?;
+            required("kind", &kind, "`Journey`")?;
+            required("id", &id, "`welcome`")?;
+            let version = (version != 0).then_some(DefinitionsVersion(version));
+            let document = deadline.bound(self.definitions.view(kind, id, version)).await?;
+            Ok(document_to_pb(document?))
+        })
+        .await
+    }
+
+    async fn list(
+        &self,
+        request: Request<pb::ListDefinitionsRequest>,
+    ) -> Result<Response<pb::ListDefinitionsResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let pb::ListDefinitionsRequest { workspace, kind, page_size, page_token } = request.into_inner();
+            check_workspace(workspace)?;
+            let size = page::size(page_size)?;
+            let list = format!("definitions {kind}");
+            let after = page::place(&list, &page_token)?;
+            if !kind.is_empty() && Kind::named(&kind).is_none() {
+                return Err(DefinitionsError::NotFound { kind, id: "*".to_owned() }.into());
+            }
+            let mut documents = deadline.bound(self.definitions.views()).await??;
+            documents.retain(|document| kind.is_empty() || document.kind == kind);
+            Ok(page_of(documents, after.as_deref(), size, &list))
+        })
+        .await
+    }
+
+    async fn preview_template(
+        &self,
+        request: Request<pb::PreviewTemplateRequest>,
+    ) -> Result<Response<pb::TemplatePreview>, Status> {
+        self.look_at_template(request).await
+    }
+
+    async fn send_test(&self, request: Request<pb::SendTestRequest>) -> Result<Response<pb::SendTestResponse>, Status> {
+        answer(Box::pin(self.send_one_test(request))).await
+    }
+}
+
+impl DefinitionService {
+    async fn publish_here(&self, request: Result<ApplyRequest, RequestError>) -> Result<pb::ApplyResponse, Failure> {
+        Ok(report_to_pb(self.publish(request?).await?))
+    }
+}
+
+fn parse_apply(request: pb::ApplyRequest) -> Result<ApplyRequest, RequestError> {
+    let pb::ApplyRequest { workspace, files, running, dry_run, no_wait, by, edited_version, prune } = request;
+    check_workspace(workspace)?;
+    let exit = exits(running)?;
+    if exit && !prune {
+        return Err(wrong("running", "RUNNING_EXIT applies to deleted journeys: set `prune`, or leave it out"));
+    }
+    Ok(ApplyRequest {
+        sources: sources(files)?,
+        dry_run,
+        wait: !no_wait,
+        by: author(by)?,
+        edited: edited_version.map(DefinitionsVersion),
+        delete: if prune { Deleting::Others } else { Deleting::Nothing },
+        exit,
+    })
+}
+
+/// Whether the enrolments of deleted journeys exit.
+fn exits(running: i32) -> Result<bool, RequestError> {
+    let unknown =
+        |_| wrong("running", format!("{running} is none this version knows: write RUNNING_PIN or leave it out"));
+    Ok(pb::Running::try_from(running).map_err(unknown)? == pb::Running::Exit)
+}
+
+fn author(by: String) -> Result<String, RequestError> {
+    if by.is_empty() { Ok("somebody".to_owned()) } else { who(by) }
+}
+
+fn sources(files: Vec<pb::DocumentFile>) -> Result<Vec<pb::DocumentFile>, RequestError> {
+    if files.is_empty() {
+        return Err(wrong("files", "is empty: send at least one file with documents"));
+    }
+    Ok(files)
+}
+
+fn required(field: &'static str, text: &str, example: &str) -> Result<(), RequestError> {
+    if text.is_empty() { Err(wrong(field, format!("is empty: write one such as {example}"))) } else { Ok(()) }
+}
+
+fn report_to_pb(report: ApplyReport) -> pb::ApplyResponse {
+    pb::ApplyResponse {
+        version: report.version.0,
+        changed: names(&report.changed),
+        unchanged_count: u32::try_from(report.unchanged).unwrap_or(u32::MAX),
+        pending_shards: report.pending.into_iter().map(|shard| shard.0).collect(),
+        warnings: report.warnings,
+        deleted: report.deleted.into_iter().map(|name| pb::DeletedDefinition { name, enrolment_count: 0 }).collect(),
+        pruned: false,
+    }
+}
+
+fn names(changed: &[DocumentChange]) -> Vec<String> {
+    changed.iter().map(|change| change.name.clone()).collect()
+}
+
+fn change_to_pb(DocumentChange { name, text, before }: DocumentChange) -> pb::DocumentChange {
+    pb::DocumentChange { name, text, published: before.map(document_to_pb) }
+}
+
+fn document_to_pb(document: DocumentView) -> pb::Definition {
+    let DocumentView { kind, id, version, published_at, text } = document;
+    pb::Definition { kind, id, version: version.0, publish_time: Some(instant::to_pb(published_at)), text }
+}
+
+/// The documents after `after`, which is a kind and an id, without their text.
+fn page_of(documents: Vec<DocumentView>, after: Option<&str>, size: usize, list: &str) -> pb::ListDefinitionsResponse {
+    let name = |document: &DocumentView| format!("{}/{}", document.kind, document.id);
+    let mut rest: Vec<_> =
+        documents.into_iter().filter(|document| after.is_none_or(|after| name(document).as_str() > after)).collect();
+    rest.sort_by_key(name);
+    let more = rest.len() > size;
+    rest.truncate(size);
+    let last = rest.last().filter(|_| more);
+    let next_page_token = last.map(|document| page::token(list, &name(document))).unwrap_or_default();
+    let bare = |document: DocumentView| pb::Definition { text: String::new(), ..document_to_pb(document) };
+    pb::ListDefinitionsResponse { definitions: rest.into_iter().map(bare).collect(), next_page_token }
+}

@@ -1,0 +1,96 @@
+//! Deleting documents. The leader of the system group checks them against the other documents. Only the node that receives the call can
+//! ask all shards, so it checks them against running enrolments and pending messages.
+
+use std::collections::BTreeSet;
+
+use baton_control::definitions::requests::{ApplyRequest, Deleting};
+use baton_model::ids::DefinitionsVersion;
+use baton_model::text_id::JourneyId;
+use baton_rpc::deadline::{Deadline, WALK_MAX};
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, check_workspace, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
+use tonic::Request;
+
+use super::{DefinitionService, author, exits};
+
+/// The most names in one call: as many documents as a set can have.
+const NAMES_MAX: usize = 2_000;
+
+impl DefinitionService {
+    pub(super) async fn delete_named(
+        &self,
+        request: Request<pb::DeleteDefinitionsRequest>,
+    ) -> Result<pb::ApplyResponse, Failure> {
+        let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+        let request = request.into_inner();
+        let publish = |dry_run| {
+            let here = |request| self.publish_here(parse(request));
+            let request = pb::DeleteDefinitionsRequest { dry_run, ..request.clone() };
+            self.forwarder.ask_system(deadline, request, here, method!(DefinitionServiceClient::delete))
+        };
+        self.delete_unused(deadline, request.dry_run, exits(request.running)?, publish).await
+    }
+
+    /// Calls `publish` as a dry run to learn what it deletes, and then for real unless enrolments or pending messages need any of that.
+    pub(super) async fn delete_unused<P: Future<Output = Result<pb::ApplyResponse, Failure>>>(
+        &self,
+        deadline: Deadline,
+        dry_run: bool,
+        exit: bool,
+        publish: impl Fn(bool) -> P,
+    ) -> Result<pb::ApplyResponse, Failure> {
+        if !self.forwarder.forwards() {
+            return publish(dry_run).await;
+        }
+        // A leader of an earlier release would ignore `prune`.
+        deadline.bound(self.definitions.check_unused(Vec::new(), BTreeSet::new())).await??;
+        let planned = publish(true).await?;
+        let deleted: Vec<String> = planned.deleted.iter().map(|deleted| deleted.name.clone()).collect();
+        let mut steps = Vec::new();
+        if !deleted.is_empty() {
+            let stats = self.journeys.enrolments(deadline, &pb::GetStatsRequest::default()).await?;
+            steps = stats.steps;
+            let enrolled = steps.iter().filter(|step| step.live > 0).map(|step| (&step.journey, step.version));
+            // A retry or a resend outlives its enrolment.
+            let sending = stats.versions.iter().filter(|it| it.pending_message_count > 0);
+            let running = enrolled
+                .chain(sending.map(|it| (&it.journey, it.version)))
+                .filter(|(journey, _)| !(exit && deleted.contains(&name_of(journey))))
+                .filter_map(|(journey, version)| Some((JourneyId::new(journey).ok()?, DefinitionsVersion(version))))
+                .collect();
+            deadline.bound(self.definitions.check_unused(deleted, running)).await??;
+        }
+        let mut response = if dry_run { planned } else { publish(false).await? };
+        for deleted in &mut response.deleted {
+            deleted.enrolment_count =
+                steps.iter().filter(|step| name_of(&step.journey) == deleted.name).map(|step| step.live).sum();
+        }
+        Ok(response)
+    }
+}
+
+fn name_of(journey: &str) -> String {
+    format!("Journey/{journey}")
+}
+
+fn parse(request: pb::DeleteDefinitionsRequest) -> Result<ApplyRequest, RequestError> {
+    let pb::DeleteDefinitionsRequest { workspace, names, running, dry_run, no_wait, by } = request;
+    check_workspace(workspace)?;
+    if !(1..=NAMES_MAX).contains(&names.len()) {
+        return Err(wrong(
+            "names",
+            format!("has {} entries: write 1 to {NAMES_MAX}, such as `Journey/welcome`", names.len()),
+        ));
+    }
+    let split = |name: &String| {
+        let (kind, id) = name.split_once('/').filter(|(kind, id)| !kind.is_empty() && !id.is_empty())?;
+        Some((kind.to_owned(), id.to_owned()))
+    };
+    let names = names.iter().map(split).collect::<Option<_>>();
+    let names = names.ok_or_else(|| wrong("names", "must each be a kind and an id, such as `Journey/welcome`"))?;
+    let (by, exit) = (author(by)?, exits(running)?);
+    Ok(ApplyRequest { dry_run, wait: !no_wait, by, delete: Deleting::Named(names), exit, ..ApplyRequest::default() })
+}

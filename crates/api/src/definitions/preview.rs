@@ -1,0 +1,276 @@
+//! A template as it would go out to a customer, rendered by the node that leads the customer's shard. Nothing is sent or stored.
+
+use std::sync::Arc;
+
+use baton_control::definitions::template_source;
+use baton_customer::{Customer, SampleOf};
+use baton_journey::definitions::Definitions;
+use baton_journey::library::Library;
+use baton_journey::step::StepKind;
+use baton_model::event::Event;
+use baton_model::history::{InputNumber, StoredEvent};
+use baton_model::ids::SendId;
+use baton_model::language::Language;
+use baton_model::taxonomy::{Channel, ChannelKind};
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId, StepId, TemplateId};
+use baton_model::value::{Fields, Value};
+use baton_ports::channel::{Form, RenderRequest, Variables};
+use baton_ports::errors::AskError;
+use baton_ports::preview::{Hole, Preview};
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, optional, wrong};
+use baton_rpc::status::Failure;
+use baton_templates::TemplateSet;
+use baton_wire::event::CustomerEvent;
+use baton_wire::fields;
+use baton_wire::pb::google::Struct;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
+use baton_worker::customers::World;
+use jiff::Timestamp;
+use tonic::{Request, Response, Status};
+
+use super::DefinitionService;
+use crate::missing::unknown;
+use crate::{blocking, held_template};
+
+/// The message id of an event that is only thought of.
+const NO_MESSAGE_ID: &str = "preview";
+
+/// A template, and to whom it would go.
+struct TemplateRequest {
+    /// To whom.
+    customer: CustomerId,
+    /// The template.
+    template: TemplateId,
+    /// Documents that take the place of published ones, or come to them.
+    sources: Vec<pb::DocumentFile>,
+    /// The channel; that of the step that sends it if there is none.
+    channel: Option<ChannelId>,
+    /// Only as a step of this journey sends it.
+    journey: Option<JourneyId>,
+    /// Only as this step sends it.
+    step: Option<StepId>,
+    /// In place of the customer's.
+    language: Option<Language>,
+    /// In place of the event that let the customer in.
+    event: Option<Event>,
+    /// Over what the context of the enrolment has.
+    context: Fields,
+    /// Over what the step gives.
+    vars: Fields,
+}
+
+impl DefinitionService {
+    pub(super) async fn look_at_template(
+        &self,
+        request: Request<pb::PreviewTemplateRequest>,
+    ) -> Result<Response<pb::TemplatePreview>, Status> {
+        let here = |request, customer| async move { self.preview_here(parse(request, customer)?).await };
+        self.forwarder.ask_owner(request, here, method!(DefinitionServiceClient::preview_template)).await
+    }
+
+    /// A template as it would go out to a customer.
+    async fn preview_here(&self, request: TemplateRequest) -> Result<pb::TemplatePreview, Failure> {
+        let customer = self.customers.customer(&request.customer).await?;
+        let library = if request.sources.is_empty() {
+            self.definitions.newest()
+        } else {
+            let mut changed = Arc::unwrap_or_clone(self.definitions.changed(None, &request.sources).await?);
+            // Whoever may look at a template may not have the cluster ask where they like.
+            let published = self.definitions.newest();
+            for (id, catalog) in &mut changed.catalogs {
+                catalog.service = published.current().catalogs.get(id).and_then(|known| known.service.clone());
+            }
+            let mut library = Library::clone(&self.definitions.newest());
+            library.insert(Arc::new(changed));
+            Arc::new(library)
+        };
+        let look = Look {
+            world: World { library: Arc::clone(&library), ..self.customers.world() },
+            link: self.links.of_a_test(),
+        };
+        let mut draft = blocking(move || look.at(customer, request)).await??;
+        let RenderRequest { template, variables, .. } = &mut draft.request;
+        let items = self.items.read(library.current(), template, &variables.vars).await;
+        variables.vars.extend(items.map_err(|error| AskError::Invalid { field: "vars", message: error.to_string() })?);
+        Ok(blocking(move || draft.written(library.current())).await??)
+    }
+}
+
+/// What a preview is made with.
+struct Look {
+    world: World,
+    /// Where nobody unsubscribes.
+    link: Option<String>,
+}
+
+/// A preview before it is written.
+struct Draft {
+    request: RenderRequest,
+    channel: Option<ChannelId>,
+    step: Option<(JourneyId, StepId)>,
+    event: String,
+}
+
+impl Draft {
+    fn written(self, definitions: &Definitions) -> Result<pb::TemplatePreview, AskError> {
+        let Self { request, channel, step, event } = self;
+        let templates = TemplateSet::for_template(&request.template, &|id| template_source(definitions, id));
+        let message = templates.preview(&request);
+        let message = message.map_err(|error| AskError::Invalid { field: "template", message: error.to_string() })?;
+        let (to, vars) = (request.to, request.variables.vars);
+        let Preview { language, from, reply_to, subject, text, html, held, holes } = message;
+        let (journey, step) = step.map(|(journey, step)| (journey.to_string(), step.to_string())).unwrap_or_default();
+        let hole = |Hole { part, variable, reason }| pb::Hole { part, variable, reason };
+        Ok(pb::TemplatePreview {
+            holes: holes.into_iter().map(hole).collect(),
+            from: from.unwrap_or_default(),
+            reply_to: reply_to.unwrap_or_default(),
+            to,
+            subject: subject.unwrap_or_default(),
+            text: text.unwrap_or_default(),
+            html: html.unwrap_or_default(),
+            held: held.map(held_template::to_pb),
+            language: language.map(|language| language.to_string()).unwrap_or_default(),
+            channel: channel.map(|channel| channel.to_string()).unwrap_or_default(),
+            is_mail: request.form != Form::Note,
+            journey,
+            step,
+            event,
+            vars: (!vars.is_empty()).then(|| fields::to_pb(&vars)),
+        })
+    }
+}
+
+impl Look {
+    fn at(&self, mut customer: Customer, request: TemplateRequest) -> Result<Draft, AskError> {
+        let TemplateRequest { template, channel, journey, step, language, event, context, vars, .. } = request;
+        let current = self.world.library.current();
+        let Some(known) = current.templates.get(&template) else { return Err(no_template(&template, current)) };
+        let (environment, at) = (self.world.environment(), self.world.at);
+        let is_narrowed = journey.is_some() || step.is_some();
+        let event = event.map(|event| taken(event, at));
+        let sample = customer.sample(&template, SampleOf { journey, step, event, context, vars }, &environment);
+        if is_narrowed && sample.step.is_none() {
+            let message = format!("there is no such step that sends the template `{template}`");
+            return Err(AskError::Invalid { field: "journey", message });
+        }
+        let channel = self.channel(channel.as_ref(), sample.channels.first(), known.texts.subject.is_some())?;
+        let is_mail = channel.map_or(known.texts.subject.is_some(), |channel| channel.kind == ChannelKind::Email);
+        let profile = customer.sections().profile;
+        let to = channel.and_then(|channel| channel.address(profile)).unwrap_or_default().into_owned();
+        let id = Value::from(customer.id().as_str());
+        let message =
+            message_fields(channel, sample.step.as_ref().map(|(journey, step)| [journey.as_str(), step.as_str()]), at);
+        let event = sample.event.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
+        let request = RenderRequest {
+            version: current.version,
+            template,
+            form: if is_mail { Form::Email { from: None } } else { Form::Note },
+            to,
+            language: language.or_else(|| Language::of(profile)),
+            unsubscribe: self.link.clone().filter(|_| sample.step.as_ref().is_none_or(|step| has_topic(current, step))),
+            variables: Variables {
+                customer: std::iter::once(("id".to_owned(), id)).chain(profile.traits.clone()).collect(),
+                event: sample.event,
+                context: sample.context,
+                vars: sample.vars,
+                message,
+            },
+        };
+        Ok(Draft { request, channel: channel.map(|channel| channel.id.clone()), step: sample.step, event })
+    }
+
+    /// The channel that was asked for, else that of the step, else one that fits.
+    fn channel(
+        &self,
+        asked: Option<&ChannelId>,
+        of_step: Option<&ChannelId>,
+        has_subject: bool,
+    ) -> Result<Option<&Channel>, AskError> {
+        let channels = &self.world.library.current().taxonomy.channels;
+        let Some(asked) = asked.or(of_step) else {
+            return Ok(channels.values().find(|channel| (channel.kind == ChannelKind::Email) == has_subject));
+        };
+        let known: Vec<&str> = channels.keys().map(ChannelId::as_str).collect();
+        channels.get(asked).map(Some).ok_or_else(|| unknown("channel", asked.as_str(), &known))
+    }
+}
+
+/// Whether customers can unsubscribe from what a step sends.
+fn has_topic(current: &Definitions, (journey, step): &(JourneyId, StepId)) -> bool {
+    let steps = current.journeys.get(journey).into_iter().flat_map(|journey| &journey.steps);
+    steps.filter(|known| known.id == *step).any(|step| match &step.kind {
+        StepKind::Message(message) => message.topic.is_some(),
+        _ => false,
+    })
+}
+
+fn no_template(template: &TemplateId, current: &Definitions) -> AskError {
+    let known: Vec<&str> = current.templates.keys().map(TemplateId::as_str).collect();
+    unknown("template", template.as_str(), &known)
+}
+
+/// What templates call `message`, as far as there is one.
+fn message_fields(channel: Option<&Channel>, step: Option<[&str; 2]>, at: Timestamp) -> Fields {
+    let [journey, step] = step.map_or([None, None], |names| names.map(Some));
+    let (id, at) = (SendId(0).to_string(), at.to_string());
+    let fields = [
+        ("id", Some(id.as_str())),
+        ("channel", channel.map(|channel| channel.id.as_str())),
+        ("journey", journey),
+        ("step", step),
+        ("time", Some(at.as_str())),
+    ];
+    fields.into_iter().filter_map(|(name, text)| Some((name.to_owned(), Value::from(text?)))).collect()
+}
+
+/// An event as if its customer had taken it now.
+fn taken(event: Event, at: Timestamp) -> StoredEvent {
+    let Event { message_id, kind, name, timestamp, properties, context, .. } = event;
+    StoredEvent {
+        number: InputNumber(0),
+        message_id,
+        client_timestamp: None,
+        kind,
+        name,
+        occurred_at: timestamp.unwrap_or(at),
+        received_at: at,
+        historical: false,
+        properties,
+        context,
+    }
+}
+
+fn parse(request: pb::PreviewTemplateRequest, customer: CustomerId) -> Result<TemplateRequest, RequestError> {
+    let pb::PreviewTemplateRequest { template, files, channel, journey, step, language, event, context, vars, .. } =
+        request;
+    let event = event.map(|event| {
+        let message_id = Some(event.message_id).filter(|id| !id.is_empty()).unwrap_or_else(|| NO_MESSAGE_ID.to_owned());
+        let event = pb::Event { customer_id: customer.to_string(), message_id, ..event };
+        CustomerEvent::try_from(event).map(|event| event.event).map_err(|error| wrong("event", error))
+    });
+    Ok(TemplateRequest {
+        template: TemplateId::new(&template).map_err(|error| wrong("template", error))?,
+        sources: files,
+        channel: optional("channel", &channel, ChannelId::new)?,
+        journey: optional("journey", &journey, JourneyId::new)?,
+        step: optional("step", &step, StepId::new)?,
+        language: parse_language(&language)?,
+        event: event.transpose()?,
+        context: parse_fields("context", context)?,
+        vars: parse_fields("vars", vars)?,
+        customer,
+    })
+}
+
+fn parse_language(language: &str) -> Result<Option<Language>, RequestError> {
+    let unknown = || wrong("language", format!("`{language}` is none: write its code, such as `de` or `fr-CA`"));
+    if language.is_empty() { Ok(None) } else { Language::new(language).map(Some).ok_or_else(unknown) }
+}
+
+pub(super) fn parse_fields(field: &'static str, object: Option<Struct>) -> Result<Fields, RequestError> {
+    let packed = fields::pack(&object.unwrap_or_default()).map_err(|error| wrong(field, error))?;
+    Ok(packed.to_fields())
+}

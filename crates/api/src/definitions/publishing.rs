@@ -1,0 +1,70 @@
+//! Publishes documents, and waits until every shard has adopted them.
+
+use std::time::Duration;
+
+use baton_control::definitions::requests::{ApplyReport, ApplyRequest};
+use baton_control::system::topology::Topology;
+use baton_model::ids::{DefinitionsVersion, ShardId};
+use baton_placement::operation::Step;
+use baton_ports::errors::DefinitionsError;
+use baton_rpc::peer::steer::steer;
+use baton_storage::records::ShardRecord;
+use futures::future::join_all;
+
+use super::DefinitionService;
+
+/// How long a publish waits for every shard to decide under it. Those that do not by then are listed.
+const ADOPT_WAIT: Duration = Duration::from_secs(10);
+
+/// How often a publish looks whether a shard decides under it yet.
+const ADOPT_RETRY: Duration = Duration::from_millis(5);
+
+/// How long another node may take to say so.
+const ASK_MAX: Duration = Duration::from_secs(1);
+
+impl DefinitionService {
+    pub(super) async fn publish(&self, request: ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
+        if self.readiness.disk_is_low() {
+            return Err(DefinitionsError::Unavailable { reason: "the disk is almost full".to_owned() });
+        }
+        let mut report = self.definitions.apply(&request).await?;
+        if !request.dry_run {
+            report.pending = self.adopt(report.version, request.wait).await;
+        }
+        Ok(report)
+    }
+
+    /// Waits until every shard decides under a version. Lists those that do not: at once, or after [`ADOPT_WAIT`].
+    async fn adopt(&self, version: DefinitionsVersion, wait: bool) -> Vec<ShardId> {
+        let deadline = tokio::time::Instant::now() + if wait { ADOPT_WAIT } else { Duration::ZERO };
+        let topology = self.system.topology();
+        let adopting = topology.shards.values().map(async |record| {
+            loop {
+                if self.adopted(record, &topology).await >= Some(version) {
+                    return None;
+                }
+                if tokio::time::Instant::now() >= deadline {
+                    return Some(record.shard);
+                }
+                tokio::time::sleep(ADOPT_RETRY).await;
+            }
+        });
+        join_all(adopting).await.into_iter().flatten().collect()
+    }
+
+    /// The documents under which a shard decides, as its replica here has applied it, or else that of the first node that says so.
+    async fn adopted(&self, record: &ShardRecord, topology: &Topology) -> Option<DefinitionsVersion> {
+        let here = topology.replica_on(record.shard, self.system.node());
+        if let Some(served) = here.and_then(|_| self.shards.get(record.shard)) {
+            return Some(served.group.gate().definitions_version);
+        }
+        for placed in record.replicas.iter().filter(|placed| placed.node != self.system.node()) {
+            let Some(node) = topology.nodes.get(&placed.node) else { continue };
+            let asked = steer(&self.forwarder.peers, &node.peer_address, record.shard, Step::Look, ASK_MAX).await;
+            if let Some(there) = asked.ok().filter(|there| there.replica.is_some()) {
+                return Some(there.definitions_version);
+            }
+        }
+        None
+    }
+}

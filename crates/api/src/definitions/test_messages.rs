@@ -1,0 +1,144 @@
+//! Test messages. The node that leads the customer's shard renders one; the leader of the system group, which keeps the audit log, sends it.
+
+use baton_control::system::audit::Call;
+use baton_model::audit::Change;
+use baton_model::ids::{Epoch, SendId};
+use baton_model::queue::Route;
+use baton_model::send::Category;
+use baton_model::suppression::Subject;
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::{ChannelId, TemplateId};
+use baton_model::value::Fields;
+use baton_ports::channel::{Delivery, Email, Note, Outcome, Rendered};
+use baton_ports::courier::{BRIEFLY, Courier, Screening};
+use baton_ports::errors::{AskError, ClusterError};
+use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::forward::PeerError;
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, customer, optional, wrong};
+use baton_rpc::status::Failure;
+use baton_templates::mailbox;
+use baton_wire::pb::peer::v1 as peer;
+use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
+use baton_wire::pb::v1 as pb;
+use tonic::Request;
+
+use super::preview::parse_fields;
+use super::{DefinitionService, author};
+use crate::held_template;
+
+impl DefinitionService {
+    pub(super) async fn send_one_test(
+        &self,
+        request: Request<pb::SendTestRequest>,
+    ) -> Result<pb::SendTestResponse, Failure> {
+        let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        let pb::SendTestRequest { template, to, with_holes, by } = request.into_inner();
+        let of = template.ok_or_else(|| wrong("template", "is missing: write which, and as whom it is written for"))?;
+        let to = to.trim().to_owned();
+        if to.is_empty() {
+            return Err(wrong("to", "is missing: write one address").into());
+        }
+        let by = author(by)?;
+        let (template, customer_id) = (of.template.clone(), of.customer_id.clone());
+        let mut look = Request::new(of);
+        look.set_timeout(deadline.remaining());
+        let preview = self.look_at_template(look).await;
+        let preview = preview.map_err(|status| PeerError::Answered(Box::new(status)))?.into_inner();
+        if let Some(hole) = preview.holes.first().filter(|_| !with_holes) {
+            return Err(has_holes(&template, hole, preview.holes.len()).into());
+        }
+        let message = peer::TestMessage { template, customer_id, preview: Some(preview), to, by };
+        let here = |message| self.send_test_here(message);
+        self.forwarder.ask_system(deadline, message, here, method!(PeerServiceClient::send_test)).await
+    }
+
+    /// Sends a test from this node, and notes in the audit log who asked for it. It is no message to a customer.
+    pub(crate) async fn send_test_here(&self, message: peer::TestMessage) -> Result<pb::SendTestResponse, Failure> {
+        let peer::TestMessage { template, customer_id, preview, to, by } = message;
+        let template = TemplateId::new(&template).map_err(|error| wrong("template", error))?;
+        let (preview, customer) = (preview.unwrap_or_default(), customer(&customer_id)?);
+        let Some(channel) = optional("channel", &preview.channel, ChannelId::new)? else {
+            return Err(wrong("channel", "no document names one: publish a channel, or write which").into());
+        };
+        let known = self.definitions.newest().current().taxonomy.channels.get(&channel).cloned();
+        if known.as_ref().is_some_and(|known| known.kind == ChannelKind::Inbox) {
+            let message = "is an inbox, which only customers have: look at the template's preview".to_owned();
+            return Err(AskError::Invalid { field: "channel", message }.into());
+        }
+        let message = rendered(preview, to.clone())?;
+        let change = Change {
+            what: format!("{channel} to {to}"),
+            before: String::new(),
+            after: format!("as it would go out to {customer}"),
+        };
+        let noted = self.system.note(Call::new(format!("send-test {template}"), by), vec![change]).await;
+        noted.map_err(ClusterError::unavailable)?;
+        let delivery = Delivery {
+            send_id: SendId(uuid::Uuid::new_v4().as_u128()),
+            epoch: Epoch(0),
+            attempt: 1,
+            customer_id: customer,
+            channel: channel.clone(),
+            category: Category::Transactional,
+            device: None,
+            tracking: None,
+            attempted_at: self.clock.wall_now(),
+            message,
+        };
+        let destination = known.as_ref().and_then(|known| self.list.destination(known.kind, &to, &Fields::new()));
+        let subject = Subject { category: delivery.category, topic: None, subscribed_at: None };
+        let screening = Screening { journey: None, destination, subject };
+        let (courier, route) =
+            (self.courier.clone(), Route::urgent(channel, known.map(|known| known.providers).unwrap_or_default()));
+        // What has begun ends, also if nobody waits for it any more.
+        let attempt = tokio::spawn(async move {
+            let Some(mut admission) = courier.admit(route.clone(), 1, BRIEFLY).await.pop() else {
+                return Ok(courier.obstacle(&route).into());
+            };
+            admission.pace().await;
+            admission.attempt(delivery, screening).await
+        });
+        let attempted = attempt.await.map_err(AskError::internal)?;
+        let outcome =
+            attempted.map_or_else(|suppressed| Outcome::OptedOut { reason: suppressed.detail }, |it| it.outcome);
+        Ok(pb::SendTestResponse { outcome: outcome.name().to_owned(), answer: answer(outcome) })
+    }
+}
+
+fn has_holes(template: &str, hole: &pb::Hole, count: usize) -> RequestError {
+    let pb::Hole { part, variable, reason } = hole;
+    let what = if variable.is_empty() { String::new() } else { format!("`{variable}` ") };
+    let more = if count > 1 { format!(", and {} more", count - 1) } else { String::new() };
+    let advice = "a preview shows all; give them a value, or send it with holes";
+    wrong("template", format!("`{template}` would not go out: {part}: {what}{reason}{more}: {advice}"))
+}
+
+/// A preview as a message to that address.
+fn rendered(preview: pb::TemplatePreview, to: String) -> Result<Rendered, RequestError> {
+    let pb::TemplatePreview { from, reply_to, subject, text, html, held, is_mail, vars, .. } = preview;
+    let stated = |text: String| Some(text).filter(|text| !text.is_empty());
+    let data = parse_fields("vars", vars)?;
+    if !is_mail {
+        let held = held.map(held_template::from_pb);
+        return Ok(Rendered::Note(Note { to, title: stated(subject), body: text, data, held }));
+    }
+    Ok(Rendered::Email(Email {
+        from: stated(from),
+        reply_to: stated(reply_to),
+        to: mailbox(&to).map_err(|message| wrong("to", message))?,
+        unsubscribe: None,
+        subject,
+        text: Some(text),
+        html: stated(html),
+    }))
+}
+
+/// What the provider said.
+fn answer(outcome: Outcome) -> String {
+    match outcome {
+        Outcome::Accepted { provider_message_id } => provider_message_id.unwrap_or_default(),
+        Outcome::Answered { status, .. } => status.to_string(),
+        outcome => outcome.reason().to_owned(),
+    }
+}

@@ -1,0 +1,128 @@
+//! Hands events to the shards of their customers. `baton.v1.EventService` itself is in `baton-rpc`, with the routing of batches.
+
+pub mod warnings;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_control::definitions::DefinitionStore;
+use baton_control::suppression::SuppressionList;
+use baton_model::event::{Event, EventWarning, MESSAGE_RECEIVED};
+use baton_model::ids::ShardId;
+use baton_model::redaction::SignedLinks;
+use baton_model::text_id::CustomerId;
+use baton_model::value::Value;
+use baton_ports::events::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
+use baton_ports::routing::RETRY_WITHOUT_LEADER;
+use baton_telemetry::{Bound, Metrics};
+use baton_worker::customers::LocalCustomers;
+use baton_worker::health::readiness::NodeReadiness;
+use baton_worker::shards::Shards;
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all};
+
+use self::warnings::EventWarnings;
+
+/// When a client may try again after the disk was almost full: by then another node may lead.
+const DISK_FULL_AFTER: Duration = Duration::from_millis(500);
+
+/// The events of one shard, with their places in the call.
+#[derive(Default)]
+struct Part {
+    places: Vec<usize>,
+    events: Vec<IngestEvent>,
+}
+
+/// An event with warnings, by its place in the part.
+struct Odd {
+    index: usize,
+    customer: CustomerId,
+    warnings: Vec<EventWarning>,
+}
+
+/// Takes events for the shards that this node leads.
+pub(crate) struct LocalEvents {
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) definitions: Arc<DefinitionStore>,
+    pub(crate) readiness: Arc<NodeReadiness>,
+    pub(crate) shards: Arc<Shards>,
+    pub(crate) list: Arc<SuppressionList>,
+    pub(crate) warnings: Arc<EventWarnings>,
+    pub(crate) links: SignedLinks,
+    pub(crate) metrics: Arc<Metrics>,
+}
+
+impl Events for LocalEvents {
+    fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>> {
+        let count = events.len();
+        if self.readiness.disk_is_low() {
+            self.metrics.refusal(Bound::DiskSpace);
+            let refused = EventAnswer::Retry { reason: RetryReason::DiskFull, after: DISK_FULL_AFTER };
+            return futures::future::ready(vec![refused; count]).boxed();
+        }
+        let mut parts: BTreeMap<ShardId, Part> = BTreeMap::new();
+        for (place, mut event) in events.into_iter().enumerate() {
+            if event.event.name.as_str() == MESSAGE_RECEIVED {
+                self.hide_links(&mut event.event);
+            }
+            let part = parts.entry(self.customers.shard_of(&event.customer)).or_default();
+            part.places.push(place);
+            part.events.push(event);
+        }
+        let ingest = async move {
+            let answered = join_all(parts.into_iter().map(|(shard, part)| self.ingest_part(shard, part, parked))).await;
+            let mut answers = vec![EventAnswer::Unknown; count];
+            for (place, answer) in answered.into_iter().flatten() {
+                answers[place] = answer;
+            }
+            answers
+        };
+        ingest.boxed()
+    }
+}
+
+impl LocalEvents {
+    async fn ingest_part(&self, shard: ShardId, part: Part, parked: WhenParked) -> Vec<(usize, EventAnswer)> {
+        let Part { places, events } = part;
+        let Some(served) = self.shards.get(shard) else {
+            let refused = EventAnswer::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
+            return places.into_iter().map(|place| (place, refused.clone())).collect();
+        };
+        let (odd, watched) = (self.odd(&events), self.list.watch(&events));
+        let mut answers = served.handle.ingest(events, parked).await;
+        self.list.follow_up(&served.replica, watched, &mut answers).await;
+        for Odd { index, customer, warnings } in odd {
+            if let Some(EventAnswer::Accepted(taken)) = answers.get_mut(index) {
+                for warning in &warnings {
+                    self.warnings.note(warning, Some(&customer));
+                }
+                taken.warnings = warnings;
+            }
+        }
+        places.into_iter().zip(answers).collect()
+    }
+
+    /// Disables the links that a reply quotes, before it is stored. Hiding them in responses is not enough, because a reader can preview a
+    /// draft template that prints the reply in another encoding.
+    fn hide_links(&self, reply: &mut Event) {
+        let mut properties = reply.properties.to_fields();
+        for (_, value) in &mut properties {
+            if let Value::String(text) = value {
+                self.links.hide(text);
+            }
+        }
+        reply.properties = properties.into();
+    }
+
+    /// The events that their senders should look at.
+    fn odd(&self, events: &[IngestEvent]) -> Vec<Odd> {
+        let library = self.definitions.newest();
+        let taxonomy = &library.current().taxonomy;
+        let warned = events.iter().enumerate().filter_map(|(index, IngestEvent { customer, event })| {
+            let warnings = baton_customer::warnings(event, taxonomy);
+            (!warnings.is_empty()).then(|| Odd { index, customer: customer.clone(), warnings })
+        });
+        warned.collect()
+    }
+}

@@ -1,0 +1,204 @@
+//! `baton.v1.InboxService`. The key names the customer; each node on the way reads it anew.
+
+pub(crate) mod keys;
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_customer::Command;
+use baton_model::event::{Event, EventKind};
+use baton_model::ids::SendId;
+use baton_model::inbox::{DISMISSED, DISMISSED_ID, InboxMessage};
+use baton_model::redaction::SignedLinks;
+use baton_model::send::{MessageStatus, Send};
+use baton_model::text_id::CustomerId;
+use baton_model::value::{Fields, Packed, Value};
+use baton_ports::clock::Clock;
+use baton_ports::errors::AskError;
+use baton_ports::events::{EventAnswer, Events, IngestEvent, WhenParked};
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, check_workspace, customer, wrong};
+use baton_rpc::server::pass::Pass;
+use baton_rpc::status::{Failure, answer};
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
+use baton_wire::{fields, instant};
+use baton_worker::customers::LocalCustomers;
+use futures::future::try_join_all;
+use tonic::{Request, Response, Status};
+
+use self::keys::{InboxHolder, InboxKeys};
+use crate::events::LocalEvents;
+
+/// The most bytes of a request, which anybody may send: each message of an inbox, named three times.
+pub(crate) const REQUEST_BYTES_MAX: usize = 16 * 1024;
+
+/// For how long a key opens, unless somebody says, and at most.
+const LIFETIME: Duration = Duration::from_hours(24);
+const LIFETIME_MAX: Duration = Duration::from_hours(30 * 24);
+
+/// So many acts wait for their customer at once, which leaves room for events.
+const ACTS_AT_ONCE: usize = 16;
+
+pub(crate) struct InboxService {
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) keys: InboxKeys,
+    pub(crate) events: Arc<LocalEvents>,
+    pub(crate) links: SignedLinks,
+    pub(crate) forwarder: Forwarder,
+}
+
+/// What a customer does with a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum InboxAct {
+    /// It is `opened`.
+    Seen,
+    /// It is `clicked`.
+    Clicked,
+    /// It leaves the inbox.
+    Dismissed,
+}
+
+#[tonic::async_trait]
+impl pb::inbox_service_server::InboxService for InboxService {
+    async fn create_key(&self, request: Request<pb::CreateInboxKeyRequest>) -> Result<Response<pb::InboxKey>, Status> {
+        answer(async {
+            let pass = request.extensions().get::<Arc<Pass>>().cloned();
+            let pb::CreateInboxKeyRequest { workspace, customer_id, lifetime_seconds } = request.into_inner();
+            check_workspace(workspace)?;
+            let lifetime = if lifetime_seconds == 0 { LIFETIME } else { Duration::from_secs(lifetime_seconds.into()) };
+            if lifetime > LIFETIME_MAX {
+                return Err(wrong("lifetime_seconds", format!("write at most {}", LIFETIME_MAX.as_secs())).into());
+            }
+            let issuer = pass.as_deref().and_then(Pass::secret);
+            let (inbox_key, end) = self.keys.issue(&customer(&customer_id)?, lifetime, issuer)?;
+            Ok(pb::InboxKey { inbox_key, expire_time: Some(instant::to_pb(end)) })
+        })
+        .await
+    }
+
+    async fn list(&self, request: Request<pb::ListInboxRequest>) -> Result<Response<pb::Inbox>, Status> {
+        self.update(request.map(|asked| pb::UpdateInboxRequest { inbox_key: asked.inbox_key, ..Default::default() }))
+            .await
+    }
+
+    async fn update(&self, request: Request<pb::UpdateInboxRequest>) -> Result<Response<pb::Inbox>, Status> {
+        let InboxHolder { customer, has_links } =
+            self.keys.holder(&request.get_ref().inbox_key).map_err(Failure::InboxKey)?;
+        let here = |request, customer| async move {
+            let inbox = self.take(customer, has_links, acts(&request)?).await?;
+            let messages: Vec<pb::InboxMessage> = inbox.into_iter().map(to_pb).collect();
+            Ok(pb::Inbox { unseen_count: messages.iter().map(|message| u32::from(!message.seen)).sum(), messages })
+        };
+        self.forwarder.ask_leader_of(customer, request, here, method!(InboxServiceClient::update)).await
+    }
+}
+
+impl InboxService {
+    /// Takes what the customer did, and gives the inbox as it is then, the newest first. That of an unknown customer is empty.
+    async fn take(
+        &self,
+        customer: CustomerId,
+        has_links: bool,
+        mut acts: Vec<(SendId, InboxAct)>,
+    ) -> Result<Vec<(Send, InboxMessage)>, AskError> {
+        let before = self.filed(&customer, has_links).await?;
+        let is_news = |send: &Send, act| status(act).is_none_or(|status| send.reached(status).is_none());
+        acts.retain(|(id, act)| before.iter().any(|(send, _)| send.id == *id && is_news(send, *act)));
+        acts.sort_unstable();
+        acts.dedup();
+        if acts.is_empty() {
+            return Ok(before);
+        }
+        for some in acts.chunks(ACTS_AT_ONCE) {
+            try_join_all(some.iter().map(|(send, act)| self.act(customer.clone(), *send, *act))).await?;
+        }
+        self.filed(&customer, has_links).await
+    }
+
+    async fn filed(&self, customer: &CustomerId, has_links: bool) -> Result<Vec<(Send, InboxMessage)>, AskError> {
+        let known = match self.customers.customer(customer).await {
+            Err(AskError::NotFound { .. }) => return Ok(Vec::new()),
+            known => known?,
+        };
+        let ledger = known.sections().ledger;
+        let with_send = |(id, message): (&SendId, &InboxMessage)| Some((ledger.get(*id)?, message.clone()));
+        let mut filed: Vec<_> = ledger.contents().inbox.iter().filter_map(with_send).collect();
+        // Retention removes them some weeks later at the latest.
+        let (now, retention) = (self.clock.now(), self.customers.settings().history_retention);
+        filed.retain(|(send, _)| now.duration_since(send.counted_at().unwrap_or(send.decided_at)) <= retention);
+        filed.sort_by_key(|(send, _)| Reverse((send.counted_at(), send.decided_at)));
+        if !has_links {
+            for (_, message) in &mut filed {
+                self.links.hide(&mut message.title);
+                self.links.hide(&mut message.text);
+            }
+        }
+        Ok(filed)
+    }
+
+    async fn act(&self, customer: CustomerId, send: SendId, act: InboxAct) -> Result<(), AskError> {
+        if let Some(status) = status(act) {
+            let (at, detail) = (self.clock.now(), String::new());
+            return self.customers.done(customer, Command::Report { send, status, at, detail, attempted: true }).await;
+        }
+        match self.events.ingest(vec![IngestEvent { customer, event: dismissal(send) }], WhenParked::Retry).await.pop()
+        {
+            Some(EventAnswer::Accepted(_) | EventAnswer::Duplicate) => Ok(()),
+            _ => Err(AskError::Unknown),
+        }
+    }
+}
+
+/// What the send has reached by an act.
+fn status(act: InboxAct) -> Option<MessageStatus> {
+    match act {
+        InboxAct::Seen => Some(MessageStatus::Opened),
+        InboxAct::Clicked => Some(MessageStatus::Clicked),
+        InboxAct::Dismissed => None,
+    }
+}
+
+fn dismissal(send: SendId) -> Event {
+    Event {
+        message_id: format!("dismissed-{send}").parse().expect("it is an id"),
+        former_message_id: None,
+        kind: EventKind::Track,
+        name: DISMISSED.parse().expect("it is a name"),
+        client_timestamp: None,
+        timestamp: None,
+        sent_at: None,
+        historical: false,
+        properties: [(DISMISSED_ID.to_owned(), Value::String(send.to_string()))].into_iter().collect(),
+        context: Packed::default(),
+        traits: Fields::new(),
+    }
+}
+
+fn acts(request: &pb::UpdateInboxRequest) -> Result<Vec<(SendId, InboxAct)>, RequestError> {
+    let lists = [
+        ("seen", &request.seen, InboxAct::Seen),
+        ("clicked", &request.clicked, InboxAct::Seen),
+        ("clicked", &request.clicked, InboxAct::Clicked),
+        ("dismissed", &request.dismissed, InboxAct::Dismissed),
+    ];
+    let all = lists.into_iter().flat_map(|(field, ids, act)| ids.iter().map(move |id| (field, id, act)));
+    all.map(|(field, id, act)| Ok((id.parse().map_err(|error| wrong(field, error))?, act))).collect()
+}
+
+fn to_pb((send, InboxMessage { title, text, data }): (Send, InboxMessage)) -> pb::InboxMessage {
+    let data = data.to_fields();
+    pb::InboxMessage {
+        id: send.id.to_string(),
+        channel: send.kind.channel.to_string(),
+        time: send.counted_at().map(instant::to_pb),
+        title,
+        text,
+        data: Some(fields::to_pb(&data)),
+        data_json: fields::exact_text(&data),
+        seen: send.reached(MessageStatus::Opened).is_some(),
+    }
+}

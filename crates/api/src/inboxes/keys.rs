@@ -1,0 +1,84 @@
+//! Inbox keys. A key seals when it ends and whose inbox it opens.
+//!
+//! A key that was requested with an API key also seals the hash of that key's secret, which is checked on every use. The name would not do:
+//! a revoked key can be created again under the same name, and rotating a leaked secret must end the inbox keys that it issued.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_control::access::{Guard, hash};
+use baton_delivery::links::Links;
+use baton_model::access::{KeyHash, Principal, Refusal, Role};
+use baton_model::format::Format;
+use baton_model::text_id::CustomerId;
+use baton_ports::clock::Clock;
+use baton_ports::errors::{AskError, InboxKeyError};
+use jiff::Timestamp;
+
+/// What keys without an issuer are sealed as.
+const KIND: &str = "inbox keys";
+
+/// What keys with an issuer are sealed as.
+const ISSUED_KIND: &str = "issued inbox keys";
+
+/// The length of a [`KeyHash`].
+const ISSUER_BYTES: usize = 32;
+
+/// Issues inbox keys and reads them. Nothing is stored.
+pub(crate) struct InboxKeys {
+    pub(crate) links: Links,
+    pub(crate) guard: Arc<Guard>,
+    pub(crate) clock: Arc<dyn Clock>,
+}
+
+/// What a valid inbox key grants.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct InboxHolder {
+    /// Whose inbox it opens.
+    pub(super) customer: CustomerId,
+    /// Whether unsubscribe links in the messages work. They do not if the issuer may not change subscriptions itself.
+    pub(super) has_links: bool,
+}
+
+impl InboxKeys {
+    /// A key to the inbox of one customer, and when it ends. `issuer` is the secret of the caller's API key.
+    pub(super) fn issue(
+        &self,
+        customer: &CustomerId,
+        lifetime: Duration,
+        issuer: Option<&str>,
+    ) -> Result<(String, Timestamp), AskError> {
+        let not_yet = || AskError::NotYet { reason: "the cluster has no key to sign with yet: ask again".to_owned() };
+        let end = self.clock.wall_now().saturating_add(lifetime).unwrap_or(Timestamp::MAX);
+        let (kind, issuer) = match issuer.filter(|_| self.links.system.check_format(Format::ISSUED_INBOX_KEYS).is_ok())
+        {
+            Some(secret) => (ISSUED_KIND, hash(secret).0),
+            None => (KIND, Vec::new()),
+        };
+        let contents = [&issuer[..], &end.as_millisecond().to_be_bytes(), customer.as_str().as_bytes()].concat();
+        Ok((self.links.signer(kind).ok_or_else(not_yet)?.seal(&contents), end))
+    }
+
+    /// Whose inbox a key opens now.
+    pub(super) fn holder(&self, key: &str) -> Result<InboxHolder, InboxKeyError> {
+        let open = |kind| self.links.signer(kind)?.open(key);
+        let issued = || {
+            let contents = open(ISSUED_KIND)?;
+            let (issuer, rest) = contents.split_at_checked(ISSUER_BYTES)?;
+            Some((Some(KeyHash(issuer.to_vec())), rest.to_vec()))
+        };
+        let (issuer, contents) = issued().or_else(|| Some((None, open(KIND)?))).ok_or(InboxKeyError::Unknown)?;
+        let (end, customer) = contents.split_first_chunk().ok_or(InboxKeyError::Unknown)?;
+        if i64::from_be_bytes(*end) <= self.clock.wall_now().as_millisecond() {
+            return Err(InboxKeyError::Expired);
+        }
+        let has_links = match issuer.map(|secret| self.guard.admit_issuer(secret)) {
+            None => true,
+            Some(Ok(issuer)) => matches!(issuer, Principal::Key(key) if key.has(Role::Ingest)),
+            Some(Err(Refusal::OutOfTouch)) => return Err(InboxKeyError::OutOfTouch),
+            Some(Err(_)) => return Err(InboxKeyError::Revoked),
+        };
+        let customer = str::from_utf8(customer).ok().and_then(|id| id.parse().ok()).ok_or(InboxKeyError::Unknown)?;
+        Ok(InboxHolder { customer, has_links })
+    }
+}

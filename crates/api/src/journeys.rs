@@ -1,0 +1,109 @@
+//! `baton.v1.JourneyService`: what journeys do and would do, and their end for one customer.
+
+mod audience;
+mod ended;
+mod enrolments;
+mod experiments;
+mod outlines;
+mod preview;
+mod rows;
+mod simulation;
+mod stats;
+
+use std::sync::Arc;
+
+use baton_control::definitions::DefinitionStore;
+use baton_control::system::SystemGroup;
+use baton_customer::{Answer, Command};
+use baton_model::format::Format;
+use baton_model::text_id::{CorrelationKey, CustomerId, JourneyId};
+use baton_ports::clock::Clock;
+use baton_ports::errors::AskError;
+use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::{check_workspace, note, optional, owner, wrong};
+use baton_rpc::status::{Failure, answer};
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
+use baton_worker::customers::LocalCustomers;
+use tonic::{Request, Response, Status};
+
+use crate::missing::no_journey;
+
+pub(crate) struct JourneyService {
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) definitions: Arc<DefinitionStore>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::journey_service_server::JourneyService for JourneyService {
+    async fn list(
+        &self,
+        request: Request<pb::ListJourneysRequest>,
+    ) -> Result<Response<pb::ListJourneysResponse>, Status> {
+        answer(self.outlines(request.get_ref())).await
+    }
+
+    async fn stats(&self, request: Request<pb::StatsRequest>) -> Result<Response<pb::StatsResponse>, Status> {
+        answer(self.stats_of_all(request)).await
+    }
+
+    async fn get_audience(&self, request: Request<pb::GetAudienceRequest>) -> Result<Response<pb::Audience>, Status> {
+        self.audience(request).await
+    }
+
+    async fn simulate(&self, request: Request<pb::SimulateRequest>) -> Result<Response<pb::SimulateResponse>, Status> {
+        let here = |request, customer| self.simulate_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(JourneyServiceClient::simulate)).await
+    }
+
+    async fn get_stats(&self, request: Request<pb::GetStatsRequest>) -> Result<Response<pb::GetStatsResponse>, Status> {
+        answer(async {
+            let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
+            check_workspace(request.get_ref().workspace)?;
+            self.enrolments(deadline, request.get_ref()).await
+        })
+        .await
+    }
+
+    async fn preview(&self, request: Request<pb::PreviewRequest>) -> Result<Response<pb::PreviewResponse>, Status> {
+        answer(self.preview_of_all(request)).await
+    }
+
+    async fn end_journey(
+        &self,
+        request: Request<pb::EndJourneyRequest>,
+    ) -> Result<Response<pb::EndJourneyResponse>, Status> {
+        let here = |request, customer| self.end_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(JourneyServiceClient::end_journey)).await
+    }
+}
+
+impl JourneyService {
+    async fn end_here(
+        &self,
+        request: pb::EndJourneyRequest,
+        customer: CustomerId,
+    ) -> Result<pb::EndJourneyResponse, Failure> {
+        let pb::EndJourneyRequest { journey, key, by, reason, .. } = request;
+        let journey = JourneyId::new(&journey).map_err(|error| wrong("journey", error))?;
+        let (key, by, reason) = (optional("key", &key, CorrelationKey::new)?, owner(&by)?, note(reason)?);
+        self.system.check_format(Format::SUPPORT_ACTS)?;
+        let known = self.customers.customer(&customer).await?;
+        let is_in = known.sections().enrolments.live.values().any(|one| one.journey == journey);
+        let library = self.definitions.newest();
+        if !is_in && !library.current().knows(&journey) {
+            return Err(no_journey(&library, &journey).into());
+        }
+        let ended = match self.customers.command(customer, Command::EndJourney { journey, key, by, reason }).await? {
+            Answer::Ended(enrolments) => enrolments,
+            Answer::Unknown => Vec::new(),
+            other => return Err(AskError::internal(format!("the command was answered {other:?}")).into()),
+        };
+        Ok(pb::EndJourneyResponse { enrolments: ended.iter().map(ToString::to_string).collect() })
+    }
+}

@@ -1,0 +1,147 @@
+//! Where enrolments are and what has become of them, by journey and by the version since which the journey has been as it is.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use baton_model::decision::Tally;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::send::SendState;
+use baton_model::text_id::{JourneyId, StepId};
+use baton_ports::errors::AskError;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::Deadline;
+use baton_rpc::method;
+use baton_rpc::request::optional;
+use baton_rpc::status::Failure;
+use baton_stats::{Depth, Measure, Subject};
+use baton_storage::records::{Counting, Figures, ReadError, Whose, counting, each_without_past, tallies};
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
+use baton_worker::shards::ServedShard;
+
+use super::JourneyService;
+
+/// What a shard's customers are waiting for.
+#[derive(Default)]
+struct Gauges {
+    /// Enrolments by journey, version and step.
+    enrolments: BTreeMap<(JourneyId, DefinitionsVersion, StepId), u64>,
+    /// Pending messages other than dead letters, by journey and version.
+    messages: BTreeMap<(JourneyId, DefinitionsVersion), u64>,
+}
+
+/// Sums over shards or nodes.
+#[derive(Default)]
+struct Sums {
+    steps: BTreeMap<(String, u64, String), u64>,
+    /// With the number of pending messages.
+    versions: BTreeMap<(String, u64), (Tally, u64)>,
+}
+
+impl From<Sums> for pb::GetStatsResponse {
+    fn from(Sums { steps, versions }: Sums) -> Self {
+        let step = |((journey, version, step), live)| pb::StepStats { journey, version, step, live };
+        let version = |((journey, version), (Tally { entered, sent, goals, exited }, pending_message_count))| {
+            pb::VersionStats { journey, version, entered, sent, goals, exited, pending_message_count }
+        };
+        Self { steps: steps.into_iter().map(step).collect(), versions: versions.into_iter().map(version).collect() }
+    }
+}
+
+impl JourneyService {
+    /// In the whole cluster if this port forwards.
+    pub(crate) async fn enrolments(
+        &self,
+        deadline: Deadline,
+        request: &pb::GetStatsRequest,
+    ) -> Result<pb::GetStatsResponse, Failure> {
+        let here = self.enrolments_here(optional("journey", &request.journey, JourneyId::new)?);
+        let merge = |parts: Vec<pb::GetStatsResponse>| {
+            let mut sums = Sums::default();
+            for part in parts {
+                for pb::StepStats { journey, version, step, live } in part.steps {
+                    *sums.steps.entry((journey, version, step)).or_default() += live;
+                }
+                for pb::VersionStats { journey, version, entered, sent, goals, exited, pending_message_count } in
+                    part.versions
+                {
+                    let (tally, pending) = sums.versions.entry((journey, version)).or_default();
+                    *tally += Tally { entered, sent, goals, exited };
+                    *pending += pending_message_count;
+                }
+            }
+            Ok(sums.into())
+        };
+        self.forwarder.ask_leaders(deadline, request, here, method!(JourneyServiceClient::get_stats), merge).await
+    }
+
+    async fn enrolments_here(&self, only: Option<JourneyId>) -> Result<pb::GetStatsResponse, Failure> {
+        let mut sums = Sums::default();
+        for served in self.customers.led() {
+            let gauges = self.gauges(&served, only.clone()).await?;
+            for ((journey, version), pending) in gauges.messages {
+                sums.versions.entry((journey.to_string(), version.0)).or_default().1 += pending;
+            }
+            for ((journey, version, step), live) in gauges.enrolments {
+                *sums.steps.entry((journey.to_string(), version.0, step.to_string())).or_default() += live;
+            }
+            for ((journey, version), tally) in served.read(|records| tallies(records)).await? {
+                if only.as_ref().is_none_or(|only| *only == journey) {
+                    sums.versions.entry((journey.to_string(), version.0)).or_default().0 += tally;
+                }
+            }
+        }
+        Ok(sums.into())
+    }
+
+    /// Reads the shard's gauges, or else its customers.
+    async fn gauges(&self, served: &ServedShard, only: Option<JourneyId>) -> Result<Gauges, AskError> {
+        let (library, wanted) = (self.definitions.newest(), only.clone());
+        if let Some(counted) = served.read(move |records| from_gauges(records, wanted.as_ref())).await? {
+            return Ok(counted);
+        }
+        let walk = move |records: &dyn Records| {
+            let (mut counts, is_wanted) =
+                (Gauges::default(), |id: &JourneyId| only.as_ref().is_none_or(|only| only == id));
+            each_without_past(records, None, |customer| {
+                let live = customer.sections().enrolments.live.values();
+                for one in live.filter(|one| is_wanted(&one.journey)) {
+                    let since = library.since(&one.journey, one.version);
+                    *counts.enrolments.entry((one.journey.clone(), since, one.position.step.clone())).or_default() += 1;
+                }
+                let pending =
+                    customer.sections().ledger.pending().filter(|send| !matches!(send.state, SendState::Dead { .. }));
+                for kind in pending.map(|send| &send.kind).filter(|kind| is_wanted(&kind.journey)) {
+                    let since = library.since(&kind.journey, kind.version);
+                    *counts.messages.entry((kind.journey.clone(), since)).or_default() += 1;
+                }
+                ControlFlow::Continue(())
+            })?;
+            Ok(counts)
+        };
+        served.walk(walk).await
+    }
+}
+
+/// `None` unless the shard's gauges count all its customers.
+fn from_gauges(records: &dyn Records, journey: Option<&JourneyId>) -> Result<Option<Gauges>, ReadError> {
+    if counting(records)? != Some(Counting::Everybody) {
+        return Ok(None);
+    }
+    let mut gauges = Gauges::default();
+    let totals = Figures::of(records)?.totals(Depth::Steps, journey.map_or(Whose::All, Whose::Journey))?;
+    for (Subject { journey, version }, counts) in totals {
+        for (figure, amount) in counts.into_iter().filter(|(figure, _)| figure.variant.is_none()) {
+            let (Some(journey), Some(step)) = (journey.clone(), figure.step) else { continue };
+            let count = amount.count.try_into().unwrap_or(0);
+            match figure.measure {
+                Measure::Waiting => *gauges.enrolments.entry((journey, version, step)).or_default() += count,
+                Measure::Underway | Measure::HeldNow(_) if count > 0 => {
+                    *gauges.messages.entry((journey, version)).or_default() += count;
+                }
+                _ => {}
+            }
+        }
+    }
+    Ok(Some(gauges))
+}

@@ -1,0 +1,142 @@
+//! The published journeys, for people to look at. Every node has them.
+
+use std::sync::Arc;
+
+use baton_journey::definitions::Definitions;
+use baton_journey::journey::Journey;
+use baton_journey::library::Library;
+use baton_journey::step::{Step, StepKind};
+use baton_model::ids::DefinitionsVersion;
+use baton_model::kill_switch::{KillSwitch, Scope};
+use baton_model::text_id::JourneyId;
+use baton_ports::errors::AskError;
+use baton_rpc::request::{check_workspace, optional};
+use baton_rpc::status::Failure;
+use baton_wire::pb::v1 as pb;
+use baton_wire::{instant, profile};
+use jiff::Timestamp;
+
+use super::JourneyService;
+use super::ended::has_ended;
+use crate::missing::no_journey;
+use crate::text;
+
+impl JourneyService {
+    pub(super) async fn outlines(
+        &self,
+        request: &pb::ListJourneysRequest,
+    ) -> Result<pb::ListJourneysResponse, Failure> {
+        check_workspace(request.workspace)?;
+        let only = optional("journey", &request.journey, JourneyId::new)?;
+        let version = (request.version != 0).then_some(DefinitionsVersion(request.version));
+        let now = self.clock.now();
+        let switches = self.system.kill_switches(now);
+        let outlines = self.definitions.blocking(move |library, archive| {
+            let newest = library.current();
+            let outline = |journey: &Journey, since| outline(journey, since, newest, &switches, now);
+            let journeys = if let Some(id) = &only {
+                let versions = archive.journey_versions(id, newest.version)?.into_iter().map(published).collect();
+                journey_at(library, id, version).map(|(since, journey)| {
+                    let steps = journey.steps.iter().map(|one| step(&journey, one)).collect();
+                    vec![pb::Journey { steps, versions, ..outline(&journey, since) }]
+                })
+            } else {
+                let all = |set: &Arc<Definitions>| {
+                    set.journeys.iter().map(|(id, journey)| outline(journey, library.since(id, set.version))).collect()
+                };
+                definitions_at(library, version).map(all)
+            };
+            Ok(journeys.map(|journeys| pb::ListJourneysResponse { journeys, definitions_version: newest.version.0 }))
+        });
+        Ok(outlines.await.map_err(AskError::internal)??)
+    }
+
+    /// A journey at a version, with the version that last changed it. Without a version it is the newest form, even of a deleted journey.
+    pub(super) async fn journey_at(
+        &self,
+        id: JourneyId,
+        version: Option<DefinitionsVersion>,
+    ) -> Result<(DefinitionsVersion, Arc<Journey>), AskError> {
+        self.definitions
+            .blocking(move |library, _| Ok(journey_at(library, &id, version)))
+            .await
+            .map_err(AskError::internal)?
+    }
+}
+
+fn journey_at(
+    library: &Library,
+    id: &JourneyId,
+    version: Option<DefinitionsVersion>,
+) -> Result<(DefinitionsVersion, Arc<Journey>), AskError> {
+    let mut definitions = definitions_at(library, version)?;
+    while let Some(deleted) = definitions.deletions.deleted.get(id) {
+        definitions = definitions_at(library, Some(DefinitionsVersion(deleted.0 - 1)))?;
+    }
+    match definitions.journeys.get(id) {
+        Some(journey) => Ok((library.since(id, definitions.version), Arc::clone(journey))),
+        None if library.current().knows(id) => Err(AskError::Invalid {
+            field: "version",
+            message: format!("`{id}` was published after version {}", definitions.version),
+        }),
+        None => Err(no_journey(library, id)),
+    }
+}
+
+fn definitions_at(library: &Library, version: Option<DefinitionsVersion>) -> Result<&Arc<Definitions>, AskError> {
+    let Some(version) = version else { return Ok(library.current()) };
+    library
+        .load(version)
+        .map_err(AskError::internal)?
+        .ok_or_else(|| AskError::NotFound { what: "version", id: version.to_string() })
+}
+
+/// A journey without its steps and versions.
+fn outline(
+    journey: &Journey,
+    since: DefinitionsVersion,
+    newest: &Definitions,
+    switches: &[KillSwitch],
+    now: Timestamp,
+) -> pb::Journey {
+    let switch = switches.iter().find(|switch| matches!(&switch.scope, Scope::Journey(id) if *id == journey.id));
+    let state = match newest.journeys.get(&journey.id) {
+        None => "deleted",
+        Some(_) if switch.is_some() => "held",
+        Some(published) if has_ended(published, now) => "ended",
+        Some(_) => "running",
+    };
+    pb::Journey {
+        id: journey.id.to_string(),
+        version: since.0,
+        owner: text(journey.owner.as_ref()),
+        category: baton_wire::message::category(journey.category).to_owned(),
+        entry: journey.entry_in_words(),
+        goal: text(journey.goal.as_ref().map(|goal| &goal.pattern.event)),
+        holdout: journey.holdout,
+        hold: switch.map(|switch| profile::pause_to_pb(&switch.hold)),
+        state: state.to_owned(),
+        steps: Vec::new(),
+        versions: Vec::new(),
+    }
+}
+
+fn step(journey: &Journey, step: &Step) -> pb::JourneyStep {
+    let edges = journey.edges(step).into_iter();
+    pb::JourneyStep {
+        id: step.id.to_string(),
+        name: text(step.name.as_ref()),
+        kind: step.kind.name().to_owned(),
+        summary: step.in_words(),
+        template: if let StepKind::Message(message) = &step.kind {
+            message.template.to_string()
+        } else {
+            String::new()
+        },
+        ways: edges.map(|edge| pb::JourneyWay { when: edge.when, to: text(edge.to) }).collect(),
+    }
+}
+
+fn published((version, at): (DefinitionsVersion, Timestamp)) -> pb::JourneyVersion {
+    pb::JourneyVersion { version: version.0, publish_time: Some(instant::to_pb(at)) }
+}

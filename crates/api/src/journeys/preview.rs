@@ -1,0 +1,106 @@
+//! What publishing documents would do to customers, by journey.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use baton_customer::{Command, Customer, Environment};
+use baton_journey::library::Library;
+use baton_model::decision::{SendFate, Verdict};
+use baton_model::text_id::JourneyId;
+use baton_model::time::saturating_add;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::method;
+use baton_rpc::status::Failure;
+use baton_storage::records::each_customer;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
+use baton_worker::customers::World;
+use jiff::SignedDuration;
+use tonic::Request;
+
+use super::JourneyService;
+
+type Previews = BTreeMap<String, pb::JourneyPreview>;
+
+/// The timers of a decision are due so much after it at the earliest.
+const AT_ONCE: SignedDuration = SignedDuration::from_millis(1);
+
+impl JourneyService {
+    pub(super) async fn preview_of_all(
+        &self,
+        request: Request<pb::PreviewRequest>,
+    ) -> Result<pb::PreviewResponse, Failure> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
+        let (here, there) = (self.preview_here(&request.get_ref().files), method!(JourneyServiceClient::preview));
+        let merge = |parts: Vec<pb::PreviewResponse>| Ok(sum(parts.into_iter().flat_map(|part| part.journeys)));
+        self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, merge).await
+    }
+
+    async fn preview_here(&self, files: &[pb::DocumentFile]) -> Result<pb::PreviewResponse, Failure> {
+        let mut library = Library::clone(&self.definitions.newest());
+        library.insert(self.definitions.changed(None, files).await?);
+        let (world, mut all) = (Arc::new(World { library: Arc::new(library), ..self.customers.world() }), Vec::new());
+        for served in self.customers.led() {
+            let world = Arc::clone(&world);
+            let walk = move |records: &dyn Records| {
+                let mut found = Previews::new();
+                each_customer(records, None, |mut customer| {
+                    preview_of(&mut customer, &world.environment(), &mut found);
+                    ControlFlow::Continue(())
+                })?;
+                Ok(found)
+            };
+            all.extend(served.walk(walk).await?.into_iter().map(|(journey, it)| pb::JourneyPreview { journey, ..it }));
+        }
+        Ok(sum(all))
+    }
+}
+
+/// A customer as a publish would find them.
+fn preview_of(customer: &mut Customer, environment: &Environment<'_>, preview: &mut Previews) {
+    let version = environment.library.current().version;
+    let live = |customer: &Customer| -> Vec<JourneyId> {
+        let live = customer.sections().enrolments.live.values().filter(|enrolment| enrolment.version < version);
+        live.map(|enrolment| enrolment.journey.clone()).collect()
+    };
+    // What is due at once belongs to it.
+    let at_once = Environment { at: saturating_add(environment.at, AT_ONCE), ..*environment };
+    let decisions = [(Command::Adopt, environment), (Command::Wake, &at_once)];
+    let decisions = decisions.map(|(command, environment)| customer.apply(command, environment));
+    for record in decisions.into_iter().flat_map(|decision| decision.records) {
+        let mut of = |journey: &JourneyId, count: fn(&mut pb::JourneyPreview) -> &mut u64| {
+            *count(preview.entry(journey.to_string()).or_default()) += 1;
+        };
+        match &record.verdict {
+            Verdict::Followed { enrolled, .. } => of(&enrolled.journey, |preview| &mut preview.r#move),
+            Verdict::Exited { enrolled, .. } => of(&enrolled.journey, |preview| &mut preview.exit),
+            Verdict::Entered(enrolled) => of(&enrolled.journey, |preview| &mut preview.enter),
+            Verdict::Send { enrolled, fate: SendFate::Released, .. } => {
+                of(&enrolled.journey, |preview| &mut preview.send);
+            }
+            _ => {}
+        }
+    }
+    for journey in live(customer) {
+        preview.entry(journey.to_string()).or_default().stay += 1;
+    }
+}
+
+/// The sums over shards or nodes.
+fn sum(parts: impl IntoIterator<Item = pb::JourneyPreview>) -> pb::PreviewResponse {
+    let mut total = Previews::new();
+    for part in parts {
+        let known = total.entry(part.journey.clone()).or_default();
+        *known = pb::JourneyPreview {
+            journey: part.journey,
+            stay: known.stay + part.stay,
+            r#move: known.r#move + part.r#move,
+            exit: known.exit + part.exit,
+            enter: known.enter + part.enter,
+            send: known.send + part.send,
+        };
+    }
+    pb::PreviewResponse { journeys: total.into_values().collect() }
+}

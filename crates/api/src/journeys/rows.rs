@@ -1,0 +1,118 @@
+//! Rows of figures as messages, and the sum of those that several nodes give.
+
+use std::collections::BTreeMap;
+
+use baton_model::send::MessageStatus;
+use baton_stats::{Calendar, Group, Measure, Sum};
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+
+use crate::text;
+
+pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calendar) -> pb::Figures {
+    let (split, variant) = group.variant.map(|variant| (variant.split.to_string(), variant.id)).unwrap_or_default();
+    let mut row = pb::Figures {
+        journey: group.journey.to_string(),
+        version: group.version.map_or(0, |version| version.0),
+        split,
+        variant,
+        step: text(group.step),
+        start_time: calendar.start(group.period).map(instant::to_pb),
+        ..Default::default()
+    };
+    for (measure, sum) in sums.into_iter().filter(|(_, sum)| sum.count > 0) {
+        let all = count(String::new(), &sum);
+        let named = |name| pb::Count { name, ..all.clone() };
+        match measure {
+            Measure::Entered | Measure::Arrived => (row.entered, row.customer_ids) = (all.count, all.customer_ids),
+            Measure::Refused(reason) => row.refused.push(named(reason)),
+            Measure::Left { by, to } => row.left.push(pb::Count { to: text(to), ..named(by) }),
+            Measure::Exited(reason) => row.exited.push(named(reason)),
+            Measure::Goal => (row.goals, row.goal_value) = (all.count, sum.value),
+            Measure::Message(MessageStatus::Decided) => row.decided = all.count,
+            Measure::Message(MessageStatus::Accepted) => (row.sent, row.recipient_ids) = (all.count, all.customer_ids),
+            Measure::Message(MessageStatus::Delivered) => row.delivered = all.count,
+            Measure::Message(MessageStatus::Opened) => row.opened = all.count,
+            Measure::Message(MessageStatus::Clicked) => row.clicked = all.count,
+            Measure::Message(MessageStatus::Replied) => row.replied = all.count,
+            Measure::Message(MessageStatus::Bounced) => row.bounced = all.count,
+            Measure::Message(MessageStatus::Complained) => row.complained = all.count,
+            Measure::Message(MessageStatus::Undelivered) => row.undelivered = all.count,
+            Measure::Message(MessageStatus::Unsubscribed) => row.unsubscribed = all.count,
+            Measure::Unknown => row.unknown = all.count,
+            Measure::Held(reason) => row.held.push(named(reason)),
+            Measure::NotSent(reason) => row.not_sent.push(named(reason)),
+            Measure::Waiting => row.waiting = all.count,
+            Measure::Stuck => row.stuck = all.count,
+            Measure::Asking => row.asking = all.count,
+            Measure::HeldNow(reason) => row.held_now.push(named(reason)),
+            Measure::Underway => row.underway = all.count,
+            Measure::Dead => row.dead = all.count,
+            // No row has these.
+            Measure::Message(MessageStatus::Failed | MessageStatus::NotSent)
+            | Measure::Units { .. }
+            | Measure::Converted { .. }
+            | Measure::Parked
+            | Measure::Customers => {}
+        }
+    }
+    row
+}
+
+pub(super) fn count(name: String, sum: &Sum) -> pb::Count {
+    let customer_ids = sum.customers.iter().map(ToString::to_string).collect();
+    pb::Count { name, to: String::new(), count: sum.count.try_into().unwrap_or(0), customer_ids }
+}
+
+/// One row for each group in which something was counted, in order.
+pub(super) fn sum(rows: impl Iterator<Item = pb::Figures>) -> Vec<pb::Figures> {
+    let mut sums = BTreeMap::new();
+    for row in rows {
+        let pb::Figures { journey, version, split, variant, step, start_time, .. } = row.clone();
+        let key = (
+            journey.clone(),
+            version,
+            split.clone(),
+            variant.clone(),
+            step.clone(),
+            start_time.map(|start| start.seconds),
+        );
+        let nothing = pb::Figures { journey, version, split, variant, step, start_time, ..Default::default() };
+        if row != nothing {
+            add(sums.entry(key).or_insert(nothing), row);
+        }
+    }
+    sums.into_values().collect()
+}
+
+fn add(row: &mut pb::Figures, more: pb::Figures) {
+    macro_rules! add {
+        ($($number:ident)*; $($counts:ident)*) => {
+            $(row.$number += more.$number;)*
+            $(add_counts(&mut row.$counts, more.$counts);)*
+        };
+    }
+    add!(entered goals goal_value waiting stuck asking decided sent delivered opened clicked replied bounced complained undelivered
+         unsubscribed underway dead unknown; refused left exited held not_sent held_now);
+    add_customers(&mut row.customer_ids, more.customer_ids);
+    add_customers(&mut row.recipient_ids, more.recipient_ids);
+}
+
+/// Adds by name, and leaves the most frequent first.
+pub(super) fn add_counts(counts: &mut Vec<pb::Count>, more: impl IntoIterator<Item = pb::Count>) {
+    for more in more {
+        if let Some(known) = counts.iter_mut().find(|known| (&known.name, &known.to) == (&more.name, &more.to)) {
+            known.count = known.count.saturating_add(more.count);
+            add_customers(&mut known.customer_ids, more.customer_ids);
+        } else {
+            counts.push(more);
+        }
+    }
+    counts.sort_by(|one, other| (other.count, &one.name, &one.to).cmp(&(one.count, &other.name, &other.to)));
+}
+
+fn add_customers(ids: &mut Vec<String>, more: Vec<String>) {
+    ids.extend(more);
+    ids.sort();
+    ids.truncate(Sum::CUSTOMERS_MAX);
+}

@@ -1,0 +1,68 @@
+//! Replays a customer's history, or given events, under the documents of then or under others.
+
+use baton_customer::replay::{Documents, Recorded};
+use baton_model::event::Event;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::text_id::CustomerId;
+use baton_rpc::page;
+use baton_rpc::request::{self, RequestError, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::decision;
+use baton_wire::event::CustomerEvent;
+use baton_wire::pb::v1 as pb;
+use baton_worker::customers::LocalCustomers;
+
+use super::JourneyService;
+use crate::replay::{Replayed, recorded, replayed};
+
+impl JourneyService {
+    pub(super) async fn simulate_here(
+        &self,
+        request: pb::SimulateRequest,
+        customer: CustomerId,
+    ) -> Result<pb::SimulateResponse, Failure> {
+        let pb::SimulateRequest { events, files, version, as_decided, until, page_size, page_token, .. } = request;
+        let (size, list) = (page::size(page_size)?, format!("simulation {customer}"));
+        let after: usize = page::number(&list, &page_token)?.unwrap_or(0);
+        if as_decided && (!events.is_empty() || !files.is_empty() || version != 0) {
+            return Err(wrong("as_decided", "leaves no choice: leave `events`, `files` and `version` out").into());
+        }
+        let (events, until) = (parse_events(events, &customer)?, request::instant("until", until)?);
+        let LocalCustomers { definitions, clock, .. } = &*self.customers;
+        let documents = if as_decided {
+            Documents::OfThen(definitions.newest())
+        } else {
+            Documents::Instead(
+                definitions.changed((version != 0).then_some(DefinitionsVersion(version)), &files).await?,
+            )
+        };
+        let inputs = if events.is_empty() {
+            recorded(&self.customers, &customer).await?
+        } else {
+            Recorded::of_events(customer, events)
+        };
+        let Replayed { records, begins_late } =
+            replayed(&self.customers, inputs, documents, until.unwrap_or_else(|| clock.now())).await?;
+        let end = records.len().min(after + size);
+        let decisions = records.iter().take(end).skip(after).map(decision::to_pb).collect();
+        let next_page_token = if end < records.len() { page::token(&list, &end.to_string()) } else { String::new() };
+        Ok(pb::SimulateResponse { decisions, next_page_token, begins_late })
+    }
+}
+
+/// Events of that customer, each with a timestamp.
+fn parse_events(events: Vec<pb::Event>, customer: &CustomerId) -> Result<Vec<Event>, RequestError> {
+    let mut parsed = Vec::with_capacity(events.len());
+    for (index, event) in events.into_iter().enumerate() {
+        let fault = |what: String| wrong("events", format!("[{index}].{what}"));
+        let event = CustomerEvent::try_from(event).map_err(|error| fault(error.to_string()))?;
+        if event.customer != *customer {
+            return Err(fault(format!("customer_id: is `{}`: write `{customer}`", event.customer)));
+        }
+        if event.event.timestamp.is_none() {
+            return Err(fault("timestamp: is missing: write when it happens, RFC 3339".to_owned()));
+        }
+        parsed.push(event.event);
+    }
+    Ok(parsed)
+}

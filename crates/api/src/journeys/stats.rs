@@ -1,0 +1,166 @@
+//! `JourneyService.Stats`: each node answers for the shards that it leads, and the one that was asked adds up and judges the experiments.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU32;
+use std::sync::Arc;
+
+use baton_model::format::Format;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::text_id::{JourneyId, StepId};
+use baton_ports::errors::AskError;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::CALL_MAX;
+use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
+use baton_rpc::status::Failure;
+use baton_stats::{By, Calendar, Counts, Depth, Grain, Measure, Query, Subject, Table, Variant};
+use baton_storage::records::{Counting, Figures, ReadError, Whose, counting};
+use baton_wire::instant;
+use baton_wire::limits::RESPONSE_BYTES_MAX;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
+use futures::future::{OptionFuture, try_join_all};
+use tonic::Request;
+
+use super::experiments::{experiments, judge};
+use super::{JourneyService, rows};
+
+/// The most rows of an answer: gRPC clients take 4 MiB unless they are told otherwise.
+const ROWS_MAX: usize = 10_000;
+
+/// What one shard has.
+struct Part {
+    table: Table,
+    /// The totals of customers, and those of the journey that is named.
+    totals: BTreeMap<Subject, Counts>,
+    is_whole: bool,
+}
+
+impl JourneyService {
+    pub(super) async fn stats_of_all(&self, request: Request<pb::StatsRequest>) -> Result<pb::StatsResponse, Failure> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+        let here = self.stats_here(parse(request.get_ref())?);
+        let there = |channel, request| async move {
+            JourneyServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX).stats(request).await
+        };
+        let sum = self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, |parts| Ok(sum(parts))).await?;
+        check_size(sum.rows.len())?;
+        Ok(sum)
+    }
+
+    async fn stats_here(&self, mut query: Query) -> Result<pb::StatsResponse, Failure> {
+        self.system.check_format(Format::FIGURES)?;
+        let library = self.definitions.newest();
+        let journey =
+            OptionFuture::from(query.journey.clone().map(|id| self.journey_at(id, query.version))).await.transpose()?;
+        query.version = query.version.and(journey.as_ref().map(|(since, _)| *since));
+        let calendar = Calendar { zone: self.customers.settings().fallback_zone, now: self.clock.now() };
+        let (led, asked) = (self.customers.led(), Arc::new((query, calendar.clone())));
+        let reads = led.iter().map(|served| {
+            let asked = Arc::clone(&asked);
+            served.read(move |records| read(records, &asked.0, &asked.1))
+        });
+        let (mut table, mut totals, mut is_partial) = (Table::default(), Vec::new(), false);
+        for part in try_join_all(reads).await? {
+            table.merge(part.table);
+            totals.extend(part.totals);
+            is_partial |= !part.is_whole;
+        }
+        check_size(table.0.len())?;
+        let sum = |wanted: &dyn Fn(&Subject, &Measure) -> bool| {
+            let all = totals.iter().flat_map(|(subject, counts)| counts.iter().map(move |counted| (subject, counted)));
+            all.filter(|(subject, (figure, _))| wanted(subject, &figure.measure))
+                .map(|(_, (_, amount))| amount.count)
+                .sum::<i64>()
+        };
+        let customers = sum(&|_, measure| *measure == Measure::Customers);
+        let parked =
+            sum(&|subject, measure| *measure == Measure::Parked && subject.version == library.current().version);
+        let experiments = self.definitions.blocking(move |library, _| {
+            Ok(journey.map(|(since, journey)| experiments(library, &journey, since, &totals)).unwrap_or_default())
+        });
+        Ok(pb::StatsResponse {
+            experiments: experiments.await.map_err(AskError::internal)?,
+            rows: table.0.into_iter().map(|(group, sums)| rows::to_pb(group, sums, &calendar)).collect(),
+            customers: customers.try_into().unwrap_or(0),
+            parked: parked.try_into().unwrap_or(0),
+            is_partial,
+            zone: calendar.zone.iana_name().unwrap_or("UTC").to_owned(),
+            time: Some(instant::to_pb(calendar.now)),
+        })
+    }
+}
+
+fn read(records: &dyn Records, query: &Query, calendar: &Calendar) -> Result<Part, ReadError> {
+    let figures = Figures::of(records)?;
+    let mut totals = figures.totals(Depth::Journey, Whose::Customers)?;
+    if let Some(journey) = &query.journey {
+        totals.append(&mut figures.totals(Depth::Steps, Whose::Journey(journey))?);
+    }
+    Ok(Part {
+        table: figures.table(query, calendar)?,
+        totals,
+        is_whole: counting(records)? == Some(Counting::Everybody),
+    })
+}
+
+fn check_size(rows: usize) -> Result<(), RequestError> {
+    if rows > ROWS_MAX {
+        Err(wrong("by", format!("gives more than {ROWS_MAX} rows: name a journey, or fewer `days`")))
+    } else {
+        Ok(())
+    }
+}
+
+fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
+    check_workspace(request.workspace)?;
+    let (journey, version) = (
+        optional("journey", &request.journey, JourneyId::new)?,
+        (request.version != 0).then_some(DefinitionsVersion(request.version)),
+    );
+    let variant = match (optional("split", &request.split, StepId::new)?, request.variant.clone()) {
+        (None, id) if id.is_empty() => None,
+        (Some(split), id) if !id.is_empty() => Some(Variant { split, id }),
+        _ => return Err(wrong("variant", "goes with `split`: write the step and its variant, or neither")),
+    };
+    if journey.is_none() && (version.is_some() || variant.is_some()) {
+        return Err(wrong("journey", "is empty: write the journey whose version or variant is meant"));
+    }
+    let no_day = |_| wrong("last_day", format!("`{}` is no day: write one such as 2024-03-31", request.last_day));
+    let last_day =
+        Some(&request.last_day).filter(|day| !day.is_empty()).map(|day| day.parse().map_err(no_day)).transpose()?;
+    let mut by = By::default();
+    for dimension in &request.by {
+        match pb::Dimension::try_from(*dimension) {
+            Ok(pb::Dimension::Version) => by.version = true,
+            Ok(pb::Dimension::Step) => by.step = true,
+            Ok(pb::Dimension::Variant) => by.variant = true,
+            Ok(pb::Dimension::Day) if by.time != Some(Grain::Hour) => by.time = Some(Grain::Day),
+            Ok(pb::Dimension::Hour) if by.time != Some(Grain::Day) => by.time = Some(Grain::Hour),
+            _ => return Err(wrong("by", "is not understood: write any of version, step and variant, and day or hour")),
+        }
+    }
+    Ok(Query { journey, version, variant, days: NonZeroU32::new(request.days), last_day, by })
+}
+
+fn sum(parts: Vec<pb::StatsResponse>) -> pb::StatsResponse {
+    let mut parts = parts.into_iter();
+    let mut sum = parts.next().unwrap_or_default();
+    for part in parts {
+        sum.rows.extend(part.rows);
+        (sum.customers, sum.parked) = (sum.customers + part.customers, sum.parked + part.parked);
+        sum.is_partial |= part.is_partial;
+        // A node that has not heard of the newest documents may mean another experiment, for a moment.
+        for more in part.experiments {
+            let same = sum
+                .experiments
+                .iter_mut()
+                .filter(|known| (&known.split, known.since_version) == (&more.split, more.since_version));
+            for (arm, more) in same.flat_map(|known| &mut known.arms).zip(&more.arms) {
+                (arm.units, arm.goals) = (arm.units + more.units, arm.goals + more.goals);
+            }
+        }
+    }
+    sum.rows = rows::sum(sum.rows.into_iter());
+    sum.experiments.iter_mut().for_each(judge);
+    sum
+}

@@ -1,0 +1,43 @@
+//! The gRPC services, one module each: route the call, parse it, read or write, answer.
+//!
+//! A service holds only the handles that it needs, and builds its protobuf messages directly. [`Api`] puts the services together.
+//! Servers, forwarding, deadlines and the table of errors are in `baton-rpc`.
+
+mod access;
+mod approvals;
+mod backups;
+mod catalogs;
+mod cluster;
+pub mod customers;
+mod definitions;
+pub mod events;
+mod held_template;
+mod inboxes;
+mod journeys;
+pub mod messages;
+mod missing;
+pub mod own_calls;
+mod peers;
+mod replay;
+mod services;
+pub mod sources;
+mod suppressions;
+
+use std::time::Duration;
+
+use baton_ports::errors::AskError;
+
+pub use services::Api;
+
+/// For how long one call looks through the customers of a shard.
+const SCAN_MAX: Duration = Duration::from_millis(25);
+
+/// Runs work of the size of a decision or more, off the threads that answer calls.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, AskError> {
+    tokio::task::spawn_blocking(work).await.map_err(AskError::internal)
+}
+
+/// An optional value as a protobuf string, which is empty for none.
+fn text(value: Option<impl ToString>) -> String {
+    value.map(|value| value.to_string()).unwrap_or_default()
+}

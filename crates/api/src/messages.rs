@@ -1,0 +1,149 @@
+//! `baton.v1.MessageService`: lists sends and takes reports about them. Those of one customer are known by the node that leads
+//! the customer's shard, those of all by all.
+
+mod bad_addresses;
+mod content;
+mod find;
+pub(crate) mod list;
+mod merge;
+pub mod opt_outs;
+mod place;
+pub mod reports;
+mod resending;
+
+use std::sync::Arc;
+
+use baton_control::definitions::DefinitionStore;
+use baton_control::suppression::SuppressionList;
+use baton_control::system::SystemGroup;
+use baton_delivery::items::CatalogItems;
+use baton_delivery::links::Links;
+use baton_delivery::provider_health::ProviderHealth;
+use baton_model::attempted::Attempted;
+use baton_model::ids::SendId;
+use baton_model::send::Send as SendRecord;
+use baton_model::text_id::CustomerId;
+use baton_ports::clock::Clock;
+use baton_ports::errors::AskError;
+use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, owner, wrong};
+use baton_rpc::status::answer;
+use baton_storage::records::attempts;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::message_service_client::MessageServiceClient;
+use baton_worker::customers::LocalCustomers;
+use tonic::{Request, Response, Status};
+
+pub(crate) struct MessageService {
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) definitions: Arc<DefinitionStore>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) list: Arc<SuppressionList>,
+    pub(crate) providers: Arc<ProviderHealth>,
+    pub(crate) items: Arc<CatalogItems>,
+    pub(crate) links: Links,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::message_service_server::MessageService for MessageService {
+    async fn list(
+        &self,
+        request: Request<pb::ListMessagesRequest>,
+    ) -> Result<Response<pb::ListMessagesResponse>, Status> {
+        if request.get_ref().customer_id.is_empty() {
+            return answer(self.list_of_all(request)).await;
+        }
+        let here = |request, _| self.list_here(request);
+        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::list)).await
+    }
+
+    async fn get_content(
+        &self,
+        request: Request<pb::GetMessageContentRequest>,
+    ) -> Result<Response<pb::MessageContent>, Status> {
+        let here = |request: pb::GetMessageContentRequest, customer| async move {
+            Ok(self.content(&customer, send_id(&request.message_id)?).await?)
+        };
+        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::get_content)).await
+    }
+
+    async fn report_outcome(
+        &self,
+        request: Request<pb::ReportOutcomeRequest>,
+    ) -> Result<Response<pb::ReportOutcomeResponse>, Status> {
+        let here = |request, customer| async move {
+            self.report(reports::parse(request, customer)?).await?;
+            Ok(pb::ReportOutcomeResponse {})
+        };
+        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::report_outcome)).await
+    }
+
+    async fn find(
+        &self,
+        request: Request<pb::FindMessagesRequest>,
+    ) -> Result<Response<pb::FindMessagesResponse>, Status> {
+        answer(async { self.find_within(request.get_ref(), Deadline::of(request.metadata(), CALL_MAX)?).await }).await
+    }
+
+    async fn get_opt_out(&self, request: Request<pb::GetOptOutRequest>) -> Result<Response<pb::OptOut>, Status> {
+        self.forwarder
+            .decide(request, |request| self.opt_out_here(request), method!(MessageServiceClient::get_opt_out))
+            .await
+    }
+
+    async fn set_opt_out(
+        &self,
+        request: Request<pb::SetOptOutRequest>,
+    ) -> Result<Response<pb::SetOptOutResponse>, Status> {
+        self.forwarder
+            .decide(request, |request| self.set_opt_out_here(request), method!(MessageServiceClient::set_opt_out))
+            .await
+    }
+
+    async fn retry(
+        &self,
+        request: Request<pb::RetryMessageRequest>,
+    ) -> Result<Response<pb::RetryMessageResponse>, Status> {
+        let here = |request: pb::RetryMessageRequest, customer| async move {
+            Ok(self.redeliver(customer, send_id(&request.message_id)?, true, owner(&request.by)?).await?)
+        };
+        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::retry)).await
+    }
+
+    async fn drop(
+        &self,
+        request: Request<pb::DropMessageRequest>,
+    ) -> Result<Response<pb::DropMessageResponse>, Status> {
+        let here = |request: pb::DropMessageRequest, customer| async move {
+            self.redeliver(customer, send_id(&request.message_id)?, false, owner(&request.by)?).await?;
+            Ok(pb::DropMessageResponse {})
+        };
+        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::drop)).await
+    }
+
+    async fn resend(
+        &self,
+        request: Request<pb::ResendMessageRequest>,
+    ) -> Result<Response<pb::ResendMessageResponse>, Status> {
+        let here = |request, customer| self.resend_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::resend)).await
+    }
+}
+
+impl MessageService {
+    /// Whether the end of an attempt is on record that got as far as a provider.
+    async fn is_attempt_known(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, AskError> {
+        let id = customer.clone();
+        let attempts = self.customers.read(customer, move |records| attempts(records, &id, [&send])).await?;
+        let reached = |attempt: &Attempted| ![Attempted::NOT_ASKED, Attempted::RENDER_ERROR].contains(&attempt.outcome);
+        Ok(attempts.into_values().flatten().any(|attempt| reached(&attempt)))
+    }
+}
+
+fn send_id(text: &str) -> Result<SendId, RequestError> {
+    text.parse().map_err(|error| wrong("message_id", error))
+}

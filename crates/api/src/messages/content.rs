@@ -1,0 +1,197 @@
+//! What a message says. Texts are not stored: they are rendered again from the inputs that were stored with the permit. For a message that
+//! was sent below format 8, those are found by replaying the customer's history.
+
+use baton_actors::rendering;
+use baton_customer::replay::{PermitThen, permit_then};
+use baton_customer::{Customer, HttpCall, Permitted, RenderInputs, was_attempted};
+use baton_journey::definitions::Definitions;
+use baton_model::ids::SendId;
+use baton_model::send::SendState;
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
+use baton_ports::channel::{Email, Note, RenderRequest, Rendered, Request};
+use baton_ports::errors::AskError;
+use baton_ports::items::Items;
+use baton_storage::records::render_inputs;
+use baton_wire::fields::{exact_text, to_pb as fields_to_pb};
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+use jiff::Timestamp;
+
+use super::MessageService;
+use crate::missing::no_message;
+use crate::replay::{recorded, without_holds};
+use crate::{blocking, held_template};
+
+/// The field of the request that is at fault.
+pub(super) const FIELD: &str = "message_id";
+
+impl MessageService {
+    /// What the message said; of one that waits, what it would say now if nobody knows what was said when it was last tried.
+    pub(super) async fn content(&self, customer: &CustomerId, send: SendId) -> Result<pb::MessageContent, AskError> {
+        let mut known = self.customers.customer(customer).await?;
+        let record = known.sections().ledger.get(send);
+        let is_attempted = match &record {
+            Some(record) if record.state.is_failure() || was_attempted(&record.state) => true,
+            Some(record) => self.is_attempt_known(customer, record.clone()).await?,
+            None => false,
+        };
+        // Inputs are also stored with a permit that is given back unused.
+        if let Some(record) = record.as_ref().filter(|_| is_attempted)
+            && let Some(inputs) = self.render_inputs(customer, send).await?
+        {
+            let (kind, at) = (inputs.channel_kind, inputs.at);
+            return self.written(customer, inputs.into_permit(record), kind, Some(at)).await;
+        }
+        let since = self.clock.now().saturating_sub(self.customers.settings().history_retention);
+        let is_recent = record.as_ref().is_some_and(|record| since.is_ok_and(|since| record.decided_at >= since));
+        let invalid = |message: String| AskError::Invalid { field: FIELD, message };
+        let not_attempted = |state: SendState| invalid(format!("is {}: nobody has tried to deliver it", state.name()));
+        match (self.permit_then(&mut known, send).await?, record.map(|record| record.state)) {
+            (PermitThen::Given { permitted, documents }, _) => {
+                let (kind, at) = (channel_kind(&documents, &permitted), permitted.at);
+                self.written(customer, Permitted { send, ..*permitted }, kind, Some(at)).await
+            }
+            (_, None) => Err(no_message(send)),
+            (_, Some(SendState::Deferred { .. } | SendState::Released { .. } | SendState::Attempting { .. })) => {
+                self.outlook(known, send).await
+            }
+            (PermitThen::Forgotten, Some(state)) if is_recent && !is_attempted => Err(not_attempted(state)),
+            (PermitThen::Forgotten, Some(_)) => Err(invalid(
+                "is too old: what its text was written from is not kept any more (cluster.history_days)".to_owned(),
+            )),
+            (PermitThen::NotAttempted, Some(state)) => Err(not_attempted(state)),
+        }
+    }
+
+    pub(super) async fn render_inputs(
+        &self,
+        customer: &CustomerId,
+        send: SendId,
+    ) -> Result<Option<RenderInputs>, AskError> {
+        let id = customer.clone();
+        self.customers.read(customer, move |records| render_inputs(records, &id, send)).await
+    }
+
+    /// The permit of the attempt that counts.
+    async fn permit_then(&self, customer: &mut Customer, send: SendId) -> Result<PermitThen, AskError> {
+        let id = customer.id().clone();
+        let (mut recorded, versions) = (recorded(&self.customers, &id).await?, self.definitions.newest());
+        let (settings, cluster) = (without_holds(self.customers.settings()), self.customers.cluster);
+        let send = recorded.rename_sends(customer, cluster, &settings, send);
+        let live = move || permit_then(recorded, send, versions, cluster, &settings);
+        let permit = blocking(live).await?;
+        permit.map_err(|_| AskError::Invalid {
+            field: FIELD,
+            message: "cannot be shown: the customer's history is too long to replay".to_owned(),
+        })
+    }
+
+    /// What it would say now.
+    async fn outlook(&self, mut customer: Customer, send: SendId) -> Result<pb::MessageContent, AskError> {
+        let world = self.customers.world();
+        let look = move || {
+            let permitted = customer.permit_now(send, &world.environment());
+            permitted.map(|permitted| (customer.id().clone(), permitted, world.library.current().clone()))
+        };
+        let looked = blocking(look).await?;
+        let Some((customer, permitted, documents)) = looked else {
+            return Err(no_message(send));
+        };
+        let kind = channel_kind(&documents, &permitted);
+        self.written(&customer, permitted, kind, None).await
+    }
+
+    async fn written(
+        &self,
+        customer: &CustomerId,
+        mut permitted: Permitted,
+        kind: Option<ChannelKind>,
+        attempted_at: Option<Timestamp>,
+    ) -> Result<pb::MessageContent, AskError> {
+        if permitted.lacks_items {
+            let items = self.items.of(permitted.version, &permitted.template, &permitted.vars).await;
+            permitted
+                .vars
+                .extend(items.map_err(|error| AskError::Invalid { field: FIELD, message: error.to_string() })?);
+        }
+        let sender = self.providers.sender(&permitted.channel, &permitted.providers);
+        let message = if let Some(HttpCall { method, url, headers, body }) = permitted.call {
+            Rendered::Request(Request { method, url, headers, body })
+        } else {
+            // The real link would let a reader change the customer's subscriptions.
+            let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.of_a_test());
+            let request = RenderRequest { unsubscribe, ..rendering(customer, kind, permitted) };
+            let rendered = self.definitions.templates().render(&request);
+            rendered.map_err(|error| AskError::Invalid { field: FIELD, message: error.to_string() })?
+        };
+        let from = match &message {
+            Rendered::Email(email) => email.from.clone().or(sender),
+            Rendered::Note(_) | Rendered::Request(_) => None,
+        };
+        Ok(to_pb(message, from, attempted_at))
+    }
+}
+
+fn channel_kind(documents: &Definitions, permitted: &Permitted) -> Option<ChannelKind> {
+    documents.taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind)
+}
+
+/// `from` is the mailbox of a mail. Without `attempted_at` the message waits, and this is what it would say now.
+fn to_pb(message: Rendered, from: Option<String>, attempted_at: Option<Timestamp>) -> pb::MessageContent {
+    let attempt_time = attempted_at.map(instant::to_pb);
+    let whole = pb::MessageContent { from: from.unwrap_or_default(), attempt_time, ..Default::default() };
+    match message {
+        Rendered::Email(Email { reply_to, to, subject, text, html, .. }) => pb::MessageContent {
+            reply_to: reply_to.unwrap_or_default(),
+            to,
+            subject,
+            text: text.unwrap_or_default(),
+            html: html.unwrap_or_default(),
+            ..whole
+        },
+        Rendered::Note(Note { to, title, body, data, held }) => {
+            let (subject, held) = (title.unwrap_or_default(), held.map(held_template::to_pb));
+            with_data(&data, pb::MessageContent { to, subject, text: body, held, ..whole })
+        }
+        // Its headers are for the service alone: there may be a login among them.
+        Rendered::Request(Request { method, url, body, .. }) => {
+            with_data(&body, pb::MessageContent { to: format!("{method} {url}"), ..whole })
+        }
+    }
+}
+
+fn with_data(data: &Fields, content: pb::MessageContent) -> pb::MessageContent {
+    let object = (!data.is_empty()).then(|| fields_to_pb(data));
+    pb::MessageContent { data: object, data_json: exact_text(data), ..content }
+}
+
+#[cfg(test)]
+mod tests {
+    use baton_model::value::Value;
+    use baton_wire::json::from_pb;
+
+    use super::*;
+
+    /// Checks what is told of `message`, as JSON.
+    fn check(message: Rendered, expected: &str) {
+        let content = to_pb(message, None, None);
+        assert_eq!(from_pb(&content).to_string(), expected);
+    }
+
+    #[test]
+    fn each_kind_of_message_says_where_it_goes_and_what_it_says() {
+        let data = Fields::from_iter([("cart".to_owned(), Value::from(820_982_911_946_154_508_i64))]);
+        let note = Note { to: "+43 1".to_owned(), title: None, body: "Hi".to_owned(), data: data.clone(), held: None };
+        let login = ("authorization".to_owned(), "Bearer hunter2".to_owned());
+        let call = Request {
+            method: "POST".to_owned(),
+            url: "https://crm.example/ada".to_owned(),
+            headers: [login].into(),
+            body: data,
+        };
+        check(Rendered::Note(note), r#"{"data":{"cart":820982911946154508},"text":"Hi","to":"+43 1"}"#);
+        check(Rendered::Request(call), r#"{"data":{"cart":820982911946154508},"to":"POST https://crm.example/ada"}"#);
+    }
+}

@@ -1,0 +1,59 @@
+//! Messages by the ids that their provider gave them: each shard knows its own.
+
+use std::collections::BTreeMap;
+
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::Deadline;
+use baton_rpc::method;
+use baton_rpc::request::{check_workspace, wrong};
+use baton_rpc::status::Failure;
+use baton_storage::records::send_of;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::message_service_client::MessageServiceClient;
+
+use super::MessageService;
+
+impl MessageService {
+    pub(super) async fn find_within(
+        &self,
+        request: &pb::FindMessagesRequest,
+        deadline: Deadline,
+    ) -> Result<pb::FindMessagesResponse, Failure> {
+        let pb::FindMessagesRequest { workspace, provider, provider_ids } = request.clone();
+        check_workspace(workspace)?;
+        if provider.is_empty() || provider.contains(char::is_control) {
+            return Err(wrong("provider", "is none: write its name in the configuration").into());
+        }
+        let merge = |parts: Vec<pb::FindMessagesResponse>| {
+            let mut all = pb::FindMessagesResponse::default();
+            for part in parts {
+                all.messages.extend(part.messages);
+                all.shards.extend(part.shards);
+            }
+            self.forwarder.check_searched(|shard| all.shards.contains(&shard.0))?;
+            Ok(all)
+        };
+        let here = self.find_here(provider, provider_ids);
+        self.forwarder.ask_leaders(deadline, request, here, method!(MessageServiceClient::find), merge).await
+    }
+
+    async fn find_here(&self, provider: String, ids: Vec<String>) -> Result<pb::FindMessagesResponse, Failure> {
+        let (mut sends, mut shards, now) = (BTreeMap::new(), Vec::new(), self.clock.now());
+        for served in self.customers.led() {
+            let (provider, ids) = (provider.clone(), ids.clone());
+            let search = move |records: &dyn Records| {
+                let known =
+                    |id: String| send_of(records, &provider, &id, now).map(|send| Some((id, send?))).transpose();
+                ids.into_iter().filter_map(known).collect::<Result<Vec<_>, _>>()
+            };
+            sends.extend(served.read(search).await?);
+            shards.push(served.shard.0);
+        }
+        let messages = sends.into_iter().map(|(provider_id, (customer, send))| pb::FoundMessage {
+            provider_id,
+            customer_id: customer.to_string(),
+            message_id: send.to_string(),
+        });
+        Ok(pb::FindMessagesResponse { messages: messages.collect(), shards })
+    }
+}

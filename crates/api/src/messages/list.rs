@@ -1,0 +1,286 @@
+//! Lists of sends: those of one customer, the newest first, or those of all, shard by shard.
+
+use std::ops::ControlFlow;
+
+use baton_actors::Waiting;
+use baton_governance::Ledger;
+use baton_model::attempted::Attempted;
+use baton_model::format::Format;
+use baton_model::ids::{SendId, ShardId};
+use baton_model::send::{MessageStatus, Send as SendRecord, SendState};
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
+use baton_ports::errors::AskError;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::CALL_MAX;
+use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
+use baton_rpc::status::Failure;
+use baton_rpc::{method, page};
+use baton_storage::records::{ReadError, attempts, each_customer, load_customer};
+use baton_wire::message;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::message_service_client::MessageServiceClient;
+use baton_worker::customers::no_customer;
+use jiff::Timestamp;
+use tonic::Request;
+
+use super::place::MessagePlace;
+use super::{MessageService, merge, place};
+use crate::text;
+
+/// A send that a page may show.
+pub(crate) struct Found {
+    pub(crate) send: SendRecord,
+    resend_of: Option<SendId>,
+    retried_as: Option<SendId>,
+}
+
+/// Which sends to list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct MessageFilter {
+    /// Only those of this customer. Without one, every shard is walked.
+    pub(crate) customer: Option<CustomerId>,
+    /// Only those of this journey.
+    pub(crate) journey: Option<JourneyId>,
+    /// Only those on this channel.
+    pub(crate) channel: Option<ChannelId>,
+    /// Only those in this state, such as `deferred`, or with this report, such as `bounced`.
+    pub(crate) state: Option<String>,
+    /// Where the last page ended.
+    after: Option<MessagePlace>,
+    /// The most sends of one page.
+    pub(crate) limit: usize,
+}
+
+/// Sends in order, and where the next page begins if there is one.
+type MessagePage = (Vec<SendView>, Option<MessagePlace>);
+
+/// One send with its customer.
+pub(crate) struct SendView {
+    shard: ShardId,
+    customer: CustomerId,
+    found: Found,
+    /// Oldest first.
+    pub(crate) attempts: Vec<Attempted>,
+}
+
+impl SendView {
+    pub(crate) fn to_pb(&self) -> pb::Message {
+        let Found { send, resend_of, retried_as } = &self.found;
+        pb::Message {
+            shard: Some(self.shard.0),
+            resend_of: text(*resend_of),
+            retried_as: text(*retried_as),
+            ..message::attempted_to_pb(&self.customer, send, &self.attempts)
+        }
+    }
+}
+
+impl MessageService {
+    /// One send of a customer, if there is one.
+    pub(super) async fn send_view(&self, customer: &CustomerId, send: SendId) -> Result<Option<SendView>, AskError> {
+        let (shard, id) = (self.customers.shard_of(customer), customer.clone());
+        let read = move |records: &dyn Records| {
+            let Some(known) = load_customer(records, &id)? else { return Ok(Vec::new()) };
+            let ledger = known.sections().ledger;
+            views(records, shard, &id, ledger.get(send).map(|send| found(ledger, send)).into_iter().collect())
+        };
+        Ok(self.customers.read(customer, read).await?.pop())
+    }
+
+    /// A page over all shards: each node gives its own page from the same place on.
+    pub(super) async fn list_of_all(
+        &self,
+        request: Request<pb::ListMessagesRequest>,
+    ) -> Result<pb::ListMessagesResponse, Failure> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+        let request = request.into_inner();
+        let (list, limit) = (list_name(&request), page::size(request.page_size)?);
+        let (here, there) = (self.list_here(request.clone()), method!(MessageServiceClient::list));
+        self.forwarder.ask_leaders(deadline, &request, here, there, |pages| merge::pages(&list, limit, pages)).await
+    }
+
+    pub(super) async fn list_here(
+        &self,
+        request: pb::ListMessagesRequest,
+    ) -> Result<pb::ListMessagesResponse, Failure> {
+        let list = list_name(&request);
+        let (mut sends, next) = self.stored_messages(parse_filter(request, &list)?).await?;
+        let (waiting, now) = (self.providers.waiting.all(), self.clock.now());
+        for view in &mut sends {
+            view.attempts.extend(why_waiting(&waiting, &view.found.send, now));
+        }
+        let next_page_token = next.map(|next| page::token(&list, &place::text(next))).unwrap_or_default();
+        Ok(pb::ListMessagesResponse { messages: sends.iter().map(SendView::to_pb).collect(), next_page_token })
+    }
+
+    async fn stored_messages(&self, filter: MessageFilter) -> Result<MessagePage, AskError> {
+        let Some(customer) = &filter.customer else {
+            return Ok(cut(self.sends_of_all(&filter).await?, filter.limit, place_by_id));
+        };
+        let by_time = match filter.after {
+            Some(MessagePlace::ByTime(..)) => true,
+            Some(MessagePlace::ById(..)) => false,
+            // Else whoever leads the shard by then may not know where the next page begins.
+            None => self.system.topology().format() >= Some(Format::MESSAGES_BY_TIME),
+        };
+        let sends = self.sends_of(customer, &filter, by_time).await?;
+        Ok(cut(sends, filter.limit, if by_time { place_by_time } else { place_by_id }))
+    }
+
+    async fn sends_of(
+        &self,
+        customer: &CustomerId,
+        filter: &MessageFilter,
+        by_time: bool,
+    ) -> Result<Vec<SendView>, AskError> {
+        let (shard, id, filter) = (self.customers.shard_of(customer), customer.clone(), filter.clone());
+        let read = move |records: &dyn Records| {
+            let Some(known) = load_customer(records, &id)? else { return Ok(None) };
+            let mut sends = matching(known.sections().ledger, &filter);
+            if by_time {
+                sends.sort_unstable_by_key(|found| std::cmp::Reverse((found.send.decided_at, found.send.id)));
+            } else {
+                sends.sort_unstable_by_key(|found| found.send.id);
+            }
+            sends.retain(|Found { send, .. }| match &filter.after {
+                Some(MessagePlace::ByTime(at, after)) => (send.decided_at, send.id) < (*at, *after),
+                Some(MessagePlace::ById(_, _, after)) => send.id > *after,
+                None => true,
+            });
+            sends.truncate(filter.limit + 1);
+            views(records, shard, &id, sends).map(Some)
+        };
+        self.customers.read(customer, read).await?.ok_or_else(|| no_customer(customer))
+    }
+
+    /// Walks the shards that this node leads until one more than a page is found.
+    async fn sends_of_all(&self, filter: &MessageFilter) -> Result<Vec<SendView>, AskError> {
+        let after = match &filter.after {
+            Some(MessagePlace::ById(shard, customer, send)) => Some((*shard, customer.clone(), *send)),
+            Some(MessagePlace::ByTime(..)) | None => None,
+        };
+        let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
+        let mut sends = Vec::new();
+        for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
+            let wanted = filter.limit + 1 - sends.len();
+            if wanted == 0 {
+                break;
+            }
+            let (shard, filter) = (served.shard, filter.clone());
+            let after =
+                after.clone().filter(|(after, _, _)| *after == shard).map(|(_, customer, send)| (customer, send));
+            let read = move |records: &dyn Records| views_of_all(records, shard, &filter, after.as_ref(), wanted);
+            sends.extend(served.walk(read).await?);
+        }
+        Ok(sends)
+    }
+}
+
+/// The first `wanted` sends of a shard behind a place.
+fn views_of_all(
+    records: &dyn Records,
+    shard: ShardId,
+    filter: &MessageFilter,
+    after: Option<&(CustomerId, SendId)>,
+    wanted: usize,
+) -> Result<Vec<SendView>, ReadError> {
+    let (mut found, mut left) = (Vec::new(), wanted);
+    each_customer(records, after.map(|(customer, _)| customer), |customer| {
+        let mut sends = matching(customer.sections().ledger, filter);
+        if let Some((_, after)) = after.filter(|(id, _)| id == customer.id()) {
+            sends.retain(|found| found.send.id > *after);
+        }
+        sends.sort_unstable_by_key(|found| found.send.id);
+        sends.truncate(left);
+        left -= sends.len();
+        if !sends.is_empty() {
+            found.push((customer.id().clone(), sends));
+        }
+        if left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })?;
+    let mut all = Vec::new();
+    for (customer, sends) in found {
+        all.extend(views(records, shard, &customer, sends)?);
+    }
+    Ok(all)
+}
+
+/// The sends of a customer that a list is about.
+pub(crate) fn matching(ledger: &Ledger, filter: &MessageFilter) -> Vec<Found> {
+    let report = MessageStatus::REPORTED.into_iter().find(|status| filter.state.as_deref() == Some(status.name()));
+    let wanted = |send: &SendRecord| {
+        let journey = filter.journey.as_ref().is_none_or(|journey| *journey == send.kind.journey);
+        let channel = filter.channel.as_ref().is_none_or(|channel| *channel == send.kind.channel);
+        let state = filter.state.as_ref().is_none_or(|state| *state == send.state.name());
+        journey && channel && (state || report.is_some_and(|status| send.reached(status).is_some()))
+    };
+    ledger.sends().iter().filter(wanted).map(|send| found(ledger, send)).collect()
+}
+
+fn found(ledger: &Ledger, send: SendRecord) -> Found {
+    let resend_of = ledger.resends().get(&send.id).map(|resend| resend.of).filter(|of| *of != send.id);
+    Found { resend_of, retried_as: ledger.last_retry(send.id).map(|retry| retry.id), send }
+}
+
+/// The sends with the attempts at them.
+pub(crate) fn views(
+    records: &dyn Records,
+    shard: ShardId,
+    customer: &CustomerId,
+    sends: Vec<Found>,
+) -> Result<Vec<SendView>, ReadError> {
+    let mut attempts = attempts(records, customer, sends.iter().map(|found| &found.send))?;
+    let view = |found: Found| {
+        let attempts = attempts.remove(&found.send.id).unwrap_or_default();
+        SendView { shard, customer: customer.clone(), found, attempts }
+    };
+    Ok(sends.into_iter().map(view).collect())
+}
+
+/// The sends of one page, of which one more than fits may have been found.
+fn cut(mut sends: Vec<SendView>, limit: usize, place: fn(&SendView) -> MessagePlace) -> MessagePage {
+    let fitting = merge::fitting(sends.iter().map(|view| view.attempts.len())).min(limit);
+    let more = sends.len() > fitting;
+    sends.truncate(fitting);
+    let next = sends.last().filter(|_| more).map(place);
+    (sends, next)
+}
+
+fn place_by_id(view: &SendView) -> MessagePlace {
+    MessagePlace::ById(view.shard, view.customer.clone(), view.found.send.id)
+}
+
+fn place_by_time(view: &SendView) -> MessagePlace {
+    MessagePlace::ByTime(view.found.send.decided_at, view.found.send.id)
+}
+
+/// Why a send waits for admission. That is not stored, so it is taken from what the queues here last reported.
+pub(crate) fn why_waiting(waiting: &[Waiting], send: &SendRecord, now: Timestamp) -> Option<Attempted> {
+    let is_its = |it: &&Waiting| it.channel.as_ref() == Some(&send.kind.channel) && it.category == send.kind.category;
+    let obstacle = &waiting.iter().find(is_its).filter(|_| matches!(send.state, SendState::Released { .. }))?.obstacle;
+    let (provider, answer) = (obstacle.provider.clone().unwrap_or_default(), obstacle.reason.clone());
+    Some(Attempted { at: now, provider, outcome: Attempted::NOT_ASKED, answer, times: 1 })
+}
+
+/// The list and everything that narrows it: a token is good for nothing else.
+fn list_name(request: &pb::ListMessagesRequest) -> String {
+    let pb::ListMessagesRequest { customer_id, journey, channel, state, .. } = request;
+    format!("messages {customer_id}\0{journey}\0{channel}\0{state}")
+}
+
+pub(crate) fn parse_filter(request: pb::ListMessagesRequest, list: &str) -> Result<MessageFilter, RequestError> {
+    let pb::ListMessagesRequest { workspace, customer_id, journey, channel, state, page_size, page_token } = request;
+    check_workspace(workspace)?;
+    let states = [&message::STATES[..], &MessageStatus::REPORTED.map(MessageStatus::name)].concat();
+    if !state.is_empty() && !states.contains(&state.as_str()) {
+        return Err(wrong("state", format!("`{state}` is none: write one of {}", states.join(", "))));
+    }
+    Ok(MessageFilter {
+        customer: optional("customer_id", &customer_id, CustomerId::new)?,
+        journey: optional("journey", &journey, JourneyId::new)?,
+        channel: optional("channel", &channel, ChannelId::new)?,
+        state: (!state.is_empty()).then_some(state),
+        after: page::place(list, &page_token)?.map(|text| place::parse(&text).ok_or_else(page::invalid)).transpose()?,
+        limit: page::size(page_size)?,
+    })
+}

@@ -1,0 +1,39 @@
+//! One page out of the pages of several nodes.
+
+use baton_model::ids::{SendId, ShardId};
+use baton_model::text_id::CustomerId;
+use baton_rpc::places::{self, Place};
+use baton_rpc::status::Failure;
+use baton_wire::pb::v1 as pb;
+
+/// The most attempts that the sends of a page may have together, which keeps answers below 4 MiB. A page with more ends sooner.
+const ATTEMPTS_MAX: usize = 2_000;
+
+/// How many sends fit on a page, given how many attempts each has. One always does.
+pub(super) fn fitting(attempts: impl IntoIterator<Item = usize>) -> usize {
+    let sums = attempts.into_iter().scan(0, |sum, attempts| {
+        *sum += attempts;
+        Some(*sum)
+    });
+    sums.take_while(|sum| *sum <= ATTEMPTS_MAX).count().max(1)
+}
+
+/// The first `limit` sends of all pages, and where the next page begins.
+pub(super) fn pages(
+    list: &str,
+    limit: usize,
+    pages: Vec<pb::ListMessagesResponse>,
+) -> Result<pb::ListMessagesResponse, Failure> {
+    let pages = pages.into_iter().map(|page| (page.messages, page.next_page_token));
+    let mut page = places::merge(list, pages, place_of, limit)?;
+    page.truncate(fitting(page.items().map(|message| message.attempts.len())));
+    let (messages, next_page_token) = page.with_token(list);
+    Ok(pb::ListMessagesResponse { messages, next_page_token })
+}
+
+fn place_of(message: &pb::Message) -> Option<Place<SendId>> {
+    Some((ShardId(message.shard?), CustomerId::new(&message.customer_id).ok()?, message.id.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,141 @@
+//! STOP and START for a phone number: in the suppression list, or below format 8 in the system group, whose leader answers.
+
+use std::time::Duration;
+
+use baton_control::suppression::new_id;
+use baton_control::suppression::statement_of_opt_out;
+use baton_governance::destination;
+use baton_model::format::Format;
+use baton_model::opt_out::{Number, OptOut};
+use baton_model::suppression::{Action, Cause, Scope, Statement};
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::Owner;
+use baton_model::value::Fields;
+use baton_ports::errors::ClusterError;
+use baton_rpc::request::{self, RequestError, check_workspace, owner, wrong};
+use baton_rpc::status::Failure;
+use baton_storage::records::{opt_out, opt_out_write};
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+use jiff::Timestamp;
+use tokio::time::timeout;
+
+use super::MessageService;
+use crate::suppressions::statement_id;
+
+/// How long a write waits for this node's copy to show its result.
+const READ_BACK_MAX: Duration = Duration::from_secs(1);
+
+/// Somebody says stop or start for a number.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OptOutRequest {
+    /// Which.
+    pub number: Number,
+    /// Stop, or start.
+    pub is_stopped: bool,
+    /// When; `None` is now.
+    pub at: Option<Timestamp>,
+    /// Who.
+    pub by: Owner,
+    /// The same each time that this is said; `None` for a new statement.
+    pub id: Option<String>,
+}
+
+impl MessageService {
+    pub(super) async fn opt_out_here(&self, request: pb::GetOptOutRequest) -> Result<pb::OptOut, Failure> {
+        let pb::GetOptOutRequest { workspace, channel_type, phone } = request;
+        let said = self.read_opt_out(number(workspace, &channel_type, &self.completed(phone))?).await?;
+        Ok(said.map(to_pb).unwrap_or_default())
+    }
+
+    pub(super) async fn set_opt_out_here(
+        &self,
+        request: pb::SetOptOutRequest,
+    ) -> Result<pb::SetOptOutResponse, Failure> {
+        let pb::SetOptOutRequest { workspace, channel_type, phone, opt_out, id } = request;
+        let number = number(workspace, &channel_type, &self.completed(phone))?;
+        let pb::OptOut { stopped, time, by } =
+            opt_out.ok_or_else(|| wrong("opt_out", "is missing: write `stopped` and `by`"))?;
+        let request = OptOutRequest {
+            number,
+            is_stopped: stopped,
+            at: request::instant("opt_out.time", time)?,
+            by: owner(&by)?,
+            id: statement_id(id)?,
+        };
+        let (said, changed) = self.write_opt_out(request).await?;
+        Ok(pb::SetOptOutResponse { opt_out: Some(to_pb(said)), changed })
+    }
+
+    /// A national number gets the code of the cluster's default country.
+    fn completed(&self, phone: String) -> String {
+        self.list.destination(ChannelKind::Sms, &phone, &Fields::new()).and_then(|it| it.corrected).unwrap_or(phone)
+    }
+
+    async fn read_opt_out(&self, number: Number) -> Result<Option<OptOut>, ClusterError> {
+        let of_system = self.opt_out_of_system(number.clone()).await?;
+        if !self.list.exists() {
+            return Ok(of_system);
+        }
+        self.list.catch_up().await?;
+        let mut record = self.list.record(destination::international(number.kind(), number.digits())).await?;
+        if let Some(said) = of_system {
+            record.apply(&statement_of_opt_out(&number, said), self.clock.now());
+        }
+        let entry = record.entry(Cause::Stop, &Scope::Everything);
+        Ok(entry.map(|entry| OptOut { is_stopped: entry.is_active, at: entry.at, by: entry.by.clone() }))
+    }
+
+    async fn write_opt_out(&self, request: OptOutRequest) -> Result<(OptOut, bool), ClusterError> {
+        self.system.check_format(Format::OPT_OUTS).map_err(ClusterError::refused)?;
+        if !self.list.exists() {
+            return self.write_to_system(request).await;
+        }
+        let OptOutRequest { number, is_stopped, at, by, id } = request;
+        let address = destination::international(number.kind(), number.digits());
+        let (action, id, by) = (Action::of_keyword(is_stopped), id.unwrap_or_else(new_id), by.to_string());
+        let stated = OptOut { is_stopped, at: at.unwrap_or_else(|| self.clock.now()), by: by.clone() };
+        let statement = Statement { address: address.clone(), action, at, id, by, detail: String::new() };
+        let is_turned = self.list.state(vec![statement]).await?.contains(&true);
+        if !is_stopped {
+            self.list.tell_lifted(address, None).await?;
+        }
+        // The write is done. If this call failed now, its repetition would report no change, and the keyword would not be confirmed.
+        let said = timeout(READ_BACK_MAX, self.read_opt_out(number)).await.ok().and_then(Result::ok).flatten();
+        Ok((said.unwrap_or(stated), is_turned))
+    }
+
+    async fn opt_out_of_system(&self, number: Number) -> Result<Option<OptOut>, ClusterError> {
+        self.system.read(move |records| opt_out(records, &number)).await.map_err(ClusterError::unavailable)
+    }
+
+    async fn write_to_system(&self, request: OptOutRequest) -> Result<(OptOut, bool), ClusterError> {
+        let OptOutRequest { number, is_stopped, at, by, .. } = request;
+        let mut writer = self.system.writer().await.map_err(ClusterError::unavailable)?;
+        if self.system.read_topology().await.map_err(ClusterError::unavailable)?.format()
+            >= Some(Format::SUPPRESSION_LIST)
+        {
+            return Err(ClusterError::unavailable("the format of the cluster has just changed"));
+        }
+        let (known, now) = (self.opt_out_of_system(number.clone()).await?, self.clock.wall_now());
+        // Providers tell the time to the second; and what is said now is the newest, whichever node's clock wrote the last.
+        if let Some(later) = known.as_ref().filter(|known| at.is_some_and(|at| known.at.as_second() > at.as_second())) {
+            return Ok((later.clone(), false));
+        }
+        let said = OptOut { is_stopped, at: at.map_or(now, |at| at.min(now)), by: by.to_string() };
+        let version = writer.version();
+        writer.write(vec![opt_out_write(&number, &said)], version).await.map_err(ClusterError::unavailable)?;
+        Ok((said, known.is_some_and(|known| known.is_stopped) != is_stopped))
+    }
+}
+
+fn number(workspace: u32, channel_type: &str, phone: &str) -> Result<Number, RequestError> {
+    check_workspace(workspace)?;
+    let kind = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == channel_type);
+    let kind = kind.ok_or_else(|| wrong("channel_type", "is none that reaches numbers: write `sms` or `whatsapp`"))?;
+    Number::new(kind, phone).ok_or_else(|| wrong("phone", "has no digits: write such as `+4915112345678`"))
+}
+
+fn to_pb(OptOut { is_stopped, at, by }: OptOut) -> pb::OptOut {
+    pb::OptOut { stopped: is_stopped, time: Some(instant::to_pb(at)), by }
+}

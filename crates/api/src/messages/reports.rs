@@ -1,0 +1,89 @@
+//! Reports of what became of a message after it was sent.
+
+use baton_customer::{Command, was_attempted};
+use baton_model::format::Format;
+use baton_model::ids::SendId;
+use baton_model::printable::one_line;
+use baton_model::profile::Profile;
+use baton_model::send::{MessageStatus, SendState};
+use baton_model::text_id::CustomerId;
+use baton_ports::errors::AskError;
+use baton_rpc::request::{self, RequestError, wrong};
+use baton_wire::message;
+use baton_wire::pb::v1 as pb;
+use jiff::Timestamp;
+
+use super::{MessageService, send_id};
+use crate::missing::no_message;
+
+/// How much is kept of what a provider said.
+const DETAIL_CHARS_MAX: usize = 200;
+
+/// What somebody says became of a send.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OutcomeReport {
+    /// Whose send.
+    pub customer: CustomerId,
+    /// Which.
+    pub send: SendId,
+    /// What became of it.
+    pub status: MessageStatus,
+    /// When it happened; `None` is now.
+    pub at: Option<Timestamp>,
+    /// What the provider said, for reading.
+    pub detail: String,
+}
+
+impl MessageService {
+    /// Takes a report about a send that was attempted. The same report twice changes nothing.
+    pub(super) async fn report(&self, report: OutcomeReport) -> Result<(), AskError> {
+        let OutcomeReport { customer, send, status, at, detail } = report.clone();
+        if matches!(status, MessageStatus::Undelivered | MessageStatus::Unsubscribed) {
+            self.system.check_format(Format::PROVIDER_OUTCOMES)?;
+        }
+        let known = self.customers.customer(&customer).await?;
+        let Some(record) = known.sections().ledger.get(send) else {
+            return Err(no_message(send));
+        };
+        if status == MessageStatus::Accepted && matches!(record.state, SendState::Accepted { .. }) {
+            return Ok(());
+        }
+        // A mail is opened, and its link to unsubscribe is followed, any number of times, and each report would be kept.
+        let is_known = record.reached(status).is_some_and(|first| at.is_none_or(|at| first <= at));
+        if is_known && matches!(status, MessageStatus::Opened | MessageStatus::Clicked | MessageStatus::Unsubscribed) {
+            return Ok(());
+        }
+        let (channel, shard) = (record.kind.channel.clone(), self.customers.shard_of(&customer));
+        let sent_at = record.counted_at().filter(|_| record.reached(status).is_none());
+        let attempted = was_attempted(&record.state) || self.is_attempt_known(&customer, record.clone()).await?;
+        if attempted {
+            let profile = Profile::clone(known.sections().profile);
+            self.suppress_reported(&profile, &record, &report).await?;
+        }
+        let at = at.unwrap_or_else(|| self.clock.now());
+        self.customers.done(customer, Command::Report { send, status, at, detail, attempted }).await?;
+        if let Some(sent_at) = sent_at {
+            self.providers.reputation.reported(&channel, shard, sent_at, status);
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> Result<OutcomeReport, RequestError> {
+    let pb::ReportOutcomeRequest { message_id, outcome, time, detail, .. } = request;
+    Ok(OutcomeReport {
+        customer,
+        send: send_id(&message_id)?,
+        status: parse_outcome(outcome)?,
+        at: request::instant("time", time)?,
+        detail: one_line(&detail, DETAIL_CHARS_MAX),
+    })
+}
+
+fn parse_outcome(outcome: i32) -> Result<MessageStatus, RequestError> {
+    match message::OUTCOMES.into_iter().find(|(known, _)| i32::from(*known) == outcome) {
+        Some((_, status)) => Ok(status),
+        None if outcome == 0 => Err(wrong("outcome", "is missing: write one such as MESSAGE_OUTCOME_DELIVERED")),
+        None => Err(wrong("outcome", format!("{outcome} is none this version knows: write 1 to 9"))),
+    }
+}

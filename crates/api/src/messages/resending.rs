@@ -1,0 +1,167 @@
+//! Retries, drops and resends of messages.
+
+use baton_customer::replay::carried;
+use baton_customer::{Carried, Command, Customer, Input, RenderInputs};
+use baton_model::format::Format;
+use baton_model::ids::SendId;
+use baton_model::send::{Send as SendRecord, SendState};
+use baton_model::text_id::{CustomerId, Owner};
+use baton_ports::errors::AskError;
+use baton_rpc::request::{note, owner, wrong};
+use baton_rpc::status::Failure;
+use baton_storage::records::inputs;
+use baton_wire::pb::v1 as pb;
+use baton_worker::customers::World;
+
+use super::content::FIELD;
+use super::{MessageService, send_id};
+use crate::blocking;
+use crate::missing::no_message;
+use crate::replay::{recorded, without_holds};
+
+/// The most bytes of the text by which a wish for a message is known. A longer one is refused.
+const REQUEST_ID_BYTES_MAX: usize = 256;
+
+impl MessageService {
+    /// Retries or drops a dead send, or retries a failed one.
+    pub(super) async fn redeliver(
+        &self,
+        customer: CustomerId,
+        send: SendId,
+        retry: bool,
+        by: Owner,
+    ) -> Result<pb::RetryMessageResponse, AskError> {
+        let known = self.customers.customer(&customer).await?;
+        let Some(record) = known.sections().ledger.get(send) else {
+            return Err(no_message(send));
+        };
+        if retry && record.state.is_failure() {
+            return self.retry_failed(known, record, by).await;
+        }
+        if !matches!(record.state, SendState::Dead { .. }) {
+            let allowed = if retry {
+                "failed, render_error or dead message can be retried"
+            } else {
+                "dead message can be dropped"
+            };
+            let message = format!("is {}: only a {allowed}", record.state.name());
+            return Err(AskError::Invalid { field: "message_id", message });
+        }
+        self.customers
+            .done(customer, Command::Redeliver { send, retry, by })
+            .await
+            .map(|()| pb::RetryMessageResponse::default())
+    }
+
+    /// Sends an accepted message again. The same request again gives the same new message.
+    pub(super) async fn resend_here(
+        &self,
+        request: pb::ResendMessageRequest,
+        customer: CustomerId,
+    ) -> Result<pb::ResendMessageResponse, Failure> {
+        let pb::ResendMessageRequest { message_id, by, reason, request_id, .. } = request;
+        if request_id.is_empty() {
+            return Err(wrong(
+                "request_id",
+                "is missing: write a text of your own, the same one if you repeat the call",
+            )
+            .into());
+        }
+        if request_id.len() > REQUEST_ID_BYTES_MAX {
+            let len = request_id.len();
+            return Err(wrong("request_id", format!("has {len} bytes: write at most {REQUEST_ID_BYTES_MAX}")).into());
+        }
+        let (send, by, reason) = (send_id(&message_id)?, owner(&by)?, note(reason)?);
+        let again = send.again(&request_id);
+        self.system.check_format(Format::SUPPORT_ACTS)?;
+        let known = self.customers.customer(&customer).await?;
+        let ledger = known.sections().ledger;
+        let Some(record) = ledger.get(send) else {
+            return Err(no_message(send).into());
+        };
+        if ledger.get(again).is_none() {
+            // The customer says no to all others.
+            let carried = match record.state {
+                SendState::Accepted { .. } | SendState::Unknown { .. } => self.carried_of(known, record).await?,
+                _ => None,
+            };
+            self.customers.done(customer.clone(), Command::Resend { send, again, carried, by, reason }).await?;
+        }
+        Ok(pb::ResendMessageResponse { message: Some(self.new_send(&customer, again).await?) })
+    }
+
+    /// Returns the retry of a failed message, and whether it existed already. A further retry is made only if the last one is known not
+    /// to have been sent. Its id is derived from that one's, so concurrent calls make the same retry.
+    async fn retry_failed(
+        &self,
+        known: Customer,
+        failed: SendRecord,
+        by: Owner,
+    ) -> Result<pb::RetryMessageResponse, AskError> {
+        self.system.check_format(Format::FAILED_RETRIES)?;
+        let (customer, last) = (known.id().clone(), known.sections().ledger.last_retry(failed.id).unwrap_or(failed));
+        if last.may_arrive() {
+            return Ok(pb::RetryMessageResponse {
+                message: Some(self.new_send(&customer, last.id).await?),
+                already_retried: true,
+            });
+        }
+        let (send, again, carried) = (last.id, last.id.retry(), self.carried_of(known, last).await?);
+        self.customers
+            .done(customer.clone(), Command::Resend { send, again, carried, by, reason: String::new() })
+            .await?;
+        Ok(pb::RetryMessageResponse { message: Some(self.new_send(&customer, again).await?), already_retried: false })
+    }
+
+    /// The send that a resend or a retry has made.
+    async fn new_send(&self, customer: &CustomerId, send: SendId) -> Result<pb::Message, AskError> {
+        let view = self.send_view(customer, send).await?;
+        view.map(|view| view.to_pb()).ok_or_else(|| AskError::internal(format!("message {send} was not made")))
+    }
+
+    /// What the enrolment carried when the message was rendered, for a resend or a retry; `None` if that is no longer known.
+    async fn carried_of(&self, customer: Customer, send: SendRecord) -> Result<Option<Carried>, AskError> {
+        let (id, sections) = (customer.id().clone(), customer.sections());
+        let is_retry = !matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. });
+        // A retry that a check refused had no permit, and stands for the send that it replaced.
+        let replaced = |send: &SendRecord| {
+            sections.ledger.get(sections.ledger.resends().get(&send.id)?.of).filter(|of| is_retry && of.id != send.id)
+        };
+        let sends: Vec<SendRecord> = std::iter::successors(Some(send.clone()), replaced).collect();
+        let mut found = None;
+        for send in sends {
+            if let Some(stored) = self.render_inputs(&id, send.id).await? {
+                found = stored.event.as_ref().map(|event| event.number).map(|number| (send, number, stored));
+                break;
+            }
+        }
+        let Some((rendered, number, stored)) = found else { return self.carried_by_replay(customer, send).await };
+        // A retry uses the current template, which may read other fields of the event than those that were stored.
+        let row = self.customers.read(customer.id(), move |records| inputs(records, &id, number.0 + 1, 1)).await?.pop();
+        let in_history = row.and_then(|row| match row.input {
+            Input::Event { event, .. } | Input::Emitted { event } => Some(event),
+            _ => None,
+        });
+        let in_enrolment = sections.enrolments.live.get(&send.enrolment).map(|enrolment| enrolment.event.clone());
+        let whole = in_history.into_iter().chain(in_enrolment).find(|event| stored.is_of(event));
+        let (library, templates) = (self.definitions.newest(), self.definitions.templates());
+        if is_retry
+            && whole.is_none()
+            && !RenderInputs::suffice_for_retry(&rendered.kind, &library, |version, id| templates.reads(version, id))
+        {
+            let message = "cannot be retried: its event has expired (cluster.history_days), and the current template or \
+                           step reads fields of it that the failed one did not. Send the event again instead";
+            return Err(AskError::Invalid { field: FIELD, message: message.to_owned() });
+        }
+        Ok(stored.carried(whole))
+    }
+
+    /// The same for a message that was sent below format 8.
+    async fn carried_by_replay(&self, customer: Customer, send: SendRecord) -> Result<Option<Carried>, AskError> {
+        let recorded = recorded(&self.customers, customer.id()).await?;
+        let World { library, settings, cluster, .. } = self.customers.world();
+        let found = blocking(move || carried(&customer, &send, recorded, library, cluster, &without_holds(settings)));
+        // An error means that the history is too long to replay.
+        Ok(found.await?.unwrap_or_default())
+    }
+}

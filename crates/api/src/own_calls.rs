@@ -1,0 +1,133 @@
+//! What a node asks about customers by itself, for those who do not speak gRPC: as the public API, so the node that leads answers, and
+//! events that this node takes are counted here.
+
+mod inboxes;
+mod messages;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_model::address::Address;
+use baton_model::profile::{Stated, Subscription};
+use baton_model::text_id::{CustomerId, TopicId};
+use baton_model::value::Fields;
+use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
+use baton_rpc::deadline::Deadline;
+use baton_rpc::events::answer;
+use baton_rpc::events::router::Router;
+use baton_rpc::observer::Observer;
+use baton_wire::limits::BATCH_EVENTS_MAX;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_server::CustomerService as _;
+use baton_wire::{fields, instant, profile};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use jiff::Timestamp;
+use tonic::{Code, Request};
+
+use crate::cluster::ClusterService;
+use crate::customers::CustomerService;
+use crate::customers::addresses::Holders;
+use crate::inboxes::InboxService;
+use crate::messages::MessageService;
+
+/// Asks, here or at the node that leads the customer's shard.
+pub struct OwnCalls {
+    pub(crate) customers: CustomerService,
+    pub(crate) messages: MessageService,
+    pub(crate) inboxes: InboxService,
+    pub(crate) cluster: ClusterService,
+    pub(crate) events: Router,
+    pub(crate) observer: Arc<dyn Observer>,
+}
+
+/// Nobody could say.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{reason}")]
+pub struct OwnCallError {
+    /// Why.
+    pub reason: String,
+}
+
+/// What decides whether a customer gets messages.
+#[derive(Debug, Clone, Default)]
+pub struct KnownCustomer {
+    /// The traits, which include addresses and the country.
+    pub traits: Fields,
+    /// What the customer has stated about topics.
+    pub subscriptions: BTreeMap<TopicId, Stated<Subscription>>,
+    /// The channels on which the customer's address has bounced or complained.
+    pub suppressed: Vec<String>,
+    /// When the customer last registered each push token.
+    pub devices: BTreeMap<String, Timestamp>,
+    /// Events may be stored for the customer that are not in this yet.
+    pub is_parked: bool,
+}
+
+impl From<pb::Customer> for KnownCustomer {
+    fn from(customer: pb::Customer) -> Self {
+        let traits = customer.traits.as_ref().and_then(|traits| fields::pack(traits).ok());
+        Self {
+            traits: traits.map(|traits| traits.to_fields()).unwrap_or_default(),
+            subscriptions: profile::subscriptions(&customer),
+            suppressed: customer.suppressed.into_iter().map(|statement| statement.subject).collect(),
+            devices: customer
+                .devices
+                .into_iter()
+                .filter_map(|it| Some((it.token, instant::from_pb(it.seen_time?).ok()?)))
+                .collect(),
+            is_parked: customer.parking.is_some(),
+        }
+    }
+}
+
+impl OwnCalls {
+    /// The most events of one call: another node takes no more.
+    pub const EVENTS_MAX: usize = BATCH_EVENTS_MAX;
+
+    /// Takes events. Those that are not answered in time may have been taken.
+    pub fn ingest(
+        &self,
+        events: Vec<IngestEvent>,
+        parked: WhenParked,
+        within: Duration,
+    ) -> BoxFuture<'_, Vec<EventAnswer>> {
+        let ingest = async move {
+            let answers = self.events.take(events, parked, Deadline::after(within)).await.answers;
+            answer::count(&*self.observer, &answers);
+            answers
+        };
+        ingest.boxed()
+    }
+
+    /// Who has each of these addresses in the whole cluster, in their order. It sees every event that was answered before; the error says
+    /// why nobody can tell now.
+    pub fn find(&self, addresses: Vec<Address>) -> BoxFuture<'_, Result<Vec<Holders>, String>> {
+        self.customers.find_all(addresses).boxed()
+    }
+
+    /// Counts the answer to an event that went to no shard.
+    pub fn count(&self, answer: &EventAnswer) {
+        answer::count(&*self.observer, std::slice::from_ref(answer));
+    }
+
+    /// What is known of a customer; nothing if there is no such customer.
+    pub fn customer(
+        &self,
+        customer: &CustomerId,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<KnownCustomer, OwnCallError>> {
+        let mut request =
+            Request::new(pb::GetCustomerRequest { customer_id: customer.to_string(), ..Default::default() });
+        request.set_timeout(within);
+        let ask = async move {
+            match self.customers.get(request).await {
+                Ok(customer) => Ok(KnownCustomer::from(customer.into_inner())),
+                Err(status) if status.code() == Code::NotFound => Ok(KnownCustomer::default()),
+                Err(status) => Err(status.into()),
+            }
+        };
+        ask.boxed()
+    }
+}

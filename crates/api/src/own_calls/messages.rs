@@ -1,0 +1,126 @@
+//! What a node asks by itself when a provider calls back.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use baton_model::ids::SendId;
+use baton_model::text_id::{ChannelId, CustomerId, PurposeId};
+use baton_wire::limits::PAGE_SIZE_MAX;
+use baton_wire::pb::admin::v1 as admin;
+use baton_wire::pb::admin::v1::cluster_service_server::ClusterService as _;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_server::CustomerService as _;
+use baton_wire::pb::v1::message_service_server::MessageService as _;
+use baton_wire::{instant, message};
+use tonic::{Code, Request, Status};
+
+use super::{OwnCallError, OwnCalls};
+use crate::messages::opt_outs::OptOutRequest;
+use crate::messages::reports::OutcomeReport;
+
+/// How long one call may take.
+const CALL_MAX: Duration = Duration::from_secs(3);
+
+impl OwnCalls {
+    /// Takes a report; `false` if there is no such message that was sent.
+    pub async fn report(&self, report: OutcomeReport) -> Result<bool, OwnCallError> {
+        let OutcomeReport { customer, send, status, at, detail } = report;
+        let Some((outcome, _)) = message::OUTCOMES.into_iter().find(|(_, known)| *known == status) else {
+            return Ok(false);
+        };
+        let (customer_id, message_id, time) = (customer.to_string(), send.to_string(), at.map(instant::to_pb));
+        let request =
+            pb::ReportOutcomeRequest { workspace: 0, customer_id, message_id, outcome: outcome.into(), time, detail };
+        match self.messages.report_outcome(bounded(request)).await {
+            Ok(_) => Ok(true),
+            Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Ok(false),
+            Err(status) => Err(status.into()),
+        }
+    }
+
+    /// Whether the customer grants a purpose now.
+    pub async fn consents(&self, customer: &CustomerId, purpose: &PurposeId) -> Result<bool, OwnCallError> {
+        let request = pb::GetCustomerRequest { customer_id: customer.to_string(), ..Default::default() };
+        match self.customers.get(bounded(request)).await {
+            Ok(known) => Ok(baton_wire::profile::grants(known.get_ref(), purpose)),
+            Err(status) if status.code() == Code::NotFound => Ok(false),
+            Err(status) => Err(status.into()),
+        }
+    }
+
+    /// The sends that a provider knows by these ids.
+    pub async fn sends_of(
+        &self,
+        provider: &str,
+        ids: &[String],
+    ) -> Result<BTreeMap<String, (CustomerId, SendId)>, OwnCallError> {
+        let mut all = BTreeMap::new();
+        for some in ids.chunks(PAGE_SIZE_MAX) {
+            let request =
+                pb::FindMessagesRequest { workspace: 0, provider: provider.to_owned(), provider_ids: some.to_vec() };
+            let found = self.messages.find(bounded(request)).await?.into_inner().messages.into_iter();
+            all.extend(found.filter_map(|one| {
+                Some((one.provider_id, (one.customer_id.parse().ok()?, one.message_id.parse().ok()?)))
+            }));
+        }
+        Ok(all)
+    }
+
+    /// The newest of a customer's recent messages that has gone out on one of these channels.
+    pub async fn last_sent(
+        &self,
+        customer: &CustomerId,
+        channels: &[ChannelId],
+    ) -> Result<Option<SendId>, OwnCallError> {
+        let request = pb::ListMessagesRequest { customer_id: customer.to_string(), ..Default::default() };
+        let is_it = |one: &pb::Message| {
+            matches!(one.state.as_str(), "accepted" | "unknown")
+                && channels.iter().any(|channel| channel.as_str() == one.channel)
+        };
+        let messages = self.messages.list(bounded(request)).await?.into_inner().messages;
+        Ok(messages.into_iter().find(is_it).and_then(|one| one.id.parse().ok()))
+    }
+
+    /// Says stop or start for a number; `true` if that turns it.
+    pub async fn set_opt_out(&self, request: OptOutRequest) -> Result<bool, OwnCallError> {
+        let OptOutRequest { number, is_stopped, at, by, id } = request;
+        let opt_out = Some(pb::OptOut { stopped: is_stopped, time: at.map(instant::to_pb), by: by.to_string() });
+        // Whoever reads it takes the zeros away again, and none of the number itself.
+        let (channel_type, phone) = (number.kind().name().to_owned(), format!("00{}", number.digits()));
+        let request = pb::SetOptOutRequest { workspace: 0, channel_type, phone, opt_out, id: id.unwrap_or_default() };
+        Ok(self.messages.set_opt_out(bounded(request)).await?.into_inner().changed)
+    }
+
+    /// Turns the kill switch of a channel on.
+    pub async fn hold(
+        &self,
+        channel: ChannelId,
+        by: &str,
+        reason: String,
+        duration: Duration,
+    ) -> Result<(), OwnCallError> {
+        let scope = Some(admin::set_kill_switch_request::Scope::Channel(channel.to_string()));
+        let duration_ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
+        let request = admin::SetKillSwitchRequest {
+            by: by.to_owned(),
+            scope,
+            off: false,
+            reason,
+            duration_ms,
+            drop_before: None,
+        };
+        Ok(self.cluster.set_kill_switch(bounded(request)).await.map(drop)?)
+    }
+}
+
+impl From<Status> for OwnCallError {
+    fn from(status: Status) -> Self {
+        Self { reason: status.message().to_owned() }
+    }
+}
+
+pub(super) fn bounded<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.set_timeout(CALL_MAX);
+    request
+}

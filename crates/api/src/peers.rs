@@ -1,0 +1,176 @@
+//! `baton.peer.v1.PeerService`: what other nodes ask of this one. The calling side is in `baton_rpc::peer`.
+
+use std::sync::Arc;
+
+use baton_consensus::network::transport::Inbox;
+use baton_control::controller::operations::Steer;
+use baton_control::membership::incarnations::Incarnations;
+use baton_model::format::Format;
+use baton_model::ids::{Epoch, NodeId, ShardId};
+use baton_ports::clock::Clock;
+use baton_ports::errors::ClusterError;
+use baton_rpc::deadline::{CALL_MAX, Deadline, WALK_MAX};
+use baton_rpc::forward::Forwarder;
+use baton_rpc::peer::admission::caller;
+use baton_rpc::peer::clock::Configured;
+use baton_rpc::peer::suppressions::Confirmation;
+use baton_rpc::peer::{access, attempts, join, recall, steer, transport};
+use baton_rpc::status::answer;
+use baton_wire::pb::peer::v1 as pb;
+use baton_wire::pb::v1::SendTestResponse;
+use baton_worker::customers::LocalCustomers;
+use baton_worker::health::readiness::NodeReadiness;
+use baton_worker::leadership::ShardLeadership;
+use futures::stream::BoxStream;
+use tokio::sync::watch;
+use tonic::{Request, Response, Status, Streaming};
+
+use crate::access::keys::KeyStore;
+use crate::cluster::replicas::checksum_here;
+use crate::definitions::DefinitionService;
+
+pub(crate) struct PeerService {
+    pub(crate) inbox: Arc<dyn Inbox>,
+    pub(crate) leadership: ShardLeadership,
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) readiness: Arc<NodeReadiness>,
+    pub(crate) incarnations: Arc<Incarnations>,
+    pub(crate) keys: Arc<KeyStore>,
+    pub(crate) definitions: DefinitionService,
+    /// The newest format that this node reads.
+    pub(crate) format: Format,
+    pub(crate) configured: Configured,
+    pub(crate) forwarder: Forwarder,
+    /// Becomes true when the server ends.
+    pub(crate) ending: watch::Receiver<bool>,
+}
+
+#[tonic::async_trait]
+impl pb::peer_service_server::PeerService for PeerService {
+    type RaftStream = BoxStream<'static, Result<pb::RaftFrame, Status>>;
+
+    async fn raft(&self, request: Request<Streaming<pb::RaftFrame>>) -> Result<Response<Self::RaftStream>, Status> {
+        Ok(Response::new(transport::accept(&*self.inbox, request.into_inner(), self.ending.clone())))
+    }
+
+    async fn put_snapshot(&self, request: Request<pb::SnapshotPart>) -> Result<Response<pb::SnapshotAnswer>, Status> {
+        answer(transport::receive_snapshot(&*self.inbox, request)).await
+    }
+
+    async fn join(&self, request: Request<pb::JoinRequest>) -> Result<Response<pb::JoinResponse>, Status> {
+        let system = &self.leadership.system;
+        answer(join::accept(&self.forwarder, request, |request| system.join(request, &self.forwarder.peers))).await
+    }
+
+    async fn read_clock(
+        &self,
+        request: Request<pb::ReadClockRequest>,
+    ) -> Result<Response<pb::ReadClockResponse>, Status> {
+        let leads = self.customers.led().into_iter();
+        let leads = leads.map(|served| pb::Lead { shard: served.shard.0, epoch: served.group.gate().epoch.0 });
+        let (Configured { grpc_address, zone, capacity }, caller) =
+            (self.configured.clone(), caller(request.metadata()));
+        Ok(Response::new(pb::ReadClockResponse {
+            unix_ms: self.clock.wall_now().as_millisecond(),
+            declines_leads: self.readiness.declines_leadership(),
+            leads: leads.collect(),
+            format: self.format.0,
+            configured: Some(pb::Configured { grpc_address, zone, capacity }),
+            removed: caller.is_some_and(|caller| self.leadership.system.topology().was_removed(caller)),
+            node: self.forwarder.routing.here().node.0,
+            cannot_reach_caller: caller.is_some_and(|caller| self.cannot_reach(caller)),
+        }))
+    }
+
+    async fn recall(&self, request: Request<pb::RecallRequest>) -> Result<Response<pb::RecallResponse>, Status> {
+        let recalled = self.incarnations.recall(recall::request_from_pb(request.into_inner()));
+        Ok(Response::new(recall::recalled_to_pb(recalled)))
+    }
+
+    async fn checksum(&self, request: Request<pb::ChecksumRequest>) -> Result<Response<pb::ChecksumResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+            let pb::ChecksumRequest { shard, index } = request.into_inner();
+            let missing = || ClusterError::unavailable(format!("no replica of shard {shard} is here"));
+            let served = self.leadership.shards.get(ShardId(shard)).ok_or_else(missing)?;
+            let checksum = deadline.bound(checksum_here(&served, index)).await?;
+            let checksum = checksum.map(|checksum| checksum.to_vec().into()).unwrap_or_default();
+            Ok(pb::ChecksumResponse { checksum })
+        })
+        .await
+    }
+
+    async fn steer(&self, request: Request<pb::SteerRequest>) -> Result<Response<pb::SteerResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let (shard, step) = steer::from_pb(request.into_inner());
+            let steered = deadline.bound(self.leadership.steer(shard, step)).await??;
+            Ok(steer::steered_to_pb(steered))
+        })
+        .await
+    }
+
+    async fn held_attempts(
+        &self,
+        request: Request<pb::HeldAttemptsRequest>,
+    ) -> Result<Response<pb::HeldAttemptsResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let pb::HeldAttemptsRequest { shard, epoch } = request.into_inner();
+            let Some(served) = self.leadership.shards.get(ShardId(shard)) else {
+                return Ok(pb::HeldAttemptsResponse::default());
+            };
+            let held = deadline.bound(served.handle.held_attempts(Epoch(epoch))).await?;
+            let held = held.ok_or_else(|| ClusterError::unavailable(format!("shard {shard} is too busy to say")))?;
+            Ok(pb::HeldAttemptsResponse { attempts: held.into_iter().map(attempts::to_pb).collect() })
+        })
+        .await
+    }
+
+    async fn report_access(
+        &self,
+        request: Request<pb::ReportAccessRequest>,
+    ) -> Result<Response<pb::AccessReport>, Status> {
+        Ok(Response::new(access::to_pb(self.keys.report(request.get_ref().probe).await)))
+    }
+
+    async fn confirm(&self, request: Request<pb::ConfirmRequest>) -> Result<Response<pb::ConfirmResponse>, Status> {
+        let Confirmation { index, digest, has_quorum, is_current } =
+            self.leadership.list.confirmation(request.get_ref().suppression_list).await;
+        Ok(Response::new(pb::ConfirmResponse { index, digest, has_quorum, is_current }))
+    }
+
+    async fn change_suppressions(
+        &self,
+        request: Request<pb::SuppressionChanges>,
+    ) -> Result<Response<pb::SuppressionEffects>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let effects = deadline.bound(self.leadership.list.write_encoded(&request.get_ref().changes)).await?;
+            let effects = effects.map_err(ClusterError::from)?;
+            Ok(pb::SuppressionEffects { effects })
+        })
+        .await
+    }
+
+    async fn send_test(&self, request: Request<pb::TestMessage>) -> Result<Response<SendTestResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            deadline.bound(self.definitions.send_test_here(request.into_inner())).await?
+        })
+        .await
+    }
+}
+
+impl PeerService {
+    /// Whether this node cannot connect to that one, although it reaches a majority of the cluster.
+    fn cannot_reach(&self, node: NodeId) -> bool {
+        let (topology, peers) = (self.leadership.system.topology(), &self.leadership.peers);
+        match topology.nodes.get(&node).and_then(|old| topology.replacement_of(old)) {
+            // It still runs somewhere, and its address leads to the new node.
+            Some(new) => peers.of(new.node).is_some_and(|peer| peer.away.is_none()),
+            None => peers.cannot_reach(node),
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Replays a customer's stored inputs, to learn what was decided or what other documents would decide.
+
+use baton_customer::Settings;
+use baton_customer::replay::{Documents, Recorded, replay};
+use baton_model::decision::DecisionRecord;
+use baton_model::history::InputNumber;
+use baton_model::text_id::CustomerId;
+use baton_ports::errors::AskError;
+use baton_storage::records::inputs;
+use baton_worker::customers::{LocalCustomers, no_customer};
+use jiff::Timestamp;
+
+use crate::blocking;
+
+/// What a replay decided.
+pub(crate) struct Replayed {
+    /// In order.
+    pub(crate) records: Vec<DecisionRecord>,
+    /// The first inputs are no longer kept.
+    pub(crate) begins_late: bool,
+}
+
+/// Everything that is kept of what happened to a customer.
+pub(crate) async fn recorded(customers: &LocalCustomers, customer: &CustomerId) -> Result<Recorded, AskError> {
+    let id = customer.clone();
+    let mut rows = customers.read(customer, move |records| inputs(records, &id, u64::MAX, usize::MAX)).await?;
+    if rows.is_empty() {
+        return Err(no_customer(customer));
+    }
+    rows.reverse();
+    Ok(Recorded { customer: customer.clone(), inputs: rows })
+}
+
+pub(crate) async fn replayed(
+    customers: &LocalCustomers,
+    recorded: Recorded,
+    documents: Documents,
+    until: Timestamp,
+) -> Result<Replayed, AskError> {
+    let begins_late = recorded.inputs.first().is_some_and(|first| first.number > InputNumber(1));
+    let (settings, cluster) = (without_holds(customers.settings()), customers.cluster);
+    let records = blocking(move || replay(recorded, documents, cluster, &settings, until)).await?;
+    let records = records.map_err(|error| AskError::Invalid { field: "until", message: error.to_string() })?;
+    Ok(Replayed { records, begins_late })
+}
+
+/// What was decided about a customer until then, under the documents of then.
+pub(crate) async fn decided_until(
+    customers: &LocalCustomers,
+    customer: &CustomerId,
+    until: Timestamp,
+) -> Result<Replayed, AskError> {
+    let recorded = recorded(customers, customer).await?;
+    replayed(customers, recorded, Documents::OfThen(customers.definitions.newest()), until).await
+}
+
+/// What is held now says nothing of what was held then.
+pub(crate) fn without_holds(settings: Settings) -> Settings {
+    let none = Settings::default();
+    Settings {
+        cluster_hold: none.cluster_hold,
+        journey_holds: none.journey_holds,
+        channel_holds: none.channel_holds,
+        lifted_holds: none.lifted_holds,
+        ..settings
+    }
+}

@@ -1,0 +1,349 @@
+//! Builds each service from the parts of a node, and adds it to a port.
+
+use std::sync::Arc;
+
+use baton_config::Config;
+use baton_consensus::network::transport::Inbox;
+use baton_control::access::{Guard, signed_links};
+use baton_control::clock::TestClock;
+use baton_control::controller::operations::Waits;
+use baton_control::definitions::DefinitionStore;
+use baton_control::membership::incarnations::Incarnations;
+use baton_control::source_credentials::SourceCredentials;
+use baton_control::suppression::SuppressionList;
+use baton_control::system::SystemGroup;
+use baton_delivery::courier::NodeCourier;
+use baton_delivery::items::CatalogItems;
+use baton_delivery::links::Links;
+use baton_delivery::provider_health::ProviderHealth;
+use baton_model::access::Method;
+use baton_model::format::Format;
+use baton_ports::clock::Clock;
+use baton_ports::routing::Routing;
+use baton_rpc::events::EventService;
+use baton_rpc::events::router::Router;
+use baton_rpc::forward::Forwarder;
+use baton_rpc::observer::Observer;
+use baton_rpc::peer::channels::PeerChannels;
+use baton_rpc::peer::clock::Configured;
+use baton_rpc::server::routes::{Port, PortRoutes};
+use baton_telemetry::Metrics;
+use baton_wire::pb::admin::v1::access_service_server::{self, AccessServiceServer};
+use baton_wire::pb::admin::v1::backup_service_server::{self, BackupServiceServer};
+use baton_wire::pb::admin::v1::cluster_service_server::{self, ClusterServiceServer};
+use baton_wire::pb::peer::v1::peer_service_server::PeerServiceServer;
+use baton_wire::pb::v1::approval_service_server::{self, ApprovalServiceServer};
+use baton_wire::pb::v1::catalog_service_server::{self, CatalogServiceServer};
+use baton_wire::pb::v1::customer_service_server::{self, CustomerServiceServer};
+use baton_wire::pb::v1::definition_service_server::{self, DefinitionServiceServer};
+use baton_wire::pb::v1::event_service_server::{self, EventServiceServer};
+use baton_wire::pb::v1::inbox_service_server::{self, InboxServiceServer};
+use baton_wire::pb::v1::journey_service_server::{self, JourneyServiceServer};
+use baton_wire::pb::v1::message_service_server::{self, MessageServiceServer};
+use baton_wire::pb::v1::source_service_server::{self, SourceServiceServer};
+use baton_wire::pb::v1::suppression_service_server::{self, SuppressionServiceServer};
+use baton_worker::customers::LocalCustomers;
+use baton_worker::health::readiness::NodeReadiness;
+use baton_worker::health::vitals::Vitals;
+use baton_worker::shards::Shards;
+use tokio::sync::Mutex;
+
+use crate::access::AccessService;
+use crate::access::keys::KeyStore;
+use crate::approvals::ApprovalService;
+use crate::backups::BackupService;
+use crate::catalogs::CatalogService;
+use crate::cluster::ClusterService;
+use crate::customers::CustomerService;
+use crate::definitions::DefinitionService;
+use crate::events::LocalEvents;
+use crate::events::warnings::EventWarnings;
+use crate::inboxes;
+use crate::inboxes::InboxService;
+use crate::inboxes::keys::InboxKeys;
+use crate::journeys::JourneyService;
+use crate::messages::MessageService;
+use crate::own_calls::OwnCalls;
+use crate::peers::PeerService;
+use crate::sources::SourceService;
+use crate::sources::activity::SourceActivity;
+use crate::suppressions::SuppressionService;
+
+/// The parts of a node that services are built from. No service holds this.
+#[expect(missing_docs, reason = "each field is described by its type")]
+pub struct Api {
+    pub config: Arc<Config>,
+    pub configured: Configured,
+    pub guard: Arc<Guard>,
+    pub routing: Arc<dyn Routing>,
+    pub peers: PeerChannels,
+    pub inbox: Arc<dyn Inbox>,
+    pub system: Arc<SystemGroup>,
+    pub definitions: Arc<DefinitionStore>,
+    pub clock: Arc<dyn Clock>,
+    pub readiness: Arc<NodeReadiness>,
+    pub shards: Arc<Shards>,
+    pub customers: Arc<LocalCustomers>,
+    pub vitals: Arc<Vitals>,
+    pub incarnations: Arc<Incarnations>,
+    pub waits: Arc<Waits>,
+    pub test_clock: Option<Arc<TestClock>>,
+    pub stepping: Arc<Mutex<()>>,
+    pub list: Arc<SuppressionList>,
+    pub courier: NodeCourier,
+    pub providers: Arc<ProviderHealth>,
+    pub items: Arc<CatalogItems>,
+    pub links: Links,
+    pub credentials: Arc<SourceCredentials>,
+    pub activity: Arc<SourceActivity>,
+    pub warnings: Arc<EventWarnings>,
+    pub observer: Arc<dyn Observer>,
+    pub metrics: Arc<Metrics>,
+}
+
+impl Api {
+    /// Adds the services in the table of roles to the routes of a port.
+    pub fn add_to(&self, routes: &mut PortRoutes) {
+        let (port, (request_max, response_max)) = (routes.port(), routes.port().message_bytes_max());
+        macro_rules! add {
+            ($server:ident, $service:expr) => {{
+                let server = $server::new($service).max_decoding_message_size(request_max);
+                routes.add(server.max_encoding_message_size(response_max));
+            }};
+        }
+        for name in Method::services() {
+            match name {
+                event_service_server::SERVICE_NAME => {
+                    add!(EventServiceServer, EventService::new(self.router(port), routes.observer(), routes.ending()));
+                }
+                definition_service_server::SERVICE_NAME => add!(DefinitionServiceServer, self.definitions(port)),
+                customer_service_server::SERVICE_NAME => add!(CustomerServiceServer, self.customers(port)),
+                message_service_server::SERVICE_NAME => add!(MessageServiceServer, self.messages(port)),
+                inbox_service_server::SERVICE_NAME => routes.add(
+                    InboxServiceServer::new(self.inboxes(port)).max_decoding_message_size(inboxes::REQUEST_BYTES_MAX),
+                ),
+                catalog_service_server::SERVICE_NAME => add!(CatalogServiceServer, self.catalogs(port)),
+                suppression_service_server::SERVICE_NAME => add!(SuppressionServiceServer, self.suppressions(port)),
+                approval_service_server::SERVICE_NAME => add!(ApprovalServiceServer, self.approvals(port)),
+                journey_service_server::SERVICE_NAME => add!(JourneyServiceServer, self.journeys(port)),
+                source_service_server::SERVICE_NAME => add!(SourceServiceServer, self.sources(port)),
+                backup_service_server::SERVICE_NAME => add!(BackupServiceServer, self.backups(port)),
+                access_service_server::SERVICE_NAME => add!(AccessServiceServer, self.access(port)),
+                cluster_service_server::SERVICE_NAME => add!(ClusterServiceServer, self.cluster(port)),
+                _ => unreachable!("{name} is in the table of roles, and needs a line here"),
+            }
+        }
+        if port == Port::Peer {
+            let peers = PeerServiceServer::new(self.peer_service(routes.ending()));
+            routes.add_for_raft(peers.max_decoding_message_size(request_max).max_encoding_message_size(response_max));
+        }
+    }
+
+    /// The API for the node's own use.
+    pub fn own_calls(&self) -> OwnCalls {
+        let port = Port::Public;
+        OwnCalls {
+            customers: self.customers(port),
+            messages: self.messages(port),
+            inboxes: self.inboxes(port),
+            cluster: self.cluster(port),
+            events: self.router(port),
+            observer: Arc::clone(&self.observer),
+        }
+    }
+
+    /// Checks the shards once a day and records when keys were used, until the node stops.
+    pub fn periodic_work(&self) -> impl Future<Output = ()> + Send + use<> {
+        let (check, note) = (self.cluster(Port::Public).check_daily(), self.keys().note_uses());
+        async {
+            futures::join!(check, note);
+        }
+    }
+
+    fn forwarder(&self, port: Port) -> Forwarder {
+        Forwarder { routing: Arc::clone(&self.routing), peers: self.peers.clone(), port }
+    }
+
+    fn keys(&self) -> Arc<KeyStore> {
+        Arc::new(KeyStore {
+            system: Arc::clone(&self.system),
+            guard: Arc::clone(&self.guard),
+            peers: self.peers.clone(),
+        })
+    }
+
+    fn events(&self) -> Arc<LocalEvents> {
+        Arc::new(LocalEvents {
+            customers: Arc::clone(&self.customers),
+            definitions: Arc::clone(&self.definitions),
+            readiness: Arc::clone(&self.readiness),
+            shards: Arc::clone(&self.shards),
+            list: Arc::clone(&self.list),
+            warnings: Arc::clone(&self.warnings),
+            links: signed_links(&self.config),
+            metrics: Arc::clone(&self.metrics),
+        })
+    }
+
+    fn router(&self, port: Port) -> Router {
+        Router { local: self.events(), forwarder: self.forwarder(port) }
+    }
+
+    fn access(&self, port: Port) -> AccessService {
+        AccessService { keys: self.keys(), forwarder: self.forwarder(port) }
+    }
+
+    fn approvals(&self, port: Port) -> ApprovalService {
+        ApprovalService { customers: Arc::clone(&self.customers), forwarder: self.forwarder(port) }
+    }
+
+    fn backups(&self, port: Port) -> BackupService {
+        BackupService {
+            system: Arc::clone(&self.system),
+            shards: Arc::clone(&self.shards),
+            shard_count: self.customers.shard_count,
+            list: Arc::clone(&self.list),
+            definitions: Arc::clone(&self.definitions),
+            keys: self.keys(),
+            clock: Arc::clone(&self.clock),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn catalogs(&self, port: Port) -> CatalogService {
+        CatalogService {
+            system: Arc::clone(&self.system),
+            definitions: Arc::clone(&self.definitions),
+            readiness: Arc::clone(&self.readiness),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn cluster(&self, port: Port) -> ClusterService {
+        ClusterService {
+            system: Arc::clone(&self.system),
+            customers: Arc::clone(&self.customers),
+            definitions: Arc::clone(&self.definitions),
+            clock: Arc::clone(&self.clock),
+            readiness: Arc::clone(&self.readiness),
+            shards: Arc::clone(&self.shards),
+            list: Arc::clone(&self.list),
+            waits: Arc::clone(&self.waits),
+            vitals: Arc::clone(&self.vitals),
+            providers: Arc::clone(&self.providers),
+            warnings: Arc::clone(&self.warnings),
+            guard: Arc::clone(&self.guard),
+            test_clock: self.test_clock.clone(),
+            stepping: Arc::clone(&self.stepping),
+            config: Arc::clone(&self.config),
+            metrics: Arc::clone(&self.metrics),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn customers(&self, port: Port) -> CustomerService {
+        CustomerService {
+            customers: Arc::clone(&self.customers),
+            system: Arc::clone(&self.system),
+            definitions: Arc::clone(&self.definitions),
+            clock: Arc::clone(&self.clock),
+            waiting: Arc::clone(&self.providers.waiting),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn definitions(&self, port: Port) -> DefinitionService {
+        DefinitionService {
+            customers: Arc::clone(&self.customers),
+            system: Arc::clone(&self.system),
+            definitions: Arc::clone(&self.definitions),
+            clock: Arc::clone(&self.clock),
+            readiness: Arc::clone(&self.readiness),
+            shards: Arc::clone(&self.shards),
+            journeys: self.journeys(port),
+            items: Arc::clone(&self.items),
+            links: self.links.clone(),
+            courier: self.courier.clone(),
+            list: Arc::clone(&self.list),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn inboxes(&self, port: Port) -> InboxService {
+        InboxService {
+            customers: Arc::clone(&self.customers),
+            clock: Arc::clone(&self.clock),
+            keys: InboxKeys {
+                links: self.links.clone(),
+                guard: Arc::clone(&self.guard),
+                clock: Arc::clone(&self.clock),
+            },
+            events: self.events(),
+            links: signed_links(&self.config),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn journeys(&self, port: Port) -> JourneyService {
+        JourneyService {
+            customers: Arc::clone(&self.customers),
+            system: Arc::clone(&self.system),
+            definitions: Arc::clone(&self.definitions),
+            clock: Arc::clone(&self.clock),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn messages(&self, port: Port) -> MessageService {
+        MessageService {
+            customers: Arc::clone(&self.customers),
+            system: Arc::clone(&self.system),
+            definitions: Arc::clone(&self.definitions),
+            clock: Arc::clone(&self.clock),
+            list: Arc::clone(&self.list),
+            providers: Arc::clone(&self.providers),
+            items: Arc::clone(&self.items),
+            links: self.links.clone(),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn sources(&self, port: Port) -> SourceService {
+        SourceService {
+            customers: Arc::clone(&self.customers),
+            system: Arc::clone(&self.system),
+            definitions: Arc::clone(&self.definitions),
+            clock: Arc::clone(&self.clock),
+            credentials: Arc::clone(&self.credentials),
+            activity: Arc::clone(&self.activity),
+            finder: self.customers(Port::Public),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn suppressions(&self, port: Port) -> SuppressionService {
+        SuppressionService {
+            list: Arc::clone(&self.list),
+            system: Arc::clone(&self.system),
+            readiness: Arc::clone(&self.readiness),
+            forwarder: self.forwarder(port),
+        }
+    }
+
+    fn peer_service(&self, ending: tokio::sync::watch::Receiver<bool>) -> PeerService {
+        PeerService {
+            inbox: Arc::clone(&self.inbox),
+            leadership: self.vitals.leadership.clone(),
+            customers: Arc::clone(&self.customers),
+            clock: Arc::clone(&self.clock),
+            readiness: Arc::clone(&self.readiness),
+            incarnations: Arc::clone(&self.incarnations),
+            keys: self.keys(),
+            definitions: self.definitions(Port::Peer),
+            format: Format(self.config.cluster.format_max),
+            configured: self.configured.clone(),
+            forwarder: self.forwarder(Port::Peer),
+            ending,
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! `baton.v1.SourceService`: how sources do, put together from all nodes, and what they would make of a payload, asked here.
+
+pub mod activity;
+pub mod batch;
+mod status;
+mod trial;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_control::definitions::DefinitionStore;
+use baton_control::source_credentials::SourceCredentials;
+use baton_control::system::SystemGroup;
+use baton_journey::definitions::Definitions;
+use baton_model::text_id::SourceId;
+use baton_ports::clock::Clock;
+use baton_ports::errors::AskError;
+use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::{check_workspace, optional};
+use baton_rpc::status::answer;
+use baton_source::Source;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::source_service_client::SourceServiceClient;
+use baton_worker::customers::LocalCustomers;
+use tonic::{Request, Response, Status};
+
+use self::activity::SourceActivity;
+use crate::customers::CustomerService;
+use crate::missing::unknown;
+
+/// How long another node may take to say how its sources do.
+const ANSWER_MAX: Duration = Duration::from_secs(2);
+
+pub(crate) struct SourceService {
+    pub(crate) customers: Arc<LocalCustomers>,
+    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) definitions: Arc<DefinitionStore>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) credentials: Arc<SourceCredentials>,
+    pub(crate) activity: Arc<SourceActivity>,
+    /// Finds customers by address.
+    pub(crate) finder: CustomerService,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::source_service_server::SourceService for SourceService {
+    async fn list(
+        &self,
+        request: Request<pb::ListSourcesRequest>,
+    ) -> Result<Response<pb::ListSourcesResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            check_workspace(request.get_ref().workspace)?;
+            let only = optional("source", &request.get_ref().source, SourceId::new)?;
+            let here = async { Ok(deadline.bound(self.list_here(only)).await??) };
+            if !self.forwarder.forwards() {
+                return here.await;
+            }
+            let there = method!(SourceServiceClient::list);
+            status::merge(
+                self.forwarder.ask_as_they_are(deadline.within(ANSWER_MAX), request.get_ref(), here, there).await,
+            )
+        })
+        .await
+    }
+
+    async fn r#try(&self, request: Request<pb::TrySourceRequest>) -> Result<Response<pb::TrySourceResponse>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            deadline.bound(self.try_payload(request.into_inner())).await?
+        })
+        .await
+    }
+}
+
+fn named<'a>(definitions: &'a Definitions, id: &SourceId) -> Result<&'a Arc<Source>, AskError> {
+    definitions.event_sources.get(id).ok_or_else(|| {
+        let known: Vec<&str> = definitions.event_sources.keys().map(SourceId::as_str).collect();
+        unknown("source", id.as_str(), &known)
+    })
+}

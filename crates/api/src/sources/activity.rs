@@ -1,0 +1,132 @@
+//! What a node has seen of sources since it started. How far partitions are read is in the rows of their shards.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use baton_model::source::{Leftover, Loss, SourceCounts};
+use baton_model::text_id::SourceId;
+use baton_source::SignatureError;
+use jiff::{SignedDuration, Timestamp};
+
+/// A source is failing after this many requests with a bad signature and no valid one between them. Anyone can send one such request.
+const BAD_SIGNATURES_MAX: u64 = 5;
+
+/// The same for refused requests of any kind. Scanners do not sign, but neither does a sender whose scheme is not the source's.
+const REFUSALS_MAX: u64 = 20;
+
+/// How long after its last refusal a source is reported as failing. A node that gets no further request recovers then.
+const REPORTED_FOR: SignedDuration = SignedDuration::from_hours(1);
+
+/// A pause of this length ends a run of refusals, so that stray requests to an idle source do not add up over weeks.
+const FORGOTTEN_AFTER: SignedDuration = SignedDuration::from_hours(24);
+
+/// What this node has seen of each source.
+#[derive(Default)]
+pub struct SourceActivity(Mutex<BTreeMap<SourceId, SeenOfSource>>);
+
+/// What this node has seen of one source.
+#[derive(Clone, Default)]
+pub struct SeenOfSource {
+    /// Of requests.
+    pub counts: SourceCounts,
+    /// The latest items that did not become events.
+    pub leftovers: Vec<Leftover>,
+    pub(crate) refused: u64,
+    pub(crate) last_refusal: Option<String>,
+    refusals: Option<Refusals>,
+    /// Why nothing is known of its topic.
+    pub problem: Option<String>,
+    /// Those that are read here.
+    pub partitions: BTreeMap<u32, SeenOfPartition>,
+}
+
+/// The requests that were refused since the last valid signature.
+#[derive(Clone, Copy, Default)]
+struct Refusals {
+    all: u64,
+    signed: u64,
+    last_at: Timestamp,
+}
+
+/// The state of a partition that this node reads.
+#[derive(Clone, Default)]
+pub struct SeenOfPartition {
+    /// The next offset to read.
+    pub next: Option<u64>,
+    /// The offset after the last record.
+    pub end: Option<u64>,
+    /// Records that the broker deleted before they were read.
+    pub loss: Option<Loss>,
+    /// Why it is not read on.
+    pub problem: Option<String>,
+}
+
+impl SourceActivity {
+    /// Looks at a source, or notes something of it.
+    pub fn with<T>(&self, source: &SourceId, look: impl FnOnce(&mut SeenOfSource) -> T) -> T {
+        look(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(source.clone()).or_default())
+    }
+}
+
+impl SeenOfSource {
+    /// Records the result of checking a request's signature.
+    pub fn note_signature(&mut self, checked: &Result<(), SignatureError>, now: Timestamp) {
+        let earlier = self.refusals.take().filter(|run| now.duration_since(run.last_at) < FORGOTTEN_AFTER);
+        let Err(error) = checked else { return };
+        let Refusals { all, signed, .. } = earlier.unwrap_or_default();
+        let signed = signed + u64::from(!matches!(error, SignatureError::Missing(_)));
+        self.refusals = Some(Refusals { all: all + 1, signed, last_at: now });
+        self.refused += 1;
+        self.last_refusal = Some(error.to_string());
+    }
+
+    /// Describes the problem if all recent signatures have failed.
+    pub fn signature_problem(&self, now: Timestamp) -> Option<String> {
+        let Refusals { all, signed, last_at } = self.refusals?;
+        let is_failing =
+            (signed >= BAD_SIGNATURES_MAX || all >= REFUSALS_MAX) && now.duration_since(last_at) < REPORTED_FOR;
+        let last = self.last_refusal.as_ref().filter(|_| is_failing)?;
+        Some(format!("the last {all} requests all failed the signature check: {last}"))
+    }
+
+    /// What keeps its topic from being read. Where nothing is known of the topic, that is why no partition is read.
+    pub fn problems(&self) -> Vec<String> {
+        let of_partition =
+            |(number, seen): (&u32, &SeenOfPartition)| Some(format!("partition {number}: {}", seen.problem.as_ref()?));
+        self.problem
+            .clone()
+            .map_or_else(|| self.partitions.iter().filter_map(of_partition).collect(), |problem| vec![problem])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_recent_run_of_refusals_is_a_problem() {
+        // `w` is a wrong signature, `u` an unsigned request, `+` a valid one; `h` and `d` let an hour and a day pass.
+        for (requests, is_failing) in [
+            ("wwww", false),
+            ("wwwww", true),
+            ("wwwww+", false),
+            ("wwww+w", false),
+            ("wwwwwh", false),
+            ("whwhwhwhw", true),
+            ("wwwwdw", false),
+            (&"u".repeat(19), false),
+            (&"u".repeat(20), true),
+        ] {
+            let (mut seen, mut now) = (SeenOfSource::default(), Timestamp::UNIX_EPOCH);
+            for request in requests.chars() {
+                match request {
+                    'w' => seen.note_signature(&Err(SignatureError::Wrong(String::new())), now),
+                    'u' => seen.note_signature(&Err(SignatureError::Missing(String::new())), now),
+                    '+' => seen.note_signature(&Ok(()), now),
+                    _ => now += SignedDuration::from_hours(if request == 'h' { 1 } else { 24 }),
+                }
+            }
+            assert_eq!(seen.signature_problem(now).is_some(), is_failing, "{requests}");
+        }
+    }
+}

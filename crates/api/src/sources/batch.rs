@@ -1,0 +1,246 @@
+//! Some payloads of one source on their way: mapped, given their customers, and sent.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_model::address::Address;
+use baton_model::event::EventWarning;
+use baton_model::format::Format;
+use baton_model::printable::one_line;
+use baton_model::source::{Found, Leftover, LeftoverKind, Mark, Payload, SourceCounts};
+use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
+use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_source::{Customers, Draft, Gap, ItemPlace, Left, Source, Unreadable, renew_opt_outs};
+use jiff::Timestamp;
+use ring::rand::{SystemRandom, generate};
+use tokio::time::{Instant, sleep};
+
+use crate::customers::CustomerService;
+use crate::events::warnings::EventWarnings;
+use crate::own_calls::OwnCalls;
+
+/// A batch ends with the payload that brings it to so many events, items that are none, or bytes.
+const EVENTS_MAX: usize = 2_000;
+const WEIGHT_MAX: usize = 4 << 20;
+
+/// For how long customers are looked up again: it outlives an election.
+const LOOK_UP_MAX: Duration = Duration::from_secs(3);
+const LOOK_UP_EVERY: Duration = Duration::from_millis(100);
+
+/// So much of a payload or an item is kept with a leftover, and so much of the reason.
+const EXCERPT_BYTES_MAX: usize = 2_000;
+const REASON_CHARS_MAX: usize = 400;
+
+/// Payloads, and what has become of them so far. Everything else knows its payload by its place.
+pub struct Batch {
+    source: Arc<Source>,
+    payloads: Vec<Payload>,
+    /// Each with its place among those of its payload.
+    drafts: Vec<(usize, u32, Draft)>,
+    /// Not answered for good yet.
+    pub(crate) events: Vec<Addressed>,
+    pub(crate) left: Vec<(usize, Left)>,
+    /// Why the last payload cannot be read at all, if it cannot.
+    pub unreadable: Option<String>,
+    /// The bytes of the events, roughly.
+    pub weight: usize,
+    durable: u64,
+}
+
+/// An event with its customer.
+pub(crate) struct Addressed {
+    payload: usize,
+    origin: String,
+    place: ItemPlace,
+    has_id: bool,
+    pub(crate) gaps: Vec<Gap>,
+    pub(crate) event: IngestEvent,
+}
+
+impl Batch {
+    /// Maps as many of the first payloads as make a batch, and none from the offset `until` on.
+    pub fn map(source: &Arc<Source>, waiting: &mut VecDeque<Payload>, until: u64, format: Format) -> Self {
+        let mut batch = Self {
+            source: Arc::clone(source),
+            payloads: Vec::new(),
+            drafts: Vec::new(),
+            events: Vec::new(),
+            left: Vec::new(),
+            unreadable: None,
+            weight: 0,
+            durable: 0,
+        };
+        while batch.drafts.len() + batch.left.len() < EVENTS_MAX
+            && batch.weight < WEIGHT_MAX
+            && let Some(payload) = waiting.pop_front_if(|payload| payload.offset < until)
+        {
+            let place = batch.payloads.len();
+            match source.map(&payload, format) {
+                Ok(mapped) => {
+                    batch.drafts.extend((0..).zip(mapped.drafts).map(|(number, draft)| (place, number, draft)));
+                    batch.left.extend(mapped.left.into_iter().map(|left| (place, left)));
+                    batch.weight += mapped.weight;
+                }
+                Err(Unreadable(reason)) => {
+                    batch.unreadable = Some(reason.clone());
+                    batch.set_aside(place, ItemPlace::default(), reason);
+                }
+            }
+            batch.payloads.push(payload);
+        }
+        batch
+    }
+
+    /// The offset behind its last payload.
+    pub fn end(&self) -> u64 {
+        self.payloads.last().map_or(0, |last| last.offset + 1)
+    }
+
+    /// The mark of a partition after these records.
+    pub fn mark(&self, earlier: Option<Mark>) -> Option<Mark> {
+        self.payloads.iter().fold(earlier, |mark, record| Some(Mark::after(mark, record.stamp())))
+    }
+
+    /// Gives each draft its customer. Whom `found` has is not looked up again, and who is looked up is added to it.
+    pub async fn address(&mut self, calls: &OwnCalls, found: &mut Found) -> Result<(), String> {
+        self.address_with(&calls.customers, found).await
+    }
+
+    pub(super) async fn address_with(&mut self, finder: &CustomerService, found: &mut Found) -> Result<(), String> {
+        let is_new = |(payload, number, _): &&(usize, u32, Draft)| {
+            !found.contains_key(&(self.payloads[*payload].offset, *number))
+        };
+        let asked: BTreeSet<&Address> =
+            self.drafts.iter().filter(is_new).flat_map(|(.., draft)| draft.addresses()).collect();
+        let mut customers = look_up(finder, asked.into_iter().cloned().collect()).await?;
+        for (payload, number, draft) in std::mem::take(&mut self.drafts) {
+            let key = (self.payloads[payload].offset, number);
+            // `found` holds one customer, so these are looked up again after a crash. Those who have the event find it a duplicate.
+            if let Some(holders) = customers.sharing_opt_out(&draft).filter(|_| !found.contains_key(&key)) {
+                for holder in holders {
+                    let mut copy = draft.clone();
+                    // They may describe only one of the holders.
+                    copy.event.traits = Fields::new();
+                    self.add(payload, holder.clone(), copy);
+                }
+                continue;
+            }
+            let whose = match found.get(&key) {
+                Some(Some(customer)) => Ok(customer.clone()),
+                Some(None) => {
+                    Err(format!("{}.customer: nobody or several had the address when it was first read", draft.origin))
+                }
+                None => customers.whose(&draft),
+            };
+            if draft.addresses().next().is_some() {
+                found.insert(key, whose.as_ref().ok().cloned());
+            }
+            match whose {
+                Ok(customer) => {
+                    customers.note(&customer, &draft);
+                    self.add(payload, customer, draft);
+                }
+                Err(reason) => self.set_aside(payload, draft.place, reason),
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes sure that opt-outs without an id are applied, even if an equal request came before.
+    pub fn renew_opt_outs(&mut self) {
+        let nonce = generate(&SystemRandom::new()).expect("the system has random numbers once it runs").expose();
+        let events =
+            self.events.iter_mut().map(|Addressed { event, has_id, .. }| (&event.customer, &mut event.event, *has_id));
+        renew_opt_outs(events, u64::from_be_bytes(nonce));
+    }
+
+    /// The events that have no final answer yet.
+    pub fn unsent(&self) -> Vec<&IngestEvent> {
+        self.events.iter().map(|addressed| &addressed.event).collect()
+    }
+
+    /// Takes the answers to [`Self::unsent`]. The error says what the remaining events wait for.
+    pub fn settle(&mut self, answers: Vec<EventAnswer>, warnings: &EventWarnings) -> Result<(), String> {
+        let mut waits_for = None;
+        for (addressed, answer) in std::mem::take(&mut self.events).into_iter().zip(answers) {
+            match answer {
+                EventAnswer::Accepted(_) | EventAnswer::Duplicate => {
+                    self.durable += 1;
+                    self.warn(warnings, &addressed);
+                }
+                EventAnswer::Rejected { reason, field } => {
+                    let field = field.map(|field| format!(".{field}")).unwrap_or_default();
+                    let reason = format!("{}{field}: {}", addressed.origin, reason.detail);
+                    self.set_aside(addressed.payload, addressed.place, reason);
+                }
+                EventAnswer::Retry { reason, .. } => {
+                    waits_for.get_or_insert(reason.as_str());
+                    self.events.push(addressed);
+                }
+                EventAnswer::Unknown => {
+                    waits_for.get_or_insert("unknown");
+                    self.events.push(addressed);
+                }
+            }
+        }
+        waits_for.map_or(Ok(()), |reason| Err(format!("not every event is taken yet ({reason})")))
+    }
+
+    /// What has become of the payloads.
+    pub fn counts(&self) -> SourceCounts {
+        let count = |kind| self.left.iter().filter(|(_, left)| left.kind == kind).count() as u64;
+        let (unmatched, set_aside) = (count(LeftoverKind::Unmatched), count(LeftoverKind::SetAside));
+        SourceCounts { payloads: self.payloads.len() as u64, events: self.durable, unmatched, set_aside }
+    }
+
+    /// The last few of each kind of what is no event.
+    pub fn leftovers(&self, at: Timestamp, are_records: bool) -> Vec<Leftover> {
+        let mut last = Vec::new();
+        for kind in [LeftoverKind::Unmatched, LeftoverKind::SetAside] {
+            let mut alike: Vec<_> = self.left.iter().filter(|(_, left)| left.kind == kind).collect();
+            alike.sort_by_key(|(payload, _)| *payload);
+            last.extend(alike.split_off(alike.len().saturating_sub(Leftover::KEPT)));
+        }
+        let leftover = |(payload, Left { kind, place, reason }): &(usize, Left)| {
+            let payload = &self.payloads[*payload];
+            let item = self.source.later_item(payload, place);
+            let body = item.as_ref().map_or(&payload.body[..], String::as_bytes);
+            let mut excerpt = String::from_utf8_lossy(&body[..body.len().min(EXCERPT_BYTES_MAX)]).into_owned();
+            excerpt.extend((body.len() > EXCERPT_BYTES_MAX).then_some('…'));
+            let (offset, reason) = (are_records.then_some(payload.offset), one_line(reason, REASON_CHARS_MAX));
+            Leftover { kind: *kind, at, offset, reason, excerpt }
+        };
+        last.into_iter().map(leftover).collect()
+    }
+
+    fn add(&mut self, payload: usize, customer: CustomerId, Draft { origin, place, event, has_id, gaps, .. }: Draft) {
+        self.events.push(Addressed { payload, origin, place, has_id, gaps, event: IngestEvent { customer, event } });
+    }
+
+    fn set_aside(&mut self, payload: usize, place: ItemPlace, reason: String) {
+        self.left.push((payload, Left { kind: LeftoverKind::SetAside, place, reason }));
+    }
+
+    /// Tells operators of fields that an event has lost.
+    fn warn(&self, warnings: &EventWarnings, addressed: &Addressed) {
+        for Gap { field, reason, .. } in addressed.gaps.iter().filter(|gap| gap.is_unfit) {
+            let message = format!("source `{}` leaves it out: {reason}", self.source.id);
+            warnings.note(&EventWarning::new("unfit", field, message), Some(&addressed.event.customer));
+        }
+    }
+}
+
+async fn look_up(finder: &CustomerService, addresses: Vec<Address>) -> Result<Customers, String> {
+    let began = Instant::now();
+    loop {
+        match finder.find_all(addresses.clone()).await {
+            Ok(holders) => {
+                return Ok(addresses.into_iter().zip(holders.into_iter().map(|holders| holders.0)).collect());
+            }
+            Err(reason) if began.elapsed() >= LOOK_UP_MAX => return Err(format!("nobody can be looked up ({reason})")),
+            Err(_) => sleep(LOOK_UP_EVERY).await,
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! How sources do on this node, and the sum over all nodes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use baton_model::source::{Leftover, LeftoverKind, Progress, SourceCounts};
+use baton_model::text_id::SourceId;
+use baton_ports::errors::AskError;
+use baton_ports::record_store::Records;
+use baton_rpc::forward::fan_out::Part;
+use baton_rpc::status::Failure;
+use baton_source::{Origin, Source};
+use baton_storage::records;
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+
+use super::{SourceService, named};
+
+/// The rows of a partition.
+type Kept = (Progress, Vec<Leftover>);
+
+impl SourceService {
+    /// What this node knows of the published sources; of one that is named, with its leftovers.
+    pub(super) async fn list_here(&self, only: Option<SourceId>) -> Result<pb::ListSourcesResponse, AskError> {
+        let definitions = Arc::clone(self.definitions.newest().current());
+        let sources = match &only {
+            Some(id) => vec![named(&definitions, id)?],
+            None => definitions.event_sources.values().collect(),
+        };
+        let mut kept = BTreeMap::<SourceId, Vec<Kept>>::new();
+        for served in self.customers.led().into_iter().filter(|_| !sources.is_empty()) {
+            let only = only.clone();
+            for rows in served.read_applied(move |rows| partitions(rows, only.as_ref())).await? {
+                kept.entry(rows.0.partition.source.clone()).or_default().push(rows);
+            }
+        }
+        let status =
+            |source: &Arc<Source>| self.status(source, kept.remove(&source.id).unwrap_or_default(), only.is_some());
+        Ok(pb::ListSourcesResponse { sources: sources.into_iter().map(status).collect(), missing_nodes: Vec::new() })
+    }
+
+    fn status(&self, source: &Source, kept: Vec<Kept>, with_leftovers: bool) -> pb::SourceStatus {
+        let (seen, node) = (self.activity.with(&source.id, |seen| seen.clone()), self.forwarder.routing.here().node);
+        let here = self.credentials.lacks(source).or_else(|| seen.signature_problem(self.clock.wall_now()));
+        let here = here.map(|problem| format!("node {node}: {problem}"));
+        let mut status = pb::SourceStatus {
+            id: source.id.to_string(),
+            origin: format!("webhook /in/{}", source.id),
+            paused: source.is_paused,
+            refused: seen.refused,
+            problems: here.into_iter().chain(seen.problems()).collect(),
+            last_refusal: seen.last_refusal.unwrap_or_default(),
+            leftovers: seen.leftovers.into_iter().filter(|_| with_leftovers).map(|it| leftover(None, it)).collect(),
+            ..Default::default()
+        };
+        let mut counts = seen.counts;
+        if let Origin::Topic(topic) = &source.origin {
+            let path = topic.path();
+            (status.origin, counts) = (format!("{} {path}", topic.kind.name()), SourceCounts::default());
+            for (progress, leftovers) in kept.into_iter().filter(|(progress, _)| progress.partition.topic == path) {
+                let (partition, next_offset) = (progress.partition.number, progress.next);
+                counts += progress.counts;
+                status.partitions.push(pb::PartitionStatus {
+                    partition,
+                    node: node.0,
+                    next_offset,
+                    end_offset: seen
+                        .partitions
+                        .get(&partition)
+                        .and_then(|seen| seen.end)
+                        .map(|end| end.max(next_offset)),
+                    loss_time: progress.loss.map(|loss| instant::to_pb(loss.at)),
+                    lost_records: progress.loss.map_or(0, |loss| loss.records),
+                });
+                status.leftovers.extend(leftovers.into_iter().map(|it| leftover(Some(partition), it)));
+            }
+        }
+        let SourceCounts { payloads, events, unmatched, set_aside } = counts;
+        pb::SourceStatus { payloads, events, unmatched, set_aside, ..status }
+    }
+}
+
+fn leftover(partition: Option<u32>, Leftover { kind, at, offset, reason, excerpt }: Leftover) -> pb::Leftover {
+    let (set_aside, time) = (kind == LeftoverKind::SetAside, Some(instant::to_pb(at)));
+    pb::Leftover { set_aside, reason, time, partition, offset, excerpt }
+}
+
+/// Those of a shard; of one source with their leftovers.
+fn partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<Kept>, records::ReadError> {
+    let mut all = records::all_progress(rows)?;
+    all.retain(|progress| only.is_none_or(|only| *only == progress.partition.source));
+    let with_leftovers = |progress: Progress| {
+        let leftovers = only.map(|_| records::leftovers(rows, &progress.partition)).transpose()?;
+        Ok((progress, leftovers.unwrap_or_default()))
+    };
+    all.into_iter().map(with_leftovers).collect()
+}
+
+/// The sums over all nodes. The first part is that of the node that was asked.
+pub(super) fn merge(parts: Vec<Part<pb::ListSourcesResponse>>) -> Result<pb::ListSourcesResponse, Failure> {
+    let (mut sources, mut missing_nodes) = (BTreeMap::<String, pb::SourceStatus>::new(), Vec::new());
+    for (place, Part { node, answer }) in parts.into_iter().enumerate() {
+        match answer {
+            Ok(part) => {
+                for more in part.sources {
+                    match sources.get_mut(&more.id) {
+                        Some(known) => add(known, more),
+                        None => drop(sources.insert(more.id.clone(), more)),
+                    }
+                }
+            }
+            Err(failure) if place == 0 => return Err(failure),
+            Err(_) => missing_nodes.push(node.node.0),
+        }
+    }
+    Ok(pb::ListSourcesResponse { sources: sources.into_values().map(in_order).collect(), missing_nodes })
+}
+
+fn add(known: &mut pb::SourceStatus, more: pb::SourceStatus) {
+    known.payloads += more.payloads;
+    known.events += more.events;
+    known.unmatched += more.unmatched;
+    known.set_aside += more.set_aside;
+    known.refused += more.refused;
+    if known.last_refusal.is_empty() {
+        known.last_refusal = more.last_refusal;
+    }
+    known.problems.extend(more.problems);
+    known.partitions.extend(more.partitions);
+    known.leftovers.extend(more.leftovers);
+}
+
+/// With each problem once, and the newest leftovers of each kind.
+fn in_order(mut status: pb::SourceStatus) -> pb::SourceStatus {
+    status.problems.sort();
+    status.problems.dedup();
+    status.partitions.sort_by_key(|partition| partition.partition);
+    status.leftovers.sort_by_key(|leftover| leftover.time.map(|time| (time.seconds, time.nanos)));
+    let mut left = [false, true].map(|kind| status.leftovers.iter().filter(|known| known.set_aside == kind).count());
+    status.leftovers.retain(|leftover| {
+        let left = &mut left[usize::from(leftover.set_aside)];
+        *left -= 1;
+        *left < Leftover::KEPT
+    });
+    status
+}

@@ -1,0 +1,102 @@
+//! What a source would make of a payload. Nothing is taken or counted.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use baton_control::definitions::source_ids;
+use baton_journey::definitions::Definitions;
+use baton_journey::nearest::one_of;
+use baton_model::event::Event;
+use baton_model::source::{Found, LeftoverKind, Payload};
+use baton_model::text_id::SourceId;
+use baton_ports::errors::AskError;
+use baton_ports::events::IngestEvent;
+use baton_rpc::request::{check_workspace, optional, wrong};
+use baton_rpc::status::Failure;
+use baton_source::{Gap, Left, Scheme, Signed, Source};
+use baton_wire::event::CustomerEvent;
+use baton_wire::limits::PAYLOAD_BYTES_MAX;
+use baton_wire::pb::v1 as pb;
+
+use super::batch::{Addressed, Batch};
+use super::{SourceService, named};
+use crate::blocking;
+
+impl SourceService {
+    pub(super) async fn try_payload(&self, request: pb::TrySourceRequest) -> Result<pb::TrySourceResponse, Failure> {
+        let pb::TrySourceRequest { workspace, source, files, body, headers, key } = request;
+        check_workspace(workspace)?;
+        if body.len() > PAYLOAD_BYTES_MAX {
+            return Err(wrong(
+                "body",
+                format!("has {} bytes: a webhook takes at most {PAYLOAD_BYTES_MAX}", body.len()),
+            )
+            .into());
+        }
+        let headers = headers.into_iter().map(|(name, value)| (name.to_ascii_lowercase(), value)).collect();
+        let source = optional("source", &source, SourceId::new)?;
+        let payload = Payload { headers, key, body: body.into(), ..Payload::default() };
+        let definitions = if files.is_empty() {
+            Arc::clone(self.definitions.newest().current())
+        } else {
+            self.definitions.changed(None, &files).await?
+        };
+        let source = Arc::clone(match source {
+            Some(id) => named(&definitions, &id)?,
+            None => only_one(&definitions, &source_ids(&files))?,
+        });
+        let name = Scheme::name_of(None, Signed { url: "", headers: &payload.headers, body: &payload.body });
+        let (id, mut waiting) = (source.id.clone(), VecDeque::from([Payload { name, ..payload }]));
+        let format = self.system.format();
+        let mut batch = blocking(move || Batch::map(&source, &mut waiting, u64::MAX, format)).await?;
+        batch.address_with(&self.finder, &mut Found::new()).await.map_err(|reason| AskError::NotYet { reason })?;
+        let event = |Addressed { gaps, event: IngestEvent { customer, event }, .. }| {
+            let left_out = gaps.into_iter().map(|gap: Gap| format!("{} is left out: {}", gap.field, gap.reason));
+            let notes = left_out.chain(self.oddities(&event, &definitions)).collect();
+            pb::TriedEvent { event: Some(CustomerEvent { customer, event }.into()), notes }
+        };
+        let leftover = |(_, Left { kind, reason, .. })| pb::Leftover {
+            set_aside: kind == LeftoverKind::SetAside,
+            reason,
+            ..pb::Leftover::default()
+        };
+        Ok(pb::TrySourceResponse {
+            source: id.to_string(),
+            events: batch.events.into_iter().map(event).collect(),
+            leftovers: batch.left.into_iter().map(leftover).collect(),
+        })
+    }
+
+    /// What the shard would say of an event if it came now.
+    fn oddities(&self, event: &Event, definitions: &Definitions) -> Vec<String> {
+        let settings = self.customers.settings();
+        let age = event.timestamp.map(|timestamp| self.clock.now().duration_since(timestamp)).unwrap_or_default();
+        let late = match age {
+            age if age > settings.history_retention => {
+                Some("timestamp is older than history is kept: it would be set aside")
+            }
+            age if age > settings.trigger_max_age => Some("timestamp is long ago: it would trigger nothing"),
+            _ => None,
+        };
+        let warnings = baton_customer::warnings(event, &definitions.taxonomy).into_iter();
+        warnings
+            .map(|warning| format!("{}: {}", warning.field, warning.message))
+            .chain(late.map(str::to_owned))
+            .collect()
+    }
+}
+
+/// The only source among those ids, or among all if there are none.
+fn only_one<'a>(definitions: &'a Definitions, ids: &[String]) -> Result<&'a Arc<Source>, AskError> {
+    let is_meant = |source: &&Arc<Source>| ids.is_empty() || ids.iter().any(|id| id == source.id.as_str());
+    let sources: Vec<&Arc<Source>> = definitions.event_sources.values().filter(is_meant).collect();
+    let message = match sources[..] {
+        [one] => return Ok(one),
+        [] => "there is none: publish a document of kind `Source`, or name its file".to_owned(),
+        _ => format!(
+            "is missing: write {}",
+            one_of(&sources.iter().map(|source| source.id.as_str()).collect::<Vec<_>>())
+        ),
+    };
+    Err(AskError::Invalid { field: "source", message })
+}

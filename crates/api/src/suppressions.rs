@@ -1,0 +1,248 @@
+//! `baton.v1.SuppressionService`, answered by the leader of the system group. A request is recorded in the audit log before it is carried
+//! out.
+
+mod changes;
+mod list;
+
+use std::sync::Arc;
+
+use baton_control::suppression::SuppressionList;
+use baton_control::system::SystemGroup;
+use baton_control::system::audit::Call;
+use baton_model::audit::Change;
+use baton_model::format::Format;
+use baton_model::printable::one_line;
+use baton_model::suppression::{Cause, Destination, KINDS, Scope};
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::{CustomerId, Owner};
+use baton_model::value::Fields;
+use baton_ports::errors::ClusterError;
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, check_workspace, instant, note, optional, owner, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::suppression_service_client::SuppressionServiceClient;
+use baton_worker::health::readiness::NodeReadiness;
+use tonic::{Request, Response, Status};
+
+use self::changes::{LiftRequest, NewSuppression};
+
+/// The most bytes of an address, and of the id of a statement.
+const TEXT_BYTES_MAX: usize = 256;
+
+/// How much is kept of a reason.
+const DETAIL_CHARS_MAX: usize = 200;
+
+pub(crate) struct SuppressionService {
+    pub(crate) list: Arc<SuppressionList>,
+    pub(crate) system: Arc<SystemGroup>,
+    pub(crate) readiness: Arc<NodeReadiness>,
+    pub(crate) forwarder: Forwarder,
+}
+
+#[tonic::async_trait]
+impl pb::suppression_service_server::SuppressionService for SuppressionService {
+    async fn list(
+        &self,
+        request: Request<pb::ListSuppressionsRequest>,
+    ) -> Result<Response<pb::ListSuppressionsResponse>, Status> {
+        self.forwarder
+            .decide(request, |request| self.page(request, None), method!(SuppressionServiceClient::list))
+            .await
+    }
+
+    async fn add(
+        &self,
+        request: Request<pb::AddSuppressionRequest>,
+    ) -> Result<Response<pb::AddSuppressionResponse>, Status> {
+        let here = |pb::AddSuppressionRequest { workspace, suppression, by }| async move {
+            check_workspace(workspace)?;
+            let entry =
+                parse(suppression.ok_or_else(|| wrong("suppression", "is missing: write at least `address`"))?)?;
+            let added = self.add_entries(vec![entry], owner(&by)?, None).await?.pop().unwrap_or(Ok(false));
+            Ok(pb::AddSuppressionResponse { changed: added.map_err(|message| wrong("address", message))? })
+        };
+        self.forwarder.decide(request, here, method!(SuppressionServiceClient::add)).await
+    }
+
+    async fn lift(
+        &self,
+        request: Request<pb::LiftSuppressionRequest>,
+    ) -> Result<Response<pb::LiftSuppressionResponse>, Status> {
+        let here = |request| async move {
+            Ok(pb::LiftSuppressionResponse { changed: self.lift_entries(parse_lift(request)?).await? })
+        };
+        self.forwarder.decide(request, here, method!(SuppressionServiceClient::lift)).await
+    }
+
+    async fn import(
+        &self,
+        request: Request<pb::ImportSuppressionsRequest>,
+    ) -> Result<Response<pb::ImportSuppressionsResponse>, Status> {
+        self.forwarder
+            .decide(request, |request| self.import_here(request), method!(SuppressionServiceClient::import))
+            .await
+    }
+
+    async fn export(
+        &self,
+        request: Request<pb::ExportSuppressionsRequest>,
+    ) -> Result<Response<pb::ListSuppressionsResponse>, Status> {
+        let here = |pb::ExportSuppressionsRequest { filter, by }| async move {
+            let (filter, by) = (filter.unwrap_or_default(), owner(&by)?);
+            let exported_by = filter.page_token.is_empty().then_some(by);
+            self.page(filter, exported_by).await
+        };
+        self.forwarder.decide(request, here, method!(SuppressionServiceClient::export)).await
+    }
+}
+
+impl SuppressionService {
+    fn check_list(&self) -> Result<(), ClusterError> {
+        self.system.check_format(Format::SUPPRESSION_LIST).map_err(ClusterError::refused)
+    }
+
+    fn destinations(&self, WrittenAddress { text, kind }: &WrittenAddress) -> Vec<Destination> {
+        let kinds = match kind {
+            Some(kind) => vec![*kind],
+            None if text.contains('@') => vec![ChannelKind::Email],
+            None => vec![ChannelKind::Sms, ChannelKind::Whatsapp],
+        };
+        kinds.into_iter().filter_map(|kind| self.list.destination(kind, text, &Fields::new())).collect()
+    }
+
+    async fn audit_list(&self, verb: &str, by: &Owner, changes: Vec<Change>) -> Result<(), ClusterError> {
+        let noted = self.system.note(Call::new(format!("suppression {verb}"), by.as_str()), changes).await;
+        noted.map_err(ClusterError::unavailable)
+    }
+
+    async fn import_here(
+        &self,
+        request: pb::ImportSuppressionsRequest,
+    ) -> Result<pb::ImportSuppressionsResponse, Failure> {
+        let pb::ImportSuppressionsRequest { workspace, suppressions, by, name } = request;
+        check_workspace(workspace)?;
+        if name.is_empty() || name.len() > TEXT_BYTES_MAX {
+            return Err(
+                wrong("name", format!("must have 1 to {TEXT_BYTES_MAX} bytes: write the name of the file")).into()
+            );
+        }
+        let (mut entries, mut places, mut response) =
+            (Vec::new(), Vec::new(), pb::ImportSuppressionsResponse::default());
+        for (index, suppression) in (0..).zip(suppressions) {
+            match parse(suppression) {
+                Ok(entry) => {
+                    entries.push(entry);
+                    places.push(index);
+                }
+                Err(error) => response.rejected.push(pb::RejectedSuppression { index, message: error.to_string() }),
+            }
+        }
+        let added = self.add_entries(entries, owner(&by)?, Some(one_line(&name, TEXT_BYTES_MAX))).await?;
+        for (index, added) in places.into_iter().zip(added) {
+            match added {
+                Ok(changed) => response.changed += u32::from(changed),
+                Err(message) => {
+                    response.rejected.push(pb::RejectedSuppression { index, message: format!("address: {message}") });
+                }
+            }
+        }
+        response.rejected.sort_by_key(|rejected| rejected.index);
+        Ok(response)
+    }
+}
+
+/// The id of a statement; `None` for a new one.
+pub(crate) fn statement_id(id: String) -> Result<Option<String>, RequestError> {
+    if id.len() > TEXT_BYTES_MAX {
+        return Err(wrong("id", format!("has {} bytes: write at most {TEXT_BYTES_MAX}", id.len())));
+    }
+    Ok(Some(id).filter(|id| !id.is_empty()))
+}
+
+/// An address as a person wrote it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct WrittenAddress {
+    /// The address.
+    text: String,
+    /// Its type of channel; `None` if the address is to tell.
+    kind: Option<ChannelKind>,
+}
+
+fn parse(suppression: pb::Suppression) -> Result<NewSuppression, RequestError> {
+    let pb::Suppression { address, channel_type, cause, scope, time, id, detail, .. } = suppression;
+    let cause = parse_cause(&cause)?.unwrap_or(Cause::Manual);
+    let usual = if cause == Cause::Unsubscribe { Scope::Marketing } else { Scope::Everything };
+    Ok(NewSuppression {
+        address: written(address, &channel_type)?,
+        cause,
+        scope: parse_scope(&scope)?.unwrap_or(usual),
+        at: instant("time", time)?,
+        id: statement_id(id)?,
+        detail: one_line(&detail, DETAIL_CHARS_MAX),
+    })
+}
+
+fn parse_lift(request: pb::LiftSuppressionRequest) -> Result<LiftRequest, RequestError> {
+    let pb::LiftSuppressionRequest { workspace, address, channel_type, cause, scope, by, reason, customer_id, id } =
+        request;
+    check_workspace(workspace)?;
+    Ok(LiftRequest {
+        address: written(address, &channel_type)?,
+        cause: parse_cause(&cause)?,
+        scope: parse_scope(&scope)?,
+        customer: optional("customer_id", &customer_id, CustomerId::new)?,
+        id: statement_id(id)?,
+        by: owner(&by)?,
+        reason: one_line(&note(reason)?, DETAIL_CHARS_MAX),
+    })
+}
+
+fn written(text: String, channel_type: &str) -> Result<WrittenAddress, RequestError> {
+    if text.trim().is_empty() || text.len() > TEXT_BYTES_MAX || text.trim().contains(char::is_control) {
+        return Err(wrong(
+            "address",
+            format!("must be one line of 1 to {TEXT_BYTES_MAX} bytes, such as `ada@example.org`"),
+        ));
+    }
+    Ok(WrittenAddress { text, kind: parse_kind(channel_type)? })
+}
+
+fn parse_kind(name: &str) -> Result<Option<ChannelKind>, RequestError> {
+    one_of("channel_type", name, &KINDS, ChannelKind::name)
+}
+
+fn parse_cause(name: &str) -> Result<Option<Cause>, RequestError> {
+    one_of("cause", name, &Cause::ALL, Cause::name)
+}
+
+fn one_of<T: Copy>(
+    field: &'static str,
+    written: &str,
+    all: &[T],
+    name: fn(T) -> &'static str,
+) -> Result<Option<T>, RequestError> {
+    let known = all.iter().copied().find(|one| name(*one).eq_ignore_ascii_case(written));
+    if known.is_none() && !written.is_empty() {
+        let names: Vec<&str> = all.iter().copied().map(name).collect();
+        return Err(wrong(
+            field,
+            format!("`{}` is not known: write one of {}", one_line(written, 40), names.join(", ")),
+        ));
+    }
+    Ok(known)
+}
+
+fn parse_scope(written: &str) -> Result<Option<Scope>, RequestError> {
+    Ok(Some(match (written, written.strip_prefix("topic:")) {
+        ("", _) => return Ok(None),
+        ("everything", _) => Scope::Everything,
+        ("marketing", _) => Scope::Marketing,
+        (_, Some(topic)) => Scope::Topic(topic.parse().map_err(|error| wrong("scope", error))?),
+        _ => {
+            let instead = "write `everything`, `marketing`, or `topic:` and the id of a topic";
+            return Err(wrong("scope", format!("`{}` is not known: {instead}", one_line(written, 40))));
+        }
+    }))
+}

@@ -1,0 +1,187 @@
+//! Adds entries to the suppression list, and lifts them.
+
+use baton_control::suppression::new_id;
+use baton_model::audit::Change;
+use baton_model::suppression::{Action, Cause, Destination, Record, Scope, Statement};
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::{CustomerId, Owner};
+use baton_ports::errors::ClusterError;
+use jiff::Timestamp;
+
+use super::{SuppressionService, WrittenAddress};
+
+/// The newest entries of the audit log among which an import is recognised as one that is recorded already.
+const AUDIT_RECENT: usize = 50;
+
+/// The digits of a phone number with its country code (ITU-T E.164).
+const DIGITS: std::ops::RangeInclusive<usize> = 5..=15;
+
+/// An entry to add.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct NewSuppression {
+    /// Whose.
+    pub(super) address: WrittenAddress,
+    /// Why.
+    pub(super) cause: Cause,
+    /// Which messages.
+    pub(super) scope: Scope,
+    /// When; `None` is now.
+    pub(super) at: Option<Timestamp>,
+    /// Identifies the statement; `None` for a new one.
+    pub(super) id: Option<String>,
+    /// For people.
+    pub(super) detail: String,
+}
+
+/// Which entries to lift.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct LiftRequest {
+    /// Whose.
+    pub(super) address: WrittenAddress,
+    /// Only those with this cause.
+    pub(super) cause: Option<Cause>,
+    /// Only those with this scope.
+    pub(super) scope: Option<Scope>,
+    /// A customer who has the address and may not be found by it.
+    pub(super) customer: Option<CustomerId>,
+    /// Identifies the request; `None` for a new one.
+    pub(super) id: Option<String>,
+    /// Who asks.
+    pub(super) by: Owner,
+    /// Why.
+    pub(super) reason: String,
+}
+
+impl SuppressionService {
+    /// Adds entries, as a part of that import if it has a name. Tells for each whether it became active, or why its address is invalid.
+    pub(super) async fn add_entries(
+        &self,
+        entries: Vec<NewSuppression>,
+        by: Owner,
+        import: Option<String>,
+    ) -> Result<Vec<Result<bool, String>>, ClusterError> {
+        self.check_list()?;
+        if import.is_some() && self.readiness.disk_is_low() {
+            return Err(ClusterError::Unavailable { reason: "the disk is almost full".to_owned() });
+        }
+        let usual_id = import.clone().unwrap_or_else(new_id);
+        let parsed: Vec<_> = entries.into_iter().map(|entry| self.statements(entry, &usual_id, &by)).collect();
+        let statements: Vec<Statement> = parsed.iter().flatten().flatten().cloned().collect();
+        match import {
+            Some(name) => self.audit_import(&name, &by).await?,
+            None if statements.is_empty() => {}
+            None => self.audit_list("add", &by, statements.iter().map(audited).collect()).await?,
+        }
+        let mut turned = self.list.state(statements).await?.into_iter();
+        let mut is_turned = |own: Vec<Statement>| turned.by_ref().take(own.len()).filter(|turned| *turned).count() > 0;
+        Ok(parsed.into_iter().map(|statements| statements.map(&mut is_turned)).collect())
+    }
+
+    /// Lifts entries, and tells whether any was active.
+    pub(super) async fn lift_entries(&self, request: LiftRequest) -> Result<bool, ClusterError> {
+        let LiftRequest { address, cause, scope, customer, id, by, reason } = request;
+        self.check_list()?;
+        self.list.catch_up().await?;
+        let (destinations, id) = (self.destinations(&address), id.unwrap_or_else(new_id));
+        let mut addresses: Vec<_> = destinations.iter().map(|destination| destination.address.clone()).collect();
+        // A number may also be listed by the digits that were written. Others with the same national digits are other people's.
+        let own = destinations.into_iter().map(|one| Destination { national_digits: Vec::new(), ..one });
+        let found = self
+            .list
+            .read(move |records, hasher| own.map(|one| hasher.records(records, &one)).collect::<Result<Vec<_>, _>>());
+        let found: Vec<Record> = found.await?.into_iter().flatten().collect();
+        check_narrow_lift(&found, cause, scope.as_ref())?;
+        addresses.extend(found.into_iter().filter_map(|record| record.address));
+        addresses.sort();
+        addresses.dedup();
+        let action = Action::Lift(cause.map_or_else(|| Cause::ALL.to_vec(), |cause| vec![cause]), scope);
+        let statement = |address| Statement {
+            address,
+            action: action.clone(),
+            at: None,
+            id: id.clone(),
+            by: by.to_string(),
+            detail: reason.clone(),
+        };
+        let statements: Vec<Statement> = addresses.iter().cloned().map(statement).collect();
+        self.audit_list("lift", &by, statements.iter().map(audited).collect()).await?;
+        let is_turned = self.list.state(statements).await?.contains(&true);
+        for address in addresses {
+            self.list.tell_lifted(address, customer.clone()).await?;
+        }
+        Ok(is_turned)
+    }
+
+    /// The statements of a new entry. The error is why its address would match nobody.
+    fn statements(&self, entry: NewSuppression, usual_id: &str, by: &Owner) -> Result<Vec<Statement>, String> {
+        let NewSuppression { address: written, cause, scope, at, id, detail } = entry;
+        let is_valid = |Destination { address, .. }: &Destination| match address.kind {
+            ChannelKind::Email => {
+                let is_part = |part: &str| !part.is_empty() && !part.contains([' ', ',', ';', '@']);
+                address.text.split_once('@').is_some_and(|(local, domain)| is_part(local) && is_part(domain))
+            }
+            ChannelKind::Chat => true,
+            _ => address.text.strip_prefix('+').is_some_and(|digits| DIGITS.contains(&digits.len())),
+        };
+        let destinations = self.destinations(&written);
+        if destinations.is_empty() || !destinations.iter().all(is_valid) {
+            let instead = "write one email address, or one phone number with `+` and its country code";
+            return Err(format!("`{}` is not valid: {instead}", written.text));
+        }
+        let (action, id) = (Action::Suppress(cause, scope), id.unwrap_or_else(|| usual_id.to_owned()));
+        let statement = |Destination { address, .. }| Statement {
+            address,
+            action: action.clone(),
+            at,
+            id: id.clone(),
+            by: by.to_string(),
+            detail: detail.clone(),
+        };
+        Ok(destinations.into_iter().map(statement).collect())
+    }
+
+    /// An import of millions has thousands of parts, which would push everything else out of the audit log.
+    async fn audit_import(&self, name: &str, by: &Owner) -> Result<(), ClusterError> {
+        let recent = self.system.audit(None, AUDIT_RECENT).await.map_err(ClusterError::unavailable)?;
+        let verb = format!("import {name}");
+        if recent
+            .iter()
+            .any(|entry| entry.by == by.as_str() && entry.action.strip_prefix("suppression ") == Some(&verb))
+        {
+            return Ok(());
+        }
+        self.audit_list(&verb, by, Vec::new()).await
+    }
+}
+
+/// A lifted unsubscribe from one topic counts as a subscription to it, which would override an unsubscribe from all topics that stays listed.
+fn check_narrow_lift(records: &[Record], cause: Option<Cause>, scope: Option<&Scope>) -> Result<(), ClusterError> {
+    let Some(Scope::Topic(topic)) = scope.filter(|_| cause.is_none_or(|cause| cause == Cause::Unsubscribe)) else {
+        return Ok(());
+    };
+    let mut active = records.iter().flat_map(|record| &record.entries).filter(|entry| entry.is_active);
+    let wider = active.find(|entry| entry.cause == Cause::Unsubscribe && !matches!(entry.scope, Scope::Topic(_)));
+    wider.map_or(Ok(()), |entry| {
+        let reason = format!(
+            "the address has also unsubscribed from {scope}, which includes `{topic}`: lift the scope `{scope}` first, or send \
+             `Subscription Changed` if the recipient wants only this topic",
+            scope = entry.scope
+        );
+        Err(ClusterError::Refused { reason })
+    })
+}
+
+fn audited(Statement { address, action, detail, .. }: &Statement) -> Change {
+    let done = match action {
+        Action::Suppress(cause, scope) => format!("suppressed for {scope} ({})", cause.name()),
+        Action::Lift(causes, scope) => {
+            let cause = if let [only] = causes[..] { only.name() } else { "every cause" };
+            format!(
+                "lifted for {} ({cause})",
+                scope.as_ref().map_or_else(|| "every scope".to_owned(), ToString::to_string)
+            )
+        }
+    };
+    let after = if detail.is_empty() { done } else { format!("{done}: {detail}") };
+    Change { what: format!("{} {}", address.kind.name(), address.text), before: String::new(), after }
+}

@@ -1,0 +1,112 @@
+//! Pages of the suppression list, in the order of its keys.
+
+use baton_model::suppression::{Cause, Entry, Record};
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::Owner;
+use baton_ports::errors::ClusterError;
+use baton_ports::record_store::Records;
+use baton_rpc::page;
+use baton_rpc::request::check_workspace;
+use baton_rpc::status::Failure;
+use baton_storage::records::ReadError;
+use baton_storage::records::suppression_list::{self as rows, ListKey};
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+
+use super::{SuppressionService, WrittenAddress, parse_cause, parse_kind, written};
+
+/// The most records that one page looks at, and the entries at which it ends: a response stays small and quick.
+const SCANNED_MAX: usize = 20_000;
+const ENTRIES_MAX: usize = 2_000;
+
+/// Which entries to list.
+#[derive(Clone, Copy)]
+struct Filter {
+    kind: Option<ChannelKind>,
+    cause: Option<Cause>,
+    includes_lifted: bool,
+}
+
+impl SuppressionService {
+    /// `exported_by` is recorded in the audit log.
+    pub(super) async fn page(
+        &self,
+        request: pb::ListSuppressionsRequest,
+        exported_by: Option<Owner>,
+    ) -> Result<pb::ListSuppressionsResponse, Failure> {
+        let pb::ListSuppressionsRequest {
+            workspace,
+            address,
+            channel_type,
+            cause,
+            include_lifted,
+            page_size,
+            page_token,
+        } = request;
+        check_workspace(workspace)?;
+        let list = format!("suppressions {channel_type}\0{cause}\0{include_lifted}");
+        let after = page::place(&list, &page_token)?.map(|place| place.parse().map_err(|_| page::invalid()));
+        let address = (!address.is_empty()).then(|| written(address, "")).transpose()?;
+        let filter =
+            Filter { kind: parse_kind(&channel_type)?, cause: parse_cause(&cause)?, includes_lifted: include_lifted };
+        let (after, limit) = (after.transpose()?, page::size(page_size)?);
+        self.check_list()?;
+        if let Some(by) = exported_by {
+            self.audit_list("export", &by, Vec::new()).await?;
+        }
+        self.list.catch_up().await.map_err(ClusterError::from)?;
+        let destinations = address.map(|address| self.destinations(&WrittenAddress { kind: filter.kind, ..address }));
+        let read = self.list.read(move |records, hasher| {
+            let Some(destinations) = destinations else { return scan(records, filter, after, limit) };
+            let found = destinations.iter().map(|one| hasher.records(records, one)).collect::<Result<Vec<_>, _>>()?;
+            Ok((found.into_iter().flatten().filter_map(|record| matching(record, filter)).collect(), None))
+        });
+        let (records, next) = read.await.map_err(ClusterError::from)?;
+        Ok(pb::ListSuppressionsResponse {
+            suppressions: records.into_iter().flat_map(to_pb).collect(),
+            next_page_token: next.map(|next| page::token(&list, &next.to_string())).unwrap_or_default(),
+        })
+    }
+}
+
+/// The next matching records, and the key after which to continue if there may be more.
+fn scan(
+    records: &dyn Records,
+    filter: Filter,
+    after: Option<u128>,
+    limit: usize,
+) -> Result<(Vec<Record>, Option<u128>), ReadError> {
+    let (mut found, mut entries, mut last) = (Vec::new(), 0, None);
+    for (scanned, row) in rows::records(records, after.map(ListKey)).enumerate() {
+        if found.len() == limit || entries >= ENTRIES_MAX || scanned == SCANNED_MAX {
+            return Ok((found, last));
+        }
+        let (key, record) = row?;
+        last = Some(key.0);
+        found.extend(matching(record, filter).inspect(|record| entries += record.entries.len()));
+    }
+    Ok((found, None))
+}
+
+/// The record with only the entries that match; `None` if none does.
+fn matching(mut record: Record, filter: Filter) -> Option<Record> {
+    record.entries.retain(|entry| {
+        (entry.is_active || filter.includes_lifted) && filter.cause.is_none_or(|cause| cause == entry.cause)
+    });
+    let is_of_kind = filter.kind.is_none_or(|kind| record.address.as_ref().is_some_and(|address| address.kind == kind));
+    (is_of_kind && !record.entries.is_empty()).then_some(record)
+}
+
+fn to_pb(Record { address, entries, .. }: Record) -> impl Iterator<Item = pb::Suppression> {
+    entries.into_iter().map(move |Entry { cause, scope, is_active, at, id, by, detail }| pb::Suppression {
+        address: address.as_ref().map(|address| address.text.clone()).unwrap_or_default(),
+        channel_type: address.as_ref().map(|address| address.kind.name().to_owned()).unwrap_or_default(),
+        cause: cause.name().to_owned(),
+        scope: scope.to_string(),
+        time: Some(instant::to_pb(at)),
+        id,
+        by,
+        detail,
+        lifted: !is_active,
+    })
+}

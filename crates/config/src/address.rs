@@ -1,0 +1,87 @@
+//! Addresses as people write them: host and port, the host by its name or its number.
+
+use std::net::ToSocketAddrs;
+use std::net::{Ipv6Addr, SocketAddr};
+
+use serde::de::Deserializer;
+
+use super::parse_with::ParseWith;
+use crate::Config;
+
+/// The address to listen on that a text means, such as `127.0.0.1:7400`, `localhost:7400` or `[::1]:7400`. The name of another host than
+/// this one is looked up. An error says what to write, as it follows the name of the key.
+pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
+    let text = text.trim();
+    if let Ok(address) = text.parse() {
+        return Ok(address);
+    }
+    let port = text.strip_prefix('*').unwrap_or(text).strip_prefix(':');
+    if let Some(port) = port.filter(|port| !port.contains(':')) {
+        return Err(format!(
+            "is `{text}`: write `0.0.0.0:{port}` for all addresses of this machine, or `127.0.0.1:{port}`"
+        ));
+    }
+    let (host, port) = host_and_port(text)?;
+    if host.eq_ignore_ascii_case("localhost") {
+        // Clients that are told nothing call this one, whatever else the name means on a machine.
+        return Ok(([127, 0, 0, 1], port).into());
+    }
+    let found =
+        (host, port).to_socket_addrs().map_err(|error| format!("is `{text}`, and no address is known: {error}"))?;
+    let mut found: Vec<SocketAddr> = found.collect();
+    found.sort_by_key(SocketAddr::is_ipv6);
+    found
+        .into_iter()
+        .next()
+        .ok_or_else(|| format!("is `{text}`, and no address is known: write the one of this machine"))
+}
+
+/// The two parts of `host:port`. An error is as that of [`listen_address`].
+pub fn host_and_port(text: &str) -> Result<(&str, u16), String> {
+    let advise = |advice: &str| Err(format!("is `{text}`: {advice}"));
+    if let Some((_, address)) = text.split_once("://") {
+        return advise(&format!("write `{}`", address.trim_end_matches('/')));
+    }
+    if text.parse::<Ipv6Addr>().is_ok() || text.starts_with('[') && text.ends_with(']') {
+        return advise("write an IPv6 address in brackets, and its port, such as `[::1]:7400`");
+    }
+    let Some((host, port)) = text.rsplit_once(':') else {
+        return advise("write host and port, such as `127.0.0.1:7400`");
+    };
+    let Ok(port) = port.parse() else {
+        return advise("write a port of 0 to 65535 behind the last colon");
+    };
+    if host.is_empty() || host.contains(['/', ' ', '@']) || host.contains(':') && !host.starts_with('[') {
+        return advise("write host and port, such as `127.0.0.1:7400`");
+    }
+    Ok((host, port))
+}
+
+/// Reads an address to listen on.
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<SocketAddr, D::Error> {
+    deserializer.deserialize_str(ParseWith(listen_address))
+}
+
+/// Where others reach a node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Addresses {
+    /// The address for other nodes.
+    pub peer: String,
+    /// The address for clients.
+    pub grpc: String,
+}
+
+impl Addresses {
+    /// As they are configured, or else those that are bound.
+    pub fn of(config: &Config) -> Self {
+        let told = |advertised: &str, bound: SocketAddr| match advertised {
+            "" => bound.to_string(),
+            address => address.to_owned(),
+        };
+        let node = &config.node;
+        Self { peer: told(&node.advertise_peer, node.peer), grpc: told(&node.advertise_grpc, node.grpc) }
+    }
+}
+
+#[cfg(test)]
+mod tests;

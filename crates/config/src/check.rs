@@ -1,0 +1,148 @@
+//! What the types of the configuration alone do not say: which values are in range. What is refused here would stop the node
+//! later, or have it do nothing as fast as it can.
+
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+
+use baton_consensus::config::{ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, HEARTBEAT_MS};
+use baton_governance::destination::is_country;
+use baton_model::format::Format;
+use baton_model::ids::ClusterId;
+use baton_placement::layout::CAPACITY_MAX;
+
+use super::error::ConfigError;
+use super::{ActorsSection, ClusterConfig, Config, DeliveryConfig, ProviderKind, RaftConfig, StorageConfig};
+
+/// Ten years in days: more than any retention needs, less than what calendars overflow at.
+pub(crate) const DAYS_MAX: u32 = 3_660;
+
+/// A day in milliseconds: a longer wait between two attempts is a mistake in the unit.
+const RETRY_WAIT_MAX_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// Refuses what is out of range.
+pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
+    cluster(&config.cluster)?;
+    raft(&config.raft)?;
+    storage(&config.storage)?;
+    actors(&config.actors)?;
+    delivery(&config.delivery)?;
+    config.sources.check()?;
+    within("node.capacity", config.node.capacity, 1..=CAPACITY_MAX)?;
+    within("clock.time_scale", config.clock.time_scale, 1..=1_000_000)?;
+    if config.clock.time_scale != 1 && config.clock.test_start.is_some() {
+        let advice = "clock.test_start makes customer time stand still: write one of the two";
+        return refuse("clock.time_scale", config.clock.time_scale, advice);
+    }
+    if let Some(file) = config.clock.test_offset_file.as_ref().filter(|_| config.clock.test_start.is_some()) {
+        let advice = "clock.test_start makes customer time stand still, whatever the clock shows: write one of the two";
+        return refuse("clock.test_offset_file", file.display(), advice);
+    }
+    within("limits.connections_max", config.limits.connections_max, 1..=1_000_000)?;
+    within("limits.streams_max", config.limits.streams_max, 1..=1_000_000)?;
+    within("limits.request_seconds", config.limits.request_seconds, 1..=3_600)?;
+    if let Some(key) = config.tls.missing() {
+        return refuse(key, "missing", "TLS takes `certificate`, `key` and `authority`; `baton cert` makes them");
+    }
+    if let Some((key, address)) = config.node.exposed().filter(|_| !config.tls.is_on()) {
+        let advice = "other machines reach this address in plain text: write a section `tls`, listen on 127.0.0.1, or allow it with node.insecure_plaintext";
+        return refuse(key, address, advice);
+    }
+    Ok(())
+}
+
+/// The same for what is equal on every node, also when it is changed later.
+pub fn cluster(cluster: &ClusterConfig) -> Result<(), ConfigError> {
+    within("cluster.shard_count", cluster.shard_count, 1..=4_096)?;
+    if baton_model::time::zone(&cluster.fallback_zone).is_none() {
+        return refuse("cluster.fallback_zone", &cluster.fallback_zone, "write an IANA zone such as `Europe/Berlin`");
+    }
+    if !cluster.id.is_empty() && cluster.id.parse::<ClusterId>().is_err() {
+        return refuse("cluster.id", &cluster.id, "write 32 hexadecimal digits, or nothing to draw one at birth");
+    }
+    within("cluster.trigger_max_age_hours", cluster.trigger_max_age_hours, 1..=24 * DAYS_MAX)?;
+    within("cluster.history_days", cluster.history_days, 1..=DAYS_MAX)?;
+    within("cluster.records_days", cluster.records_days, 1..=DAYS_MAX)?;
+    within("cluster.format_max", cluster.format_max, Format::OLDEST.0..=Format::NEWEST.0)?;
+    // What makes an event a repeat stands on its history row.
+    within("cluster.dedup_days", cluster.dedup_days, 1..=cluster.history_days)
+}
+
+fn raft(raft: &RaftConfig) -> Result<(), ConfigError> {
+    within("raft.heartbeat_ms", raft.heartbeat_ms, HEARTBEAT_MS)?;
+    within("raft.snapshot_mib_per_second", raft.snapshot_mib_per_second, 1..=100_000)?;
+    within("raft.election_min_ms", raft.election_min_ms, ELECTION_TIMEOUT_MIN_MS)?;
+    within("raft.election_max_ms", raft.election_max_ms, ELECTION_TIMEOUT_MAX_MS)?;
+    if raft.election_min_ms < 3 * raft.heartbeat_ms || raft.election_max_ms <= raft.election_min_ms {
+        let value = format!("{} / {} / {} ms", raft.heartbeat_ms, raft.election_min_ms, raft.election_max_ms);
+        let advice = "write election_min_ms at least three times heartbeat_ms, and election_max_ms above it";
+        return refuse("raft", value, advice);
+    }
+    Ok(())
+}
+
+fn storage(storage: &StorageConfig) -> Result<(), ConfigError> {
+    if storage.dir.as_os_str().is_empty() {
+        return refuse("storage.dir", "empty", "write the folder of everything the node keeps");
+    }
+    // At least what a log segment takes; at most a petabyte, so that bytes can be counted.
+    within("storage.free_min_mib", storage.free_min_mib, 64..=1 << 30)?;
+    within("storage.checkpoint_seconds", storage.checkpoint_seconds, 1..=3_600)?;
+    within("storage.log_for_absent_mib", storage.log_for_absent_mib, 0..=1_048_576)
+}
+
+fn actors(actors: &ActorsSection) -> Result<(), ConfigError> {
+    within("actors.threads", actors.threads, 0..=1_024)?;
+    within("actors.customer_queue_max", actors.customer_queue_max, 1..=65_536)?;
+    within("actors.shard_queue_max", actors.shard_queue_max, 1..=1 << 20)?;
+    within("actors.active_customers_max", actors.active_customers_max, 1..=10_000_000)?;
+    within("actors.memory_mib", actors.memory_mib, 16..=1_048_576)?;
+    within("actors.idle_seconds", actors.idle_seconds, 1..=7 * 24 * 60 * 60)
+}
+
+fn delivery(delivery: &DeliveryConfig) -> Result<(), ConfigError> {
+    if let Some(country) = delivery.default_country.as_ref().filter(|country| !is_country(country)) {
+        return refuse("delivery.default_country", country, "write a two-letter ISO 3166-1 code such as `DE`");
+    }
+    within("delivery.retry_wait_ms", delivery.retry_wait_ms, 1..=RETRY_WAIT_MAX_MS)?;
+    within("delivery.retry_wait_max_ms", delivery.retry_wait_max_ms, delivery.retry_wait_ms..=RETRY_WAIT_MAX_MS)?;
+    within("delivery.attempts_max", delivery.attempts_max, 1..=1_000)?;
+    within("delivery.bounces_percent_max", delivery.bounces_percent_max, 0.001..=100.0)?;
+    within("delivery.complaints_percent_max", delivery.complaints_percent_max, 0.001..=100.0)?;
+    for (name, provider) in &delivery.providers {
+        let key = |field: &str| format!("delivery.providers.{name}.{field}");
+        within(key("in_flight_max"), provider.in_flight_max, 1..=10_000)?;
+        provider.per_second.map(|rate| within(key("per_second"), rate, 0.001..=1_000_000.0)).transpose()?;
+        within(key("timeout_seconds"), provider.timeout_seconds, 1..=600)?;
+        if let ProviderKind::Smtp { port, .. } = &provider.kind {
+            within(key("port"), *port, 1..=u16::MAX)?;
+        }
+    }
+    for (name, channel) in &delivery.channels {
+        let key = || format!("delivery.channels.{name}.providers");
+        if channel.providers.is_empty() {
+            return refuse(key(), "[]", "name a provider of delivery.providers, or leave the channel out");
+        }
+        if let Some(unknown) = channel.providers.iter().find(|name| !delivery.providers.contains_key(*name)) {
+            return refuse(key(), unknown, "name a provider of delivery.providers");
+        }
+    }
+    Ok(())
+}
+
+fn within<T: PartialOrd + Display>(
+    key: impl Into<String>,
+    value: T,
+    range: RangeInclusive<T>,
+) -> Result<(), ConfigError> {
+    if range.contains(&value) {
+        return Ok(());
+    }
+    refuse(key, value, format!("write {} to {}", range.start(), range.end()))
+}
+
+fn refuse(key: impl Into<String>, value: impl Display, advice: impl Into<String>) -> Result<(), ConfigError> {
+    Err(ConfigError::new(key, format!("is {value}: {}", advice.into())))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,142 @@
+//! The keys of a provider as they are read: those of all types in one table, of which its type then takes what is its own.
+//!
+//! serde would read a type that is flattened and tagged from values that it has guessed before, where a password of digits is a number.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+
+use baton_providers::Secret;
+use serde::de::{Error, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
+
+use super::delivery::{ProviderConfig, ProviderKind, RecipeConfig, SmtpSecurity};
+
+/// How long an attempt may take if the provider does not say.
+const TIMEOUT_SECONDS: u64 = 10;
+
+/// The same for a mail relay, which may read and check the mail for so long before it answers (RFC 5321 §4.5.3.2).
+const SMTP_TIMEOUT_SECONDS: u64 = 600;
+
+/// The word behind `type`.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum ProviderType {
+    File,
+    Webhook,
+    Call,
+    Smtp,
+    Http,
+}
+
+/// Every key that some provider has.
+#[derive(Debug, Deserialize)]
+struct ProviderKeys {
+    r#type: ProviderType,
+    in_flight_max: Option<u32>,
+    per_second: Option<f64>,
+    timeout_seconds: Option<u64>,
+    path: Option<PathBuf>,
+    url: Option<String>,
+    secret: Option<Secret>,
+    hosts: Option<Vec<String>>,
+    authorization: Option<Secret>,
+    host: Option<String>,
+    port: Option<u16>,
+    security: Option<SmtpSecurity>,
+    user: Option<String>,
+    password: Option<Secret>,
+    from: Option<String>,
+    hello_name: Option<String>,
+    recipe: Option<String>,
+    endpoint: Option<String>,
+    platforms: Option<Vec<String>>,
+    stop_reply: Option<String>,
+    start_reply: Option<String>,
+    help_reply: Option<String>,
+    /// Those that only a recipe knows. The format has texts, lists and tables, so nothing is guessed.
+    #[serde(flatten)]
+    others: BTreeMap<String, Value>,
+}
+
+impl ProviderKeys {
+    /// The provider, or the key that it lacks.
+    fn provider(self) -> Result<ProviderConfig, &'static str> {
+        let timeout_seconds = self.timeout_seconds.unwrap_or(match self.r#type {
+            ProviderType::Smtp => SMTP_TIMEOUT_SECONDS,
+            ProviderType::File | ProviderType::Webhook | ProviderType::Call | ProviderType::Http => TIMEOUT_SECONDS,
+        });
+        let (in_flight_max, per_second) = (self.in_flight_max.unwrap_or(32), self.per_second);
+        let kind = match self.r#type {
+            ProviderType::Http => ProviderKind::Http(self.recipe()?),
+            ProviderType::File => ProviderKind::File { path: self.path.ok_or("path")? },
+            ProviderType::Webhook => {
+                ProviderKind::Webhook { url: self.url.ok_or("url")?, secret: self.secret.ok_or("secret")? }
+            }
+            ProviderType::Call => {
+                ProviderKind::Call { hosts: self.hosts.ok_or("hosts")?, authorization: self.authorization }
+            }
+            ProviderType::Smtp => ProviderKind::Smtp {
+                host: self.host.ok_or("host")?,
+                port: self.port.ok_or("port")?,
+                security: self.security.unwrap_or_default(),
+                user: self.user,
+                password: self.password,
+                from: self.from.ok_or("from")?,
+                hello_name: self.hello_name,
+            },
+        };
+        Ok(ProviderConfig { in_flight_max, per_second, timeout_seconds, kind })
+    }
+
+    /// A recipe may ask for keys that other types have.
+    fn recipe(self) -> Result<RecipeConfig, &'static str> {
+        let Self { recipe, endpoint, hosts, platforms, stop_reply, start_reply, help_reply, .. } = self;
+        let path = self.path.map(|path| path.display().to_string());
+        let texts = [
+            ("path", path),
+            ("url", self.url),
+            ("host", self.host),
+            ("user", self.user),
+            ("from", self.from),
+            ("hello_name", self.hello_name),
+        ];
+        let secrets = [("secret", self.secret), ("authorization", self.authorization), ("password", self.password)];
+        let known = texts.map(|(key, text)| (key, text.map(Secret::new))).into_iter().chain(secrets);
+        let text = |value: Value| Secret::new(value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+        let others = self.others.into_iter().map(|(key, value)| (key, text(value)));
+        let keys = known.filter_map(|(key, secret)| Some((key.to_owned(), secret?))).chain(others).collect();
+        Ok(RecipeConfig {
+            recipe: recipe.ok_or("recipe")?,
+            endpoint,
+            hosts,
+            platforms,
+            stop_reply,
+            start_reply,
+            help_reply,
+            keys,
+        })
+    }
+}
+
+impl<'de> Deserialize<'de> for ProviderConfig {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        // Around the keys, so that a key that is missing is one of this provider.
+        deserializer.deserialize_newtype_struct("ProviderConfig", ProviderVisitor)
+    }
+}
+
+struct ProviderVisitor;
+
+impl<'de> Visitor<'de> for ProviderVisitor {
+    type Value = ProviderConfig;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the keys of a provider")
+    }
+
+    fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<ProviderConfig, D::Error> {
+        ProviderKeys::deserialize(deserializer)?.provider().map_err(D::Error::missing_field)
+    }
+}

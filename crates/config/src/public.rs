@@ -1,0 +1,124 @@
+//! The port for the world, with the pages for customers and the Segment API: where it is served, and where the world finds it.
+
+use std::net::SocketAddr;
+
+use serde::de::Deserializer;
+use serde::{Deserialize, Serialize};
+
+use super::address::listen_address;
+use super::parse_with::ParseWith;
+
+/// The longest URL: with a link behind it, it has to fit into one line of a mail, which has 998 characters (RFC 5322).
+const URL_BYTES_MAX: usize = 200;
+
+/// The `public` section.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, Default)]
+#[serde(default, deny_unknown_fields)]
+pub struct PublicConfig {
+    /// Where it is served; nowhere if left out. Port 0 takes a free one. What is there needs a link or a key, so any address may be
+    /// named; behind a proxy that speaks TLS.
+    #[serde(deserialize_with = "listen")]
+    pub listen: Option<SocketAddr>,
+    /// The URL under which customers reach the pages of the nodes; without it messages have no links.
+    #[serde(deserialize_with = "url")]
+    pub url: Option<String>,
+}
+
+impl PublicConfig {
+    /// The path of the URL, such as `/mail`; empty if it has none.
+    pub fn path(&self) -> &str {
+        let rest = self.url.as_deref().and_then(|url| url.split_once("://")).map_or("", |(_, rest)| rest);
+        rest.find('/').map_or("", |at| &rest[at..])
+    }
+
+    /// Whether links go in plain text, and not only to this machine: no mail program unsubscribes there.
+    pub(super) fn is_plaintext(&self) -> bool {
+        let host = self.url.as_deref().and_then(|url| url.strip_prefix("http://"));
+        let is_here = |host: &str| ["localhost", "127.", "[::1]"].iter().any(|here| host.starts_with(here));
+        host.is_some_and(|host| !is_here(host))
+    }
+}
+
+fn listen<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<SocketAddr>, D::Error> {
+    // A variable that is set and empty is how compose files leave one out.
+    let parse = |text: &str| if text.is_empty() { Ok(None) } else { listen_address(text).map(Some) };
+    deserializer.deserialize_str(ParseWith(parse))
+}
+
+fn url<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    deserializer.deserialize_str(ParseWith(parse_url))
+}
+
+/// A URL that links can be put behind, without a slash at its end.
+fn parse_url(text: &str) -> Result<Option<String>, String> {
+    let text = text.trim();
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let refuse = |advice: &str| Err(format!("is `{text}`: {advice}"));
+    let Some((scheme, rest)) = text.split_once("://") else {
+        return refuse(&format!("write `https://{text}`"));
+    };
+    let scheme = scheme.to_ascii_lowercase();
+    if !["https", "http"].contains(&scheme.as_str()) {
+        return refuse("write a URL that begins with `https://`");
+    }
+    let rest = rest.trim_end_matches('/');
+    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    if host.is_empty() || host.contains('@') {
+        return refuse("write a host and, if there is one, a path, such as `https://news.shop.example/mail`");
+    }
+    if !host.is_ascii() {
+        return refuse("write the host as mails have it, in ASCII: it begins with `xn--`");
+    }
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~%:[]/".contains(&byte);
+    if !host.bytes().chain(path.bytes()).all(is_plain) {
+        return refuse("write letters, digits, `-`, `.`, `_`, `~` and `%` alone: links are put behind it");
+    }
+    let url = format!("{scheme}://{}{path}", host.to_ascii_lowercase());
+    if url.len() > URL_BYTES_MAX {
+        return Err(format!(
+            "has {} characters: write at most {URL_BYTES_MAX}, a link has to fit into a line",
+            url.len()
+        ));
+    }
+    Ok(Some(url))
+}
+
+#[cfg(test)]
+mod tests {
+    //! URLs as people write them.
+
+    use super::*;
+
+    #[test]
+    fn a_url_is_one_that_links_can_follow() {
+        let right = [
+            ("https://news.shop.example", "https://news.shop.example", ""),
+            ("HTTPS://News.Shop.Example/Mail/ ", "https://news.shop.example/Mail", "/Mail"),
+            ("http://127.0.0.1:7403/", "http://127.0.0.1:7403", ""),
+            ("http://[::1]:7403/a/b", "http://[::1]:7403/a/b", "/a/b"),
+        ];
+        for (text, url, path) in right {
+            let config = PublicConfig { listen: None, url: parse_url(text).unwrap() };
+            assert_eq!((config.url.as_deref(), config.path()), (Some(url), path), "{text}");
+        }
+        assert_eq!(parse_url(" "), Ok(None));
+        let long = format!("https://news.shop.example/{}", "a".repeat(200));
+        let wrong = [
+            ("news.shop.example", "write `https://news.shop.example`"),
+            ("ftp://news.shop.example", "begins with `https://`"),
+            ("https://", "write a host"),
+            ("https://ada:secret@news.shop.example", "write a host"),
+            ("https://münchen.example", "`xn--`"),
+            ("https://news.shop.example/?a=", "links are put behind it"),
+            ("https://news.shop.example/{link}", "links are put behind it"),
+            ("https://news.shop.example/a b", "links are put behind it"),
+            (&long, "write at most 200"),
+        ];
+        for (text, said) in wrong {
+            let error = parse_url(text).unwrap_err();
+            assert!(error.contains(said), "{text}: {error}");
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! The recipe that a provider's configuration names.
+
+use std::io::Read;
+
+use baton_journey::nearest::{nearest, one_of};
+use baton_journey::text::Source;
+use baton_provider_recipe::{Recipe, built_in};
+
+/// The recipe of that name, or in that file.
+pub fn read_recipe(written: &str) -> Result<Recipe, String> {
+    let text = match built_in().into_iter().find(|(name, _)| name.eq_ignore_ascii_case(written)) {
+        Some((_, text)) => text.to_owned(),
+        None if written.contains(['/', '.']) => {
+            file(written).map_err(|error| format!("names {written}, which cannot be read: {error}"))?
+        }
+        None => {
+            let names = built_in().map(|(name, _)| name);
+            let meant = nearest(written, &names).map_or_else(|| one_of(&names), |meant| format!("`{meant}`"));
+            return Err(format!("is `{written}`: write {meant}, or the path of a file"));
+        }
+    };
+    let faults = |errors: Vec<_>| errors.iter().fold("is wrong:".to_owned(), |all, error| format!("{all}\n{error}"));
+    Recipe::read(written, &text).map_err(faults)
+}
+
+fn file(path: &str) -> std::io::Result<String> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)?.take(Source::BYTES_MAX as u64).read_to_end(&mut bytes)?;
+    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    text.ok_or_else(|| std::io::Error::other("it is not UTF-8; save it with that encoding"))
+}

@@ -1,0 +1,216 @@
+//! The published versions, compiled from the rows of the system group on demand.
+//!
+//! A version is derived from one that is in memory. That takes two seeks for each document, and compiles only those that differ.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use baton_journey::definitions::Deletions;
+use baton_journey::digest::Digest;
+use baton_journey::document::{Document, Kind};
+use baton_journey::error::DocumentError;
+use baton_journey::journey::Journey;
+use baton_journey::library::{Archive, Library, LoadError, Version};
+use baton_journey::parse::parse;
+use baton_journey::publish::revise;
+use baton_journey::step::StepKind;
+use baton_journey::template::Template;
+use baton_journey::text::Source;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::text_id::{CatalogId, JourneyId};
+use baton_ports::record_store::Records;
+use baton_storage::records::{
+    JOURNEY_EXIT, PublishedDocument, ReadError, document_names, documents_at, revision_at, revisions,
+};
+use jiff::Timestamp;
+
+use super::guarded::guarded;
+use crate::system::SystemGroup;
+
+/// The documents in this node's replica of the system group. Every method blocks.
+pub struct StoredVersions(pub(super) Arc<SystemGroup>);
+
+/// Why stored documents cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum Unusable {
+    #[error(transparent)]
+    Rows(#[from] ReadError),
+    #[error("{0}")]
+    Fault(String),
+}
+
+impl From<Vec<DocumentError>> for Unusable {
+    fn from(errors: Vec<DocumentError>) -> Self {
+        Self::Fault(errors.first().map(ToString::to_string).unwrap_or_default())
+    }
+}
+
+impl StoredVersions {
+    /// The documents of a version, parsed.
+    pub(super) fn documents(&self, version: DefinitionsVersion) -> Result<Vec<Document>, Unusable> {
+        self.read(|records| parsed(&documents_at(records, version)?))
+    }
+
+    /// One document of a version, parsed; empty if it does not exist.
+    pub(super) fn document(
+        &self,
+        kind: Kind,
+        id: &str,
+        version: DefinitionsVersion,
+    ) -> Result<Vec<Document>, Unusable> {
+        self.read(|records| parsed(revision_at(records, kind.name(), id, version)?.as_slice()))
+    }
+
+    /// The versions up to `newest` that changed a journey, and when they were published, newest first.
+    pub fn journey_versions(
+        &self,
+        journey: &JourneyId,
+        newest: DefinitionsVersion,
+    ) -> Result<Vec<(DefinitionsVersion, Timestamp)>, Unusable> {
+        self.read(|records| journey_versions(records, journey, newest, usize::MAX))
+    }
+
+    /// The catalogs that a journey's templates read at any version from `since` until the journey next changed, each with such a version.
+    pub(super) fn catalogs_of(
+        &self,
+        library: &Library,
+        journey: &Journey,
+        since: DefinitionsVersion,
+    ) -> Result<BTreeMap<CatalogId, DefinitionsVersion>, Unusable> {
+        let newest = library.current();
+        let changes = self.journey_versions(&journey.id, newest.version)?.into_iter().map(|(version, _)| version);
+        let next =
+            changes.chain(newest.deletions.deleted.get(&journey.id).copied()).filter(|version| *version > since).min();
+        let last = next.map_or(newest.version, |next| DefinitionsVersion(next.0 - 1));
+        let mut catalogs = BTreeMap::new();
+        for step in &journey.steps {
+            let StepKind::Message(message) = &step.kind else { continue };
+            let template = &message.template;
+            let edits = |records: &dyn Records| {
+                let rows = revisions(records, Kind::Template.name(), template.as_str(), since..=last);
+                rows.map(|row| Ok(row?.version)).collect::<Result<Vec<_>, Unusable>>()
+            };
+            for version in self.read(edits)?.into_iter().chain([since]) {
+                let set = library.load(version).map_err(|error| Unusable::Fault(error.to_string()))?;
+                let lookups = set.and_then(|set| set.templates.get(template)).into_iter().flat_map(Template::lookups);
+                catalogs.extend(lookups.map(|(_, catalog)| (catalog.clone(), version)));
+            }
+        }
+        Ok(catalogs)
+    }
+
+    /// Tries twice, because a snapshot of the group may replace the rows during a read.
+    fn read<T>(&self, read: impl Fn(&dyn Records) -> Result<T, Unusable>) -> Result<T, Unusable> {
+        let attempt = || self.0.group().read_blocking(&read).map_err(ReadError::from)?;
+        attempt().or_else(|error| if matches!(error, Unusable::Rows(_)) { attempt() } else { Err(error) })
+    }
+}
+
+impl Archive for StoredVersions {
+    fn load(&self, version: DefinitionsVersion, base: &Version) -> Result<Version, LoadError> {
+        self.read(|records| derive(records, version, base))
+            .map_err(|error| LoadError { version, reason: error.to_string() })
+    }
+}
+
+impl fmt::Debug for StoredVersions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("StoredVersions")
+    }
+}
+
+fn derive(records: &dyn Records, version: DefinitionsVersion, base: &Version) -> Result<Version, Unusable> {
+    let (mut removed, mut rows, mut deletions) = (Vec::new(), Vec::new(), Arc::clone(&base.definitions.deletions));
+    for (kind, id) in differing(records, version, base.definitions.version)? {
+        let row = revision_at(records, &kind, &id, version)?;
+        note_deletion(&mut deletions, &kind, &id, row.as_ref());
+        removed.extend(Kind::named(&kind).map(|kind| (kind, id)));
+        rows.extend(row);
+    }
+    let revised = guarded(&parsed(&rows)?, |documents| revise(&base.definitions, version, &removed, documents));
+    let mut definitions =
+        revised.map_err(|fault| Unusable::Fault(format!("{}:{}: {}", fault.file, fault.line, fault.message)))??;
+    definitions.deletions = deletions;
+    let (mut since, mut scheduled_since) = (BTreeMap::new(), BTreeMap::new());
+    for (id, journey) in &definitions.journeys {
+        let is_shared = base.definitions.journeys.get(id).is_some_and(|known| Arc::ptr_eq(known, journey));
+        let (changed, at) = match base.since.get(id) {
+            Some(changed) if is_shared => (*changed, base.definitions.scheduled_since.get(id).copied()),
+            _ => {
+                journey_versions(records, id, version, 1)?.first().map_or((version, None), |(of, at)| (*of, Some(*at)))
+            }
+        };
+        since.insert(id.clone(), changed);
+        scheduled_since.extend(at.filter(|_| journey.entry.schedule.is_some()).map(|at| (id.clone(), at)));
+    }
+    definitions.scheduled_since = scheduled_since;
+    Ok(Version::new(Arc::new(definitions), since))
+}
+
+/// The kinds and ids of the documents that two versions cannot share.
+fn differing(
+    records: &dyn Records,
+    one: DefinitionsVersion,
+    other: DefinitionsVersion,
+) -> Result<Vec<(String, String)>, ReadError> {
+    let between = DefinitionsVersion(one.min(other).0 + 1)..=one.max(other);
+    let (mut changed, mut with_rules) = (Vec::new(), Vec::new());
+    for (kind, id) in document_names(records)? {
+        if revisions(records, &kind, &id, between.clone()).next().transpose()?.is_some() {
+            changed.push((kind, id));
+        } else if matches!(Kind::named(&kind), Some(Kind::Journey | Kind::Segment | Kind::Policy)) {
+            with_rules.push((kind, id));
+        }
+    }
+    if changed.iter().any(|(kind, _)| kind == Kind::Channel.name()) {
+        changed.append(&mut with_rules);
+    }
+    Ok(changed)
+}
+
+/// Updates what is known of a journey's deletion from its newest row of a kind.
+fn note_deletion(deletions: &mut Arc<Deletions>, kind: &str, id: &str, row: Option<&PublishedDocument>) {
+    let is_exit = kind == JOURNEY_EXIT;
+    let Some(id) = JourneyId::new(id).ok().filter(|_| is_exit || kind == Kind::Journey.name()) else { return };
+    let version = row.filter(|row| row.is_deletion()).map(|row| row.version);
+    let known = if is_exit { &deletions.exit_before } else { &deletions.deleted };
+    if known.get(&id).copied() != version {
+        let Deletions { deleted, exit_before } = Arc::make_mut(deletions);
+        let known = if is_exit { exit_before } else { deleted };
+        known.remove(&id);
+        known.extend(version.map(|version| (id, version)));
+    }
+}
+
+/// At most `limit` versions that changed a journey, newest first. An edit of comments or layout is no change.
+fn journey_versions(
+    records: &dyn Records,
+    journey: &JourneyId,
+    newest: DefinitionsVersion,
+    limit: usize,
+) -> Result<Vec<(DefinitionsVersion, Timestamp)>, Unusable> {
+    let (mut versions, mut later) = (Vec::new(), None);
+    for row in revisions(records, Kind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
+        let row = row?;
+        let digest = if row.is_deletion() { None } else { Some(Digest::of(&parsed(std::slice::from_ref(&row))?)) };
+        if digest.is_some() && digest == later {
+            versions.pop();
+        } else if versions.len() == limit {
+            break;
+        }
+        versions.extend(digest.map(|_| (row.version, row.published_at)));
+        later = digest;
+    }
+    Ok(versions)
+}
+
+/// The documents of those rows that are no deletions.
+fn parsed(rows: &[PublishedDocument]) -> Result<Vec<Document>, Unusable> {
+    let mut documents = Vec::new();
+    for row in rows.iter().filter(|row| !row.is_deletion()) {
+        let (name, text) = (row.file.as_str().into(), row.text.as_str().into());
+        documents.extend(parse(&Source { name, first_line: row.first_line, text })?);
+    }
+    Ok(documents)
+}

@@ -1,0 +1,69 @@
+//! What a set changes of the published documents, whether it would overwrite what its author has not seen, and the rows that publish it.
+
+use baton_journey::document::{Document, Kind, SCHEMA_VERSION};
+use baton_journey::text::Source;
+use baton_model::audit::Change;
+use baton_model::ids::DefinitionsVersion;
+use baton_ports::errors::DefinitionsError;
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::{JOURNEY_EXIT, PublishedDocument, document_write};
+
+use super::DefinitionStore;
+use super::checked::Checked;
+use super::requests::DocumentChange;
+
+impl DefinitionStore {
+    /// Each changed document and each deleted one, beside its published form. Refused if one of those is newer than `edited`.
+    pub(super) async fn changes(
+        &self,
+        checked: &Checked,
+        edited: Option<DefinitionsVersion>,
+    ) -> Result<[Vec<DocumentChange>; 2], DefinitionsError> {
+        let published = self.views().await?;
+        let change = |kind: Kind, id: &str, text: &str| {
+            let before = published.iter().find(|view| view.kind == kind.name() && view.id == id).cloned();
+            let name = format!("{kind}/{id}");
+            match (before.as_ref().map(|before| before.version), edited) {
+                (Some(version), Some(edited)) if version > edited => {
+                    Err(DefinitionsError::Overtaken { name, version, edited })
+                }
+                _ => Ok(DocumentChange { name, text: text.to_owned(), before }),
+            }
+        };
+        let changed = checked.changed.iter().map(|document| change(document.kind, &document.id, &document.source.text));
+        let deleted = checked.deleted.iter().map(|(kind, id)| change(*kind, id, ""));
+        Ok([changed.collect::<Result<_, _>>()?, deleted.collect::<Result<_, _>>()?])
+    }
+
+    /// The rows of a publish. Documents that stay as they are have none.
+    pub(super) fn rows(&self, checked: &Checked, exit: bool) -> Vec<RowWrite> {
+        let (published_at, nothing) = (self.clock.now(), Source::new("", ""));
+        let row = |kind: &str, id: &str, source: &Source| {
+            document_write(&PublishedDocument {
+                kind: kind.to_owned(),
+                id: id.to_owned(),
+                version: checked.next,
+                published_at,
+                schema: SCHEMA_VERSION,
+                file: source.name.to_string(),
+                first_line: source.first_line,
+                text: source.text.to_string(),
+            })
+        };
+        let changed = checked.changed.iter().map(|Document { kind, id, source, .. }| row(kind.name(), id, source));
+        let deleted = checked.deleted.iter().map(|(kind, id)| row(kind.name(), id, &nothing));
+        let exited = checked.deleted.iter().filter(|(kind, _)| exit && *kind == Kind::Journey);
+        changed.chain(deleted).chain(exited.map(|(_, id)| row(JOURNEY_EXIT, id, &nothing))).collect()
+    }
+}
+
+/// As the audit log tells it.
+pub(super) fn for_audit(change: &DocumentChange, next: DefinitionsVersion, exit: bool) -> Change {
+    let before = change.before.as_ref().map_or_else(String::new, |before| format!("as of version {}", before.version));
+    let after = match (change.text.is_empty(), change.name.starts_with("Journey/")) {
+        (false, _) => format!("as of version {next}"),
+        (true, false) => format!("deleted by version {next}"),
+        (true, true) => format!("deleted by version {next}, enrolments {}", if exit { "exit" } else { "finish" }),
+    };
+    Change { what: change.name.clone(), before, after }
+}

@@ -1,0 +1,116 @@
+//! Whether a set may be published. Whoever publishes asks here, and so does whoever wants to know what a publish would do, so that
+//! nobody is shown what is refused later.
+
+use std::sync::Arc;
+
+use baton_journey::document::{Document, Kind, overlay};
+use baton_journey::parse::parse_all;
+use baton_journey::publish::{check_dates, check_format, check_migrations};
+use baton_journey::text::Source;
+use baton_model::ids::DefinitionsVersion;
+use baton_ports::errors::DefinitionsError;
+use baton_templates::TemplateSet;
+use baton_wire::pb::v1::DocumentFile;
+use tokio::sync::OwnedMutexGuard;
+
+use super::deleting::{Name, refusal};
+use super::requests::ApplyRequest;
+use super::template_faults::template_faults;
+use super::template_sources::template_sources;
+use super::{Compiled, DefinitionStore, invalid, unavailable};
+
+/// A set that may be published.
+pub(super) struct Checked {
+    /// What is published with it, compiled.
+    pub compiled: Compiled,
+    /// The version that it would be.
+    pub next: DefinitionsVersion,
+    /// Its documents that are new or say something else than what is published.
+    pub changed: Vec<Document>,
+    /// The documents that it deletes.
+    pub deleted: Vec<Name>,
+    /// How many are as they are published.
+    pub unchanged: usize,
+    /// What would not work as this node is configured, and ids that look like mistakes.
+    pub warnings: Vec<String>,
+}
+
+impl DefinitionStore {
+    /// Checks a request's files and deletions over a published version.
+    pub(super) async fn check(
+        &self,
+        version: DefinitionsVersion,
+        request: &ApplyRequest,
+    ) -> Result<Checked, DefinitionsError> {
+        let turn = Arc::new(Arc::clone(&self.checking).lock_owned().await);
+        let next = DefinitionsVersion(self.version().0 + 1);
+        let read =
+            self.blocking(move |library, archive| Ok((library.load(version)?.cloned(), archive.documents(version)?)));
+        let (before, base) = read.await.map_err(|error| unavailable(&error))?;
+        let before = &before
+            .ok_or_else(|| DefinitionsError::NotFound { kind: "version".to_owned(), id: version.to_string() })?;
+        let sources: Vec<Source> = request.sources.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+        let changes = in_turn(&turn, move || parse_all(&sources)).await?.map_err(|errors| invalid(&errors))?;
+        let (changed, unchanged) = changed_documents(&base, &changes);
+        let deleted = self.to_delete(request, (&base, &changes), before).await?;
+        let whole = overlay(without(base, &deleted), changes);
+        let history = self.history().await.map_err(|error| unavailable(&error))?;
+        let (compiled, whole) = in_turn(&turn, move || (Self::compile(&whole, next, history), whole)).await?;
+        let compiled = compiled.map_err(|faults| refusal(faults, &deleted))?;
+        if !compiled.templates.errors().is_empty() {
+            let known = TemplateSet::compile(template_sources(before));
+            let faults = template_faults(compiled.templates.errors(), known.errors(), &whole, &changed);
+            if !faults.is_empty() {
+                return Err(refusal(faults, &deleted));
+            }
+        }
+        check_migrations(&whole, &compiled.definitions, before).map_err(|errors| invalid(&errors))?;
+        check_dates(&changed, &compiled.definitions).map_err(|errors| invalid(&errors))?;
+        let format = self.format().await.map_err(|error| unavailable(&error))?;
+        check_format(&changed, format).map_err(|errors| invalid(&errors))?;
+        let mut warnings = self.check_links(&compiled, &whole, &changed)?;
+        warnings
+            .extend(compiled.definitions.event_sources.values().filter_map(|source| self.credentials.warning(source)));
+        warnings.extend(changed.iter().filter_map(Document::id_warning));
+        warnings.extend(self.item_warnings(&deleted).await?);
+        Ok(Checked { compiled, next, changed, deleted, unchanged, warnings })
+    }
+}
+
+/// Runs a job on a thread that may block. The job keeps the turn until it ends, even if the call is cancelled.
+async fn in_turn<T: Send + 'static>(
+    turn: &Arc<OwnedMutexGuard<()>>,
+    job: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, DefinitionsError> {
+    let turn = Arc::clone(turn);
+    let done = tokio::task::spawn_blocking(move || (job(), turn)).await;
+    done.map(|(result, _)| result).map_err(|error| unavailable(&error))
+}
+
+/// The documents that are not deleted. They are renamed to `Kind/id`, because references mean more by that name than by a past file.
+fn without(mut documents: Vec<Document>, deleted: &[Name]) -> Vec<Document> {
+    if !deleted.is_empty() {
+        documents.retain(|document| !deleted.iter().any(|(kind, id)| *kind == document.kind && *id == document.id));
+        for document in &mut documents {
+            document.source.name = format!("{}/{}", document.kind, document.id).into();
+        }
+    }
+    documents
+}
+
+/// The ids of the sources of events in files that were checked.
+pub fn source_ids(files: &[DocumentFile]) -> Vec<String> {
+    let files: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+    let documents = parse_all(&files).unwrap_or_default().into_iter();
+    documents.filter(|document| document.kind == Kind::Source).map(|document| document.id).collect()
+}
+
+/// Of the changes, those that are new or say something else than what is published, and how many are not.
+fn changed_documents(base: &[Document], changes: &[Document]) -> (Vec<Document>, usize) {
+    let same = |change: &Document| {
+        base.iter().any(|old| old.kind == change.kind && old.id == change.id && old.source.text == change.source.text)
+    };
+    let changed: Vec<Document> = changes.iter().filter(|change| !same(change)).cloned().collect();
+    let unchanged = changes.len() - changed.len();
+    (changed, unchanged)
+}

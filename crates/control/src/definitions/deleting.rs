@@ -1,0 +1,191 @@
+//! Which documents a publish deletes, and what still uses them.
+
+use std::collections::BTreeSet;
+
+use baton_journey::definitions::Definitions;
+use baton_journey::document::{Document, Kind};
+use baton_journey::publish::revise;
+use baton_model::format::Format;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::text_id::{CatalogId, JourneyId};
+use baton_ports::errors::{DefinitionsError, DocumentFault};
+use baton_ports::record_store::Records;
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::{ReadError, item_count, item_count_write, item_counts, item_write, items, revision_at};
+
+use super::requests::{ApplyRequest, Deleting};
+use super::{DefinitionStore, fault, unavailable};
+use crate::sole_writer::Writer;
+
+/// The kind and the id of a document.
+pub(super) type Name = (Kind, String);
+
+/// The items of a deleted catalog that one entry of the log removes.
+const ITEMS_AT_ONCE: usize = 2_000;
+
+impl DefinitionStore {
+    /// The documents of `base` that a request deletes. With `exit` these include named journeys that were deleted before, so that
+    /// enrolments which were left to finish can still be ended.
+    pub(super) async fn to_delete(
+        &self,
+        request: &ApplyRequest,
+        (base, changes): (&[Document], &[Document]),
+        before: &Definitions,
+    ) -> Result<Vec<Name>, DefinitionsError> {
+        let names = |documents: &[Document]| -> BTreeSet<Name> {
+            documents.iter().map(|document| (document.kind, document.id.clone())).collect()
+        };
+        let named = match &request.delete {
+            Deleting::Nothing => return Ok(Vec::new()),
+            Deleting::Others if changes.is_empty() => {
+                let reason = "the files contain no documents, and pruning would delete all of them".to_owned();
+                return Err(DefinitionsError::Refused { reason });
+            }
+            Deleting::Others => {
+                self.check_deletable().await?;
+                return Ok(names(base).difference(&names(changes)).cloned().collect());
+            }
+            Deleting::Named(named) => named,
+        };
+        self.check_deletable().await?;
+        let (existing, version, mut deleted) = (names(base), before.version, BTreeSet::new());
+        for (kind, id) in named {
+            let not_found = || DefinitionsError::NotFound { kind: kind.clone(), id: id.clone() };
+            let name = (Kind::named(kind).ok_or_else(not_found)?, id.clone());
+            let is_finishing = |at| before.deletions.exit_before.get(id.as_str()) != Some(at);
+            let is_finishing =
+                name.0 == Kind::Journey && before.deletions.deleted.get(id.as_str()).is_some_and(is_finishing);
+            if existing.contains(&name) || (request.exit && is_finishing) {
+                deleted.insert(name);
+            } else {
+                let row = self.system.read(move |records| revision_at(records, name.0.name(), &name.1, version));
+                row.await.map_err(|error| unavailable(&error))?.ok_or_else(not_found)?;
+            }
+        }
+        Ok(deleted.into_iter().collect())
+    }
+
+    /// Refuses to delete documents, named `Kind/id`, that the `running` versions of journeys use. An enrolment keeps its own journey and
+    /// templates, but reads everything else from the newest version.
+    pub async fn check_unused(
+        &self,
+        deleted: Vec<String>,
+        running: BTreeSet<(JourneyId, DefinitionsVersion)>,
+    ) -> Result<(), DefinitionsError> {
+        self.check_deletable().await?;
+        let name =
+            |name: &String| name.split_once('/').and_then(|(kind, id)| Some((Kind::named(kind)?, id.to_owned())));
+        let mut deleted: Vec<Name> = deleted.iter().filter_map(name).collect();
+        deleted.retain(|(kind, _)| !matches!(kind, Kind::Template | Kind::Source));
+        if deleted.is_empty() {
+            return Ok(());
+        }
+        let references = self.blocking(move |library, archive| {
+            let mut references = Vec::new();
+            for (id, version) in running.iter().filter(|(id, version)| !library.current().deletions.ends(id, *version))
+            {
+                let Some(set) = library.load(*version)? else { continue };
+                let document = archive.document(Kind::Journey, id.as_str(), *version)?;
+                let errors = revise(set, *version, &deleted, &document).err().unwrap_or_default();
+                // The version compiles with the documents, so every error refuses the deletion, even if it names none of them.
+                let name = |fault: DocumentFault| match missed(&fault, &deleted) {
+                    Some((kind, id)) => format!("{kind}/{id}"),
+                    None => format!("a deleted document ({})", fault.message),
+                };
+                let used: BTreeSet<_> = errors.iter().map(fault).map(name).collect();
+                let user = format!("enrolments or pending messages of Journey/{id}");
+                references.extend(used.into_iter().map(|name| format!("{name} is used by {user}, version {version}")));
+                // Enrolments are counted by the version of their journey, but may have begun after an edit of a template.
+                let catalogs = catalog_ids(&deleted);
+                if let Some(journey) = set.journeys.get(id).filter(|_| !catalogs.is_empty()) {
+                    let used = archive
+                        .catalogs_of(library, journey, *version)?
+                        .into_iter()
+                        .filter(|(id, _)| catalogs.contains(id));
+                    references
+                        .extend(used.map(|(id, version)| format!("Catalog/{id} is used by {user}, version {version}")));
+                }
+            }
+            Ok(references)
+        });
+        let references = references.await.map_err(|error| unavailable(&error))?;
+        if references.is_empty() { Ok(()) } else { Err(DefinitionsError::Referenced { references }) }
+    }
+
+    /// A warning for each deleted catalog that has uploaded items.
+    pub(super) async fn item_warnings(&self, deleted: &[Name]) -> Result<Vec<String>, DefinitionsError> {
+        let mut warnings = Vec::new();
+        for catalog in catalog_ids(deleted) {
+            let id = catalog.clone();
+            let count =
+                self.system.read(move |records| item_count(records, &id)).await.map_err(|error| unavailable(&error))?;
+            warnings.extend(
+                (count > 0).then(|| format!("the {count} uploaded items of Catalog/{catalog} are deleted with it")),
+            );
+        }
+        Ok(warnings)
+    }
+
+    /// Removes the uploaded items of all deleted catalogs, including those that an interrupted deletion left.
+    pub(super) async fn remove_items(&self, writer: &mut Writer<'_>) -> Result<(), DefinitionsError> {
+        let version = writer.version();
+        loop {
+            let writes = self.system.read(move |records| removals(records, version)).await;
+            let writes = writes.map_err(|error| unavailable(&error))?;
+            if writes.is_empty() {
+                return Ok(());
+            }
+            writer.write(writes, version).await.map_err(|error| unavailable(&error))?;
+        }
+    }
+
+    async fn check_deletable(&self) -> Result<(), DefinitionsError> {
+        if self.format().await.map_err(|error| unavailable(&error))? >= Format::DELETED_DOCUMENTS {
+            return Ok(());
+        }
+        let needed = Format::DELETED_DOCUMENTS;
+        Err(DefinitionsError::Refused {
+            reason: format!("that needs format {needed}: upgrade all nodes and remove `cluster.format_max`"),
+        })
+    }
+}
+
+/// The error for a set that does not compile without the `deleted` documents: the references to them, if there are any.
+pub(super) fn refusal(faults: Vec<DocumentFault>, deleted: &[Name]) -> DefinitionsError {
+    let reference = |fault: &DocumentFault| {
+        missed(fault, deleted).map(|(kind, id)| format!("{kind}/{id} is used by {} at `{}`", fault.file, fault.path))
+    };
+    let references: Vec<_> = faults.iter().filter_map(reference).collect();
+    if references.is_empty() {
+        DefinitionsError::Invalid { faults }
+    } else {
+        DefinitionsError::Referenced { references }
+    }
+}
+
+/// The deleted document whose absence a fault reports. Every such message names the kind, and then quotes the id before anything else.
+/// This only chooses the wording of a refusal, never whether to refuse.
+fn missed<'a>(fault: &DocumentFault, deleted: &'a [Name]) -> Option<&'a Name> {
+    let mut parts = fault.message.split('`');
+    let (words, quoted) = (parts.next()?, parts.next()?);
+    deleted.iter().find(|(kind, id)| quoted == id && words.contains(&kind.name().to_lowercase()))
+}
+
+fn catalog_ids(names: &[Name]) -> Vec<CatalogId> {
+    names.iter().filter(|(kind, _)| *kind == Kind::Catalog).filter_map(|(_, id)| CatalogId::new(id).ok()).collect()
+}
+
+/// The rows that remove the first items of a catalog that is deleted at `version`; none if no such catalog has items.
+fn removals(records: &dyn Records, version: DefinitionsVersion) -> Result<Vec<RowWrite>, ReadError> {
+    for (catalog, count) in item_counts(records)?.into_iter().filter(|(_, count)| *count > 0) {
+        if revision_at(records, Kind::Catalog.name(), catalog.as_str(), version)?.is_some_and(|row| row.is_deletion()) {
+            let first = items(records, &catalog, None).take(ITEMS_AT_ONCE);
+            let mut writes =
+                first.map(|item| Ok(item_write(&catalog, &item?.0, None))).collect::<Result<Vec<_>, ReadError>>()?;
+            let left = if writes.len() < ITEMS_AT_ONCE { 0 } else { count.saturating_sub(writes.len() as u64) };
+            writes.push(item_count_write(&catalog, left));
+            return Ok(writes);
+        }
+    }
+    Ok(Vec::new())
+}

@@ -1,0 +1,67 @@
+//! Renders messages with the templates of their version. A template is compiled when it is first needed, and versions in which it is the
+//! same share it.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock};
+
+use baton_journey::library::Library;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::selection::Selection;
+use baton_model::text_id::TemplateId;
+use baton_ports::channel::{RenderError, RenderRequest, Rendered, Renderer};
+use baton_templates::TemplateSet;
+
+use super::template_sources::template_source;
+
+type Versions = BTreeMap<DefinitionsVersion, Arc<TemplateSet>>;
+
+/// The compiled templates of the versions that are in memory.
+pub(super) struct Templates {
+    library: Arc<RwLock<Arc<Library>>>,
+    compiled: RwLock<BTreeMap<TemplateId, Versions>>,
+}
+
+impl Templates {
+    pub(super) fn new(library: Arc<RwLock<Arc<Library>>>) -> Self {
+        Self { library, compiled: RwLock::default() }
+    }
+
+    /// Drops the templates of the versions that `library` has unloaded.
+    pub(super) fn retain_loaded(&self, library: &Library) {
+        self.compiled.write().unwrap_or_else(PoisonError::into_inner).retain(|_, versions| {
+            versions.retain(|version, _| library.is_loaded(*version));
+            !versions.is_empty()
+        });
+    }
+
+    fn compiled(&self, id: &TemplateId, version: DefinitionsVersion) -> Result<Arc<TemplateSet>, RenderError> {
+        let neighbours: Vec<Arc<TemplateSet>> =
+            match self.compiled.read().unwrap_or_else(PoisonError::into_inner).get(id) {
+                Some(versions) if versions.contains_key(&version) => return Ok(Arc::clone(&versions[&version])),
+                Some(versions) => {
+                    let around = [versions.range(..version).next_back(), versions.range(version..).next()];
+                    around.into_iter().flatten().map(|(_, set)| Arc::clone(set)).collect()
+                }
+                None => Vec::new(),
+            };
+        let library = Arc::clone(&self.library.read().unwrap_or_else(PoisonError::into_inner));
+        let loaded = library.load(version).inspect_err(|error| tracing::error!(%error, "a message cannot be rendered"));
+        let definitions = loaded.ok().flatten().ok_or(RenderError::UnknownVersion { version })?;
+        let source = |id: &TemplateId| template_source(definitions, id);
+        let shared = neighbours.into_iter().find(|set| set.is_compiled_from(&source));
+        let set = shared.unwrap_or_else(|| Arc::new(TemplateSet::for_template(id, &source)));
+        let mut compiled = self.compiled.write().unwrap_or_else(PoisonError::into_inner);
+        compiled.entry(id.clone()).or_default().insert(version, Arc::clone(&set));
+        Ok(set)
+    }
+}
+
+impl Renderer for Templates {
+    fn reads(&self, version: DefinitionsVersion, template: &TemplateId) -> Selection {
+        self.compiled(template, version).map_or(Selection::All, |set| set.reads(template))
+    }
+
+    fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
+        self.compiled(&request.template, request.version)?.render(request)
+    }
+}

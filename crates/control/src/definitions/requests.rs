@@ -1,0 +1,79 @@
+//! What is asked of the store of documents, and what it answers.
+
+use baton_model::ids::{DefinitionsVersion, ShardId};
+use baton_wire::pb::v1::DocumentFile;
+use jiff::Timestamp;
+
+/// A set of documents to publish.
+#[derive(Debug, Clone, Default)]
+pub struct ApplyRequest {
+    /// The files, each with any number of documents.
+    pub sources: Vec<DocumentFile>,
+    /// Validate and say what would happen, and publish nothing.
+    pub dry_run: bool,
+    /// Answer when every shard decides under the new version.
+    pub wait: bool,
+    /// Who asks, for the audit log.
+    pub by: String,
+    /// The newest version when the documents were taken to be edited: what was published after it is not overwritten.
+    pub edited: Option<DefinitionsVersion>,
+    /// The documents to delete.
+    pub delete: Deleting,
+    /// The enrolments of deleted journeys exit instead of finishing.
+    pub exit: bool,
+}
+
+/// Which documents a publish deletes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Deleting {
+    /// None.
+    #[default]
+    Nothing,
+    /// These, by kind and id.
+    Named(Vec<(String, String)>),
+    /// All that are not in the set.
+    Others,
+}
+
+/// What a publish came to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ApplyReport {
+    /// The version in force afterwards; with `dry_run` the one in force before.
+    pub version: DefinitionsVersion,
+    /// The documents that are new or changed.
+    pub changed: Vec<DocumentChange>,
+    /// The documents that are deleted, as `Kind/id`.
+    pub deleted: Vec<String>,
+    /// The documents that stayed as they were.
+    pub unchanged: usize,
+    /// The shards that do not yet decide under that version. Empty if the call waited.
+    pub pending: Vec<ShardId>,
+    /// What is in force and does not work as this node is configured.
+    pub warnings: Vec<String>,
+}
+
+/// A document that a set adds or changes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DocumentChange {
+    /// `Kind/id`.
+    pub name: String,
+    /// As the set has it.
+    pub text: String,
+    /// What it takes the place of.
+    pub before: Option<DocumentView>,
+}
+
+/// One published document.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DocumentView {
+    /// Such as `Journey`.
+    pub kind: String,
+    /// Its id.
+    pub id: String,
+    /// The version that brought it in its present form.
+    pub version: DefinitionsVersion,
+    /// When that was published.
+    pub published_at: Timestamp,
+    /// As it was published.
+    pub text: String,
+}

@@ -1,0 +1,178 @@
+//! What is equal on every node, as the core takes it.
+
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+
+use baton_config::ClusterConfig;
+use baton_consensus::group::groups::Groups;
+use baton_customer::Settings;
+use baton_model::format::Format;
+use baton_model::kill_switch::{KillSwitch, Scope};
+use baton_model::span::Span;
+use baton_model::taxonomy::Unkeyed;
+use baton_storage::records::ClusterRecord;
+use jiff::SignedDuration;
+
+use crate::system::SystemGroup;
+use crate::system::topology::Topology;
+
+/// The settings of decisions, as every shard of a node reads them.
+pub type SharedSettings = Arc<RwLock<Arc<Settings>>>;
+
+/// The settings of decisions; the defaults while the cluster is not known.
+pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed, default_country: Option<&str>) -> Settings {
+    let Some(cluster) = &topology.cluster else {
+        return Settings { format: Format::OLDEST, ..Settings::default() };
+    };
+    let days = |days: u32| SignedDuration::from_hours(24 * i64::from(days));
+    let zone = baton_model::time::zone(&cluster.fallback_zone);
+    let mut settings = Settings {
+        trigger_max_age: SignedDuration::from_hours(i64::from(cluster.trigger_max_age_hours)),
+        dedup_retention: days(cluster.dedup_days),
+        history_retention: days(cluster.history_days),
+        records_retention: days(cluster.records_days),
+        lifted_holds: topology.kill_switches.lifted.clone(),
+        lineage: topology.restoration.map(|restoration| restoration.lineage),
+        catch_up: topology.restoration.and_then(|restoration| restoration.catch_up),
+        unkeyed: unkeyed.clone(),
+        default_country: default_country.map(str::to_owned),
+        format: Format(cluster.format),
+        ..Settings::default()
+    };
+    // The zone was checked when the cluster was founded; a later time zone database may still have lost it.
+    if let Some(zone) = zone {
+        (settings.fallback_zone, settings.fallback_zone_name) = (zone, cluster.fallback_zone.clone());
+    }
+    let (backed_up, on) = topology.kill_switches.on.iter().cloned().partition(|switch| topology.is_backed_up(switch));
+    settings.backed_up_holds = backed_up;
+    for KillSwitch { scope, hold } in on {
+        match scope {
+            // Shards that catch up send nothing anyway, and decide as of a time before the switch.
+            Scope::Everything if topology.catch_up().is_some() => {}
+            Scope::Everything => settings.cluster_hold = Some(hold),
+            Scope::Journey(journey) => drop(settings.journey_holds.insert(journey, hold)),
+            Scope::Channel(channel) => drop(settings.channel_holds.insert(channel, hold)),
+        }
+    }
+    settings
+}
+
+/// Keeps the settings of decisions as the cluster has them.
+pub struct SettingsKeeper {
+    /// The settings that decisions read.
+    pub shared: SharedSettings,
+    system: Arc<SystemGroup>,
+    unkeyed: Unkeyed,
+    default_country: Option<String>,
+    /// What they were made from.
+    known: Mutex<Arc<Topology>>,
+}
+
+impl SettingsKeeper {
+    /// Starts with the settings in the current topology.
+    pub fn new(system: Arc<SystemGroup>, unkeyed: Unkeyed, default_country: Option<String>) -> Self {
+        let known = system.topology();
+        let shared = Arc::new(RwLock::new(Arc::new(decision_settings(&known, &unkeyed, default_country.as_deref()))));
+        Self { shared, system, unkeyed, default_country, known: Mutex::new(known) }
+    }
+
+    /// The settings as the topology says at this moment.
+    pub fn current(&self) -> Settings {
+        decision_settings(&self.system.topology(), &self.unkeyed, self.default_country.as_deref())
+    }
+
+    /// Brings them up to date with the topology.
+    pub fn update(&self) {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = self.system.topology();
+        if (&now.cluster, &now.kill_switches, now.restoration)
+            != (&known.cluster, &known.kill_switches, known.restoration)
+        {
+            *self.shared.write().unwrap_or_else(PoisonError::into_inner) =
+                Arc::new(decision_settings(&now, &self.unkeyed, self.default_country.as_deref()));
+            *known = now;
+        }
+    }
+
+    /// Updates them until the system group's replica stops.
+    pub async fn run(self: Arc<Self>) {
+        let mut topology = self.system.watch_topology();
+        self.update();
+        while topology.changed().await.is_ok() {
+            self.update();
+        }
+    }
+}
+
+/// How long events are kept, for the rules of documents.
+pub(crate) fn history(cluster: Option<&ClusterRecord>) -> Span {
+    days(cluster.map_or_else(|| ClusterConfig::default().history_days, |cluster| cluster.history_days))
+}
+
+/// So many days.
+pub fn days(days: u32) -> Span {
+    format!("{days}d").parse().expect("a number of days is a span")
+}
+
+/// Keeps snapshots at the rate that operators say, or at the configured one, in MiB a second; and in the format of the cluster.
+pub async fn keep_snapshots(system: Arc<SystemGroup>, groups: Groups, configured: u64) {
+    let mut topology = system.watch_topology();
+    loop {
+        let now = Arc::clone(&topology.borrow_and_update());
+        let said = now.balancer.snapshot_mib_per_second;
+        let compressed = now.format() >= Some(Format::COMPRESSED_SNAPSHOTS);
+        groups.set_snapshots(said.map_or(configured, u64::from) << 20, compressed);
+        if topology.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Tells the log of settings that were changed in the configuration after the cluster was born: they change nothing.
+pub async fn tell_what_is_ignored(system: Arc<SystemGroup>, configured: ClusterConfig) {
+    let mut topology = system.watch_topology();
+    let Ok(known) = topology.wait_for(|topology| topology.cluster.is_some()).await.map(|known| Arc::clone(&known))
+    else {
+        return;
+    };
+    for Ignored { setting, configured, cluster } in
+        known.cluster.iter().flat_map(|cluster| ignored(&configured, cluster))
+    {
+        tracing::warn!(
+            setting,
+            configured,
+            cluster,
+            "this setting is the cluster's, whose value counts: change it with `baton cluster settings`"
+        );
+    }
+}
+
+/// A setting that says something else than the cluster.
+#[derive(Debug, PartialEq, Eq)]
+struct Ignored {
+    setting: &'static str,
+    configured: String,
+    cluster: String,
+}
+
+fn ignored(configured: &ClusterConfig, cluster: &ClusterRecord) -> Vec<Ignored> {
+    let default = ClusterConfig::default();
+    let numbers = |numbers: [u32; 3]| numbers.map(|number| number.to_string());
+    let settings = [
+        (
+            "cluster.fallback_zone",
+            [&configured.fallback_zone, &default.fallback_zone, &cluster.fallback_zone].map(String::clone),
+        ),
+        (
+            "cluster.trigger_max_age_hours",
+            numbers([configured.trigger_max_age_hours, default.trigger_max_age_hours, cluster.trigger_max_age_hours]),
+        ),
+        ("cluster.dedup_days", numbers([configured.dedup_days, default.dedup_days, cluster.dedup_days])),
+        ("cluster.history_days", numbers([configured.history_days, default.history_days, cluster.history_days])),
+        ("cluster.records_days", numbers([configured.records_days, default.records_days, cluster.records_days])),
+    ];
+    // A node that joined takes them from the cluster, whatever its file leaves at the default.
+    let says = |configured_value: &str, default: &str| configured.join_token.is_none() || configured_value != default;
+    let differing =
+        settings.into_iter().filter(|(_, [value, default, cluster])| value != cluster && says(value, default));
+    differing.map(|(setting, [configured, _, cluster])| Ignored { setting, configured, cluster }).collect()
+}

@@ -1,0 +1,89 @@
+//! What a node has for sources: its secrets, its connections, and whether the world reaches it.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::sync::Arc;
+
+use baton_config::{Config, SigningConfig};
+use baton_ports::broker::Broker;
+use baton_source::{BrokerKind, Origin, Signature, Source, Topic};
+
+/// A connection to a broker cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("sources.connections.{name}: {reason}")]
+pub struct ConnectionError {
+    /// As configured.
+    pub name: String,
+    /// Why, and what to do.
+    pub reason: String,
+}
+
+/// The secrets and broker connections that this node has for sources.
+#[derive(Default)]
+pub struct SourceCredentials {
+    secrets: BTreeMap<String, SigningConfig>,
+    brokers: BTreeMap<String, (BrokerKind, Arc<dyn Broker>)>,
+    serves_webhooks: bool,
+}
+
+impl SourceCredentials {
+    /// As configured. Nothing connects yet.
+    pub fn of(config: &Config) -> Result<Arc<Self>, ConnectionError> {
+        let mut brokers = BTreeMap::new();
+        for (name, configured) in &config.sources.connections {
+            let unusable = |reason| ConnectionError { name: name.clone(), reason };
+            for (key, file) in configured.files() {
+                File::open(file).map_err(|error| unusable(format!("`{key}` names {}: {error}", file.display())))?;
+            }
+            let broker = match configured.r#type {
+                BrokerKind::Kafka => {
+                    baton_brokers::kafka(&configured.connection()).map_err(|error| unusable(error.0))?
+                }
+                BrokerKind::Nats => baton_brokers::nats(configured.connection()),
+            };
+            brokers.insert(name.clone(), (configured.r#type, broker));
+        }
+        Ok(Arc::new(Self {
+            secrets: config.sources.secrets.clone(),
+            brokers,
+            serves_webhooks: config.public.listen.is_some(),
+        }))
+    }
+
+    /// The secrets that may have signed, or what is wrong with the configuration.
+    pub fn secrets(&self, Signature { scheme, secret }: &Signature) -> Result<Vec<&str>, String> {
+        let key = format!("`sources.secrets.{secret}`");
+        let valid = self.secrets.get(secret).ok_or_else(|| format!("{key} is not configured"))?.valid();
+        if valid.iter().any(|secret| scheme.takes(secret)) {
+            Ok(valid)
+        } else {
+            Err(format!("{key} is not `whsec_` and base64"))
+        }
+    }
+
+    /// The broker of a topic, or what is wrong with the configuration.
+    pub fn broker(&self, Topic { kind, connection, .. }: &Topic) -> Result<&Arc<dyn Broker>, String> {
+        match self.brokers.get(connection) {
+            Some((configured, broker)) if configured == kind => Ok(broker),
+            Some((other, _)) => Err(format!("`sources.connections.{connection}` is of type `{}`", other.name())),
+            None => Err(format!("`sources.connections.{connection}` is not configured")),
+        }
+    }
+
+    /// What keeps a source from working here. A node that the world does not reach needs no secret.
+    pub fn lacks(&self, source: &Source) -> Option<String> {
+        match &source.origin {
+            _ if source.is_paused => None,
+            Origin::Webhook(signature) => self.secrets(signature.as_ref().filter(|_| self.serves_webhooks)?).err(),
+            Origin::Topic(topic) => self.broker(topic).err(),
+        }
+    }
+
+    /// What whoever publishes a source should know.
+    pub(crate) fn warning(&self, source: &Source) -> Option<String> {
+        let is_unserved = matches!(source.origin, Origin::Webhook(_)) && !self.serves_webhooks;
+        let lacks =
+            self.lacks(source).or_else(|| is_unserved.then(|| "`public.listen` is not configured".to_owned()))?;
+        Some(format!("source `{}` takes nothing at this node: {lacks}", source.id))
+    }
+}

@@ -1,0 +1,231 @@
+//! The suppression list: a Raft group of its own, with a replica on every node, so that neither catalog uploads nor a parked customer can
+//! delay an opt-out.
+//!
+//! Any node writes through the group's leader ([`writing`]). Every node reads its own copy right before each attempt ([`screening`]), and
+//! keeps confirming that the copy is current ([`freshness`]). Below format 8 there is no group, and the system group holds the numbers that
+//! replied STOP ([`migration`]).
+
+mod events;
+mod freshness;
+mod group;
+mod lookups;
+mod migration;
+mod notices;
+mod old_tokens;
+mod screening;
+mod writing;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use baton_consensus::group::Group;
+use baton_governance::destination;
+use baton_model::format::Format;
+use baton_model::ids::ShardId;
+use baton_model::suppression::{CanonicalAddress, Destination, Record, Statement};
+use baton_model::taxonomy::ChannelKind;
+use baton_model::value::Fields;
+use baton_ports::clock::Clock;
+use baton_ports::errors::ClusterError;
+use baton_ports::record_store::Records;
+use baton_ports::replica::{Replica, read_rows};
+use baton_rpc::peer::channels::PeerChannels;
+use baton_storage::records::suppression_list::{self as rows, Change, ListKey};
+use baton_storage::records::{LinkKey, ReadError};
+use ring::hmac;
+use tokio::sync::{Mutex, mpsc, watch};
+
+use self::freshness::Freshness;
+use self::lookups::Lookup;
+use self::notices::Notice;
+use self::writing::Write;
+use crate::system::SystemGroup;
+
+pub use self::group::LIST_GROUP;
+pub use self::migration::statement_of_opt_out;
+pub use self::notices::CustomerNotice;
+pub use self::screening::Refusal;
+
+/// Writes that wait for the leader's next batch, lookups that wait for a storage thread, and notices that wait for their customers. Further ones wait with their callers.
+const QUEUED_MAX: usize = 1_024;
+
+/// The `source` of a statement that a mail program made.
+pub const BY_LINK: &str = "unsubscribe link";
+
+/// The `source` of a statement that was made on the preference page.
+pub const BY_PAGE: &str = "preference page";
+
+/// This node's part in the suppression list.
+pub struct SuppressionList {
+    system: Arc<SystemGroup>,
+    peers: PeerChannels,
+    clock: Arc<dyn Clock>,
+    default_country: Option<String>,
+    /// The replica here, once it runs.
+    group: watch::Sender<Option<Group>>,
+    freshness: watch::Sender<Freshness>,
+    /// What the leaders of the system group and of the list last said of themselves.
+    leader_lacks_quorum: [AtomicBool; 2],
+    writes: Queue<Write>,
+    notices: Queue<Notice>,
+    lookups: Queue<Lookup>,
+}
+
+/// The replicas of the shards that this node leads.
+pub type LedReplicas = BTreeMap<ShardId, Arc<dyn Replica>>;
+
+/// Work for a background task.
+struct Queue<T> {
+    sender: mpsc::Sender<T>,
+    receiver: Mutex<mpsc::Receiver<T>>,
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        let (sender, receiver) = mpsc::channel(QUEUED_MAX);
+        Self { sender, receiver: Mutex::new(receiver) }
+    }
+}
+
+/// Why the list cannot be read or written now. A write may have been applied; repeating it changes nothing.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the suppression list is not available: {0}")]
+pub struct ListError(String);
+
+impl ListError {
+    fn of(cause: impl std::fmt::Display) -> Self {
+        Self(format!("{cause}"))
+    }
+}
+
+impl From<ListError> for ClusterError {
+    fn from(error: ListError) -> Self {
+        Self::Unavailable { reason: error.to_string() }
+    }
+}
+
+/// Makes the keys of the list's rows. Its secret is derived from the cluster's key of links, which every backup has.
+#[derive(Clone)]
+pub struct Hasher(hmac::Key);
+
+impl Hasher {
+    /// Derives the hash key from the cluster's link key.
+    pub fn new(key: &LinkKey) -> Self {
+        let root = hmac::Key::new(hmac::HMAC_SHA256, &key.secret);
+        Self(hmac::Key::new(hmac::HMAC_SHA256, hmac::sign(&root, b"suppression list").as_ref()))
+    }
+
+    /// A phone number has the same key with and without its `+`.
+    pub fn address(&self, kind: ChannelKind, text: &str) -> ListKey {
+        let is_number = matches!(kind, ChannelKind::Sms | ChannelKind::Whatsapp);
+        self.hash(&[kind.name(), if is_number { text.trim_start_matches('+') } else { text }])
+    }
+
+    /// The key of a push token.
+    pub fn token(&self, token: &str) -> ListKey {
+        self.address(ChannelKind::Push, token)
+    }
+
+    /// The change to the list that a statement requests.
+    pub fn change(&self, statement: Statement) -> Change {
+        let CanonicalAddress { kind, text } = &statement.address;
+        let national = destination::national_digits(&statement.address).map(|digits| self.national(*kind, &digits));
+        Change::State { key: self.address(*kind, text), national, statement }
+    }
+
+    /// The records of all the forms under which an address may be listed.
+    pub fn records(&self, records: &dyn Records, destination: &Destination) -> Result<Vec<Record>, ReadError> {
+        let Destination { address: CanonicalAddress { kind, text }, stored_digits, national_digits, .. } = destination;
+        let mut keys: Vec<ListKey> =
+            std::iter::once(text).chain(stored_digits).map(|text| self.address(*kind, text)).collect();
+        for digits in national_digits {
+            keys.extend(rows::with_national_digits(records, self.national(*kind, digits))?);
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        keys.into_iter().filter_map(|key| rows::record(records, key).transpose()).collect()
+    }
+
+    fn national(&self, kind: ChannelKind, digits: &str) -> ListKey {
+        self.hash(&["national", kind.name(), digits])
+    }
+
+    fn hash(&self, parts: &[&str]) -> ListKey {
+        let tag = hmac::sign(&self.0, parts.join("\0").as_bytes());
+        ListKey(u128::from_be_bytes(*tag.as_ref().first_chunk().expect("SHA-256 has 32 bytes")))
+    }
+}
+
+impl SuppressionList {
+    /// Creates the handle. The Raft group is attached when it exists.
+    pub fn new(
+        system: Arc<SystemGroup>,
+        peers: PeerChannels,
+        clock: Arc<dyn Clock>,
+        default_country: Option<String>,
+    ) -> Arc<Self> {
+        let (group, freshness, leader_lacks_quorum, writes, notices, lookups) = Default::default();
+        Arc::new(Self {
+            system,
+            peers,
+            clock,
+            default_country,
+            group,
+            freshness,
+            leader_lacks_quorum,
+            writes,
+            notices,
+            lookups,
+        })
+    }
+
+    /// Whether the cluster has the list, or is about to found it.
+    pub fn exists(&self) -> bool {
+        self.system.topology().format() >= Some(Format::SUPPRESSION_LIST)
+    }
+
+    /// The replica here, if it runs.
+    pub fn group(&self) -> Option<Group> {
+        self.group.borrow().clone()
+    }
+
+    /// Fails until the cluster has a link key.
+    pub fn hasher(&self) -> Result<Hasher, ListError> {
+        self.system
+            .topology()
+            .link_key
+            .as_ref()
+            .map(Hasher::new)
+            .ok_or_else(|| ListError::of("the cluster has no key yet"))
+    }
+
+    /// Where a message to that address goes, for a customer with those traits.
+    pub fn destination(&self, kind: ChannelKind, written: &str, traits: &Fields) -> Option<Destination> {
+        destination::of(kind, written, traits, self.default_country.as_deref())
+    }
+
+    /// Reads this node's copy as it is. For everything that was acknowledged, [catch up](Self::catch_up) first.
+    pub async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn Records, &Hasher) -> Result<T, ReadError> + Send + 'static,
+    ) -> Result<T, ListError> {
+        let (group, hasher) = (self.running().await?, self.hasher()?);
+        read_rows(Arc::new(group), move |records| read(records, &hasher))
+            .await
+            .map_err(ListError::of)?
+            .map_err(ListError::of)
+    }
+
+    /// What this node's copy holds for an address in its canonical form.
+    pub async fn record(&self, address: CanonicalAddress) -> Result<Record, ListError> {
+        let record =
+            self.read(move |records, hasher| rows::record(records, hasher.address(address.kind, &address.text)));
+        Ok(record.await?.unwrap_or_default())
+    }
+}
+
+/// The id of a statement that cannot be delivered again.
+pub fn new_id() -> String {
+    uuid::Uuid::new_v4().simple().to_string()
+}

@@ -1,0 +1,174 @@
+//! What events change in the list: a subscription lifts an older unsubscribe, and a push token moves to the customer who registers it.
+//!
+//! The change is made after the event is applied and before it is acknowledged. If it fails, the sender repeats the event, which is then a
+//! duplicate for the customer, and is followed up again.
+
+use std::sync::Arc;
+
+use baton_model::address::AddressHash;
+use baton_model::event::{Event, EventKind};
+use baton_model::profile::{Profile, Subscription};
+use baton_model::send::Category;
+use baton_model::suppression::{Action, Cause, Scope, Statement, Subject};
+use baton_model::taxonomy::{Channel, ChannelKind};
+use baton_model::text_id::{CustomerId, TopicId};
+use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::replica::{Replica, read_rows};
+use baton_storage::records::suppression_list::{self as rows, Change, Effect, TokenOwner};
+use baton_storage::records::{ReadError, profile_of};
+use futures::future::join_all;
+use jiff::Timestamp;
+
+use super::{ListError, SuppressionList};
+
+/// An event that may change the list.
+#[derive(Clone)]
+pub struct Watched {
+    /// Its place among the events.
+    index: usize,
+    customer: CustomerId,
+    about: About,
+}
+
+#[derive(Clone)]
+enum About {
+    /// With the event's own time.
+    Token(String, Option<Timestamp>),
+    Subscription(TopicId),
+}
+
+impl SuppressionList {
+    /// The events to [follow up](Self::follow_up). Most calls have none.
+    pub fn watch(&self, events: &[IngestEvent]) -> Vec<Watched> {
+        let about = |event: &Event| {
+            let token = baton_customer::registered_device(event).map(|token| About::Token(token, event.timestamp));
+            token.into_iter().chain(subscribed_topic(event).map(About::Subscription))
+        };
+        let watched = events.iter().enumerate().flat_map(|(index, IngestEvent { customer, event })| {
+            about(event).map(move |about| Watched { index, customer: customer.clone(), about })
+        });
+        watched.filter(|_| self.exists()).collect()
+    }
+
+    /// Makes the changes that follow from events of one shard. If it cannot, their answers become `unknown`.
+    pub async fn follow_up(&self, shard: &Arc<dyn Replica>, mut watched: Vec<Watched>, answers: &mut [EventAnswer]) {
+        watched.retain(|one| matches!(answers[one.index], EventAnswer::Accepted(_) | EventAnswer::Duplicate));
+        if watched.is_empty() {
+            return;
+        }
+        let places: Vec<usize> = watched.iter().map(|one| one.index).collect();
+        if let Err(error) = self.change_for(shard, watched, answers).await {
+            tracing::warn!(%error, "events are applied, but not acknowledged until the suppression list has them");
+            for place in places {
+                answers[place] = EventAnswer::Unknown;
+            }
+        }
+    }
+
+    /// Records who registered tokens, and removes each device from the customer who loses it.
+    pub(super) async fn claim(&self, claims: Vec<(String, TokenOwner)>) -> Result<(), ListError> {
+        let hasher = self.hasher()?;
+        let changes = claims.iter().map(|(token, owner)| Change::Claim(hasher.token(token), owner.clone())).collect();
+        let lost = self.write(changes).await?.into_iter().zip(claims).filter_map(|(effect, (token, _))| match effect {
+            Effect::Lost(customer, at) => Some(self.tell_token_lost(customer, token, at)),
+            Effect::None | Effect::Turned => None,
+        });
+        join_all(lost).await;
+        Ok(())
+    }
+
+    async fn change_for(
+        &self,
+        shard: &Arc<dyn Replica>,
+        watched: Vec<Watched>,
+        answers: &[EventAnswer],
+    ) -> Result<(), ListError> {
+        // Apps name their device in every event, and it is nearly always theirs already.
+        let news = self.read(move |records, hasher| {
+            let is_news = |one: Watched| {
+                let About::Token(token, _) = &one.about else { return Ok(Some(one)) };
+                let owner = rows::token_owner(records, hasher.token(token))?;
+                Ok(owner.is_none_or(|owner| owner.customer != one.customer).then_some(one))
+            };
+            watched.into_iter().filter_map(|one| is_news(one).transpose()).collect::<Result<Vec<_>, ReadError>>()
+        });
+        let news = news.await?;
+        if news.is_empty() {
+            return Ok(());
+        }
+        // The profile has the times as the customer took them, and knows whether something later overrules the event.
+        let profiles = read_rows(Arc::clone(shard), move |records| {
+            news.into_iter()
+                .map(|one| Ok((profile_of(records, &one.customer)?, one)))
+                .collect::<Result<Vec<_>, ReadError>>()
+        });
+        let (mut claims, mut lifts, now) = (Vec::new(), Vec::new(), self.clock.now());
+        for (profile, Watched { index, customer, about }) in
+            profiles.await.map_err(ListError::of)?.map_err(ListError::of)?
+        {
+            match about {
+                About::Token(token, stated_at) => {
+                    // The event of a parked customer is only stored.
+                    let is_stored = answers[index] != EventAnswer::Duplicate
+                        && profile.barred.iter().all(|barred| barred.address != AddressHash::of(&token));
+                    let of_event = is_stored.then(|| stated_at.unwrap_or(now).min(now));
+                    let at = profile.devices.get(token.as_str()).map(|device| device.seen_at).or(of_event);
+                    claims.extend(at.map(|at| (token, TokenOwner { customer, at })));
+                }
+                About::Subscription(topic) => lifts.extend(self.lifts(&profile, &topic)),
+            }
+        }
+        self.claim(claims).await?;
+        self.state(self.needed(lifts).await?).await.map(drop)
+    }
+
+    /// What a customer's subscription to a topic lifts for each of their addresses.
+    fn lifts(&self, profile: &Profile, topic: &TopicId) -> Vec<(Subject, Statement)> {
+        let Some(stated) = profile.subscription(Some(topic)).filter(|stated| stated.value == Subscription::Subscribed)
+        else {
+            return Vec::new();
+        };
+        let lift = |kind: ChannelKind| {
+            let written = Channel::new(kind.name().parse().ok()?, kind).address(profile)?;
+            let statement = Statement {
+                address: self.destination(kind, &written, &profile.country_traits())?.address,
+                action: Action::Lift(vec![Cause::Unsubscribe], Some(Scope::Topic(topic.clone()))),
+                at: Some(stated.at),
+                id: format!("subscribed {}", stated.at),
+                by: "Subscription Changed".to_owned(),
+                detail: baton_model::printable::one_line(&stated.source, 200),
+            };
+            Some((
+                Subject { category: Category::Marketing, topic: Some(topic.clone()), subscribed_at: None },
+                statement,
+            ))
+        };
+        [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().filter_map(lift).collect()
+    }
+
+    /// Those that have an unsubscribe to lift. Subscribing alone puts no address on the list.
+    async fn needed(&self, lifts: Vec<(Subject, Statement)>) -> Result<Vec<Statement>, ListError> {
+        let needed = self.read(move |records, hasher| {
+            let mut needed = Vec::new();
+            for (subject, statement) in lifts {
+                let key = hasher.address(statement.address.kind, &statement.address.text);
+                let mut record = rows::record(records, key)?.unwrap_or_default();
+                record.entries.retain(|entry| entry.cause == Cause::Unsubscribe);
+                if record.forbidding(&subject).is_some_and(|entry| Some(entry.at) <= statement.at) {
+                    needed.push(statement);
+                }
+            }
+            Ok(needed)
+        });
+        needed.await
+    }
+}
+
+fn subscribed_topic(event: &Event) -> Option<TopicId> {
+    if event.kind != EventKind::Track || event.name.as_str() != "Subscription Changed" {
+        return None;
+    }
+    event.properties.text("status").filter(|status| status.trim().eq_ignore_ascii_case("subscribed"))?;
+    let topic = event.properties.get("topic")?;
+    topic.as_str().map_or_else(|| topic.to_string(), |text| text.trim().to_owned()).parse().ok()
+}

@@ -1,0 +1,138 @@
+//! The Raft group of the list. It starts on every node once the system group has founded it, and its members follow those of the system group.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_consensus::group::Group;
+use baton_consensus::group::candidacy::Standing;
+use baton_consensus::group::error::CreateError;
+use baton_consensus::group::groups::{Beginning, GroupSpec, Groups};
+use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::membership::ChangeError;
+use baton_consensus::state_machine::generations::{GroupId, ReplicaStore};
+use baton_model::ids::{NodeId, ReplicaId};
+use baton_storage::records::suppression_list::ListGroup;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{ListError, SuppressionList};
+use crate::system::reconcile::{caught_up, member_of};
+
+/// Beyond the groups of all shards.
+pub const LIST_GROUP: GroupId = GroupId(u32::MAX);
+
+/// Between two looks at the members.
+const ROUND_EVERY: Duration = Duration::from_millis(100);
+
+/// The wait before a replica that did not start is tried again.
+const TRY_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// How long a call waits for a group that is being founded.
+const START_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// How long the removal of a node waits for the list to follow.
+const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(3);
+
+impl SuppressionList {
+    /// Starts the replica here, if the group is founded and the replica does not run yet.
+    pub async fn start(&self, groups: &Groups, records: &Arc<ReplicaStore>) -> Result<(), CreateError> {
+        let topology = self.system.topology();
+        let Some(ListGroup { founders, first, .. }) = topology.list_group.as_ref().filter(|_| self.group().is_none())
+        else {
+            return Ok(());
+        };
+        let replica = self.system.group().replica_id();
+        let beginning = if founders.iter().any(|node| node.system_replica == replica) {
+            let members = founders.iter().map(|node| (node.system_replica, member_of(node))).collect();
+            Beginning::Founding { members, first: *first }
+        } else {
+            Beginning::Joining
+        };
+        let spec = GroupSpec {
+            group: LIST_GROUP,
+            replica,
+            beginning,
+            standing: Standing::Always,
+            records: Arc::clone(records),
+        };
+        self.group.send_replace(Some(groups.create_group(spec).await?));
+        Ok(())
+    }
+
+    /// Starts the replica as soon as the group is founded, and reconciles its members whenever it leads.
+    pub async fn keep_group(self: Arc<Self>, groups: Groups, records: Arc<ReplicaStore>) {
+        if self.system.watch_topology().wait_for(|topology| topology.list_group.is_some()).await.is_err() {
+            return;
+        }
+        while let Err(error) = self.start(&groups, &records).await {
+            tracing::error!(%error, "the suppression list does not start on this node");
+            sleep(TRY_AGAIN_AFTER).await;
+        }
+        while let Some(group) = self.group() {
+            if leads(&group)
+                && let Err(error) = self.reconcile(&group).await
+            {
+                tracing::debug!(%error, "the members of the suppression list are reconciled later");
+            }
+            sleep(ROUND_EVERY).await;
+        }
+    }
+
+    /// The replica here, as soon as it runs.
+    pub(super) async fn running(&self) -> Result<Group, ListError> {
+        if let Some(group) = self.group() {
+            return Ok(group);
+        }
+        let _ = timeout(START_WAIT_MAX, self.group.subscribe().wait_for(Option::is_some)).await;
+        self.group().ok_or_else(|| ListError::of("it has not started on this node"))
+    }
+
+    /// Waits a few seconds for a removed node to lose its vote, so that it can be stopped.
+    pub async fn until_without(&self, node: NodeId) {
+        let votes = |group: Group| {
+            let members = group.members();
+            let is_its = |voter| members.all.get(voter).is_some_and(|member| member.node == node);
+            members.joint || !members.committed || members.voters.iter().any(is_its)
+        };
+        let end = Instant::now() + REMOVAL_WAIT_MAX;
+        while self.group().is_some_and(votes) && Instant::now() < end {
+            sleep(ROUND_EVERY).await;
+        }
+    }
+
+    async fn reconcile(&self, group: &Group) -> Result<(), ChangeError> {
+        let (topology, members) = (self.system.topology(), group.members());
+        for node in
+            topology.nodes.values().filter(|node| members.all.get(&node.system_replica) != Some(&member_of(node)))
+        {
+            group.add_learner(node.system_replica, member_of(node)).await?;
+        }
+        if members.joint {
+            return group.change_voters(members.voters).await;
+        }
+        // A node that this copy of the topology does not know yet is not gone.
+        let gone: BTreeSet<ReplicaId> = members
+            .all
+            .iter()
+            .filter(|(_, member)| topology.was_removed(member.node))
+            .map(|(replica, _)| *replica)
+            .collect();
+        let of_system = self.system.group().members();
+        let is_ready = of_system.voters.difference(&members.voters).all(|replica| caught_up(group, *replica));
+        // While the system group is still adding voters, the list keeps those that it has.
+        let is_complete = of_system.voters.len() >= members.voters.len().min(3);
+        let is_settled = of_system.committed && !of_system.joint && is_complete;
+        let wanted = &(if is_ready && is_settled { of_system.voters } else { members.voters.clone() }) - &gone;
+        if !wanted.is_empty() && wanted != members.voters {
+            return group.change_voters(wanted).await;
+        }
+        for replica in gone {
+            group.remove_learner(replica).await?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn leads(group: &Group) -> bool {
+    matches!(*group.leadership().borrow(), Leadership::Leading { .. })
+}

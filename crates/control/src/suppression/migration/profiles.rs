@@ -1,0 +1,117 @@
+//! The bounces, complaints and unsubscribes in a profile, each for the address that the customer had at the time.
+
+use std::ops::ControlFlow;
+
+use baton_customer::Input;
+use baton_model::address::AddressHash;
+use baton_model::profile::{ALL_TOPICS, Profile, Stated, Subscription};
+use baton_model::suppression::{Action, Cause, Scope, Statement};
+use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
+use baton_model::text_id::CustomerId;
+use baton_ports::record_store::Records;
+use baton_storage::records::{ReadError, each_without_past, inputs};
+use jiff::Timestamp;
+
+use super::{AT_ONCE, BY};
+use crate::suppression::{BY_LINK, BY_PAGE, SuppressionList};
+
+/// How many of a customer's newest inputs are searched for former addresses.
+const INPUTS_MAX: usize = 2_000;
+
+/// One customer.
+pub(super) struct Stored {
+    pub(super) id: CustomerId,
+    pub(super) profile: Profile,
+    /// The traits that events have brought, newest first. Read only if a former address may matter.
+    changes: Vec<(Timestamp, Profile)>,
+}
+
+/// The next customers of a shard.
+pub(super) fn read_page(records: &dyn Records, after: Option<&CustomerId>) -> Result<Vec<Stored>, ReadError> {
+    let mut page = Vec::new();
+    each_without_past(records, after, |customer| {
+        let profile = Profile::clone(customer.sections().profile);
+        page.push(Stored { id: customer.id().clone(), profile, changes: Vec::new() });
+        if page.len() < AT_ONCE { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    })?;
+    for Stored { id, profile, changes } in &mut page {
+        let has_former = profile.barred.iter().any(|barred| cause(&barred.stated).is_some());
+        if has_former || profile.subscriptions.values().any(is_by_link) {
+            changes.extend(inputs(records, id, u64::MAX, INPUTS_MAX)?.into_iter().filter_map(|row| match row.input {
+                Input::Event { traits, .. } if !traits.is_empty() => {
+                    Some((row.at, Profile { traits, ..Profile::default() }))
+                }
+                _ => None,
+            }));
+        }
+    }
+    Ok(page)
+}
+
+impl Stored {
+    pub(super) fn statements(&self, list: &SuppressionList, taxonomy: &Taxonomy) -> Vec<Statement> {
+        let Self { profile, .. } = self;
+        let statement = |channel: &Channel, written: &str, action, at: Timestamp, detail: &str| {
+            let address = list.destination(channel.kind, written, &profile.country_traits())?.address;
+            Some(Statement {
+                address,
+                action,
+                at: Some(at),
+                id: format!("{BY} {at}"),
+                by: BY.to_owned(),
+                detail: detail.to_owned(),
+            })
+        };
+        let current = profile.suppressed.iter().map(|(channel, stated)| (channel, None, stated));
+        let former = profile.barred.iter().map(|barred| (&barred.channel, Some(barred.address), &barred.stated));
+        let bounced = current.chain(former).filter_map(|(channel, hash, stated)| {
+            let (channel, cause) = (taxonomy.channels.get(channel)?, cause(stated)?);
+            let written = match hash {
+                Some(hash) => self.addresses(channel).find(|(_, it)| AddressHash::of(it) == hash)?.1,
+                None => channel.address(profile)?.into_owned(),
+            };
+            statement(channel, &written, Action::Suppress(cause, Scope::Everything), stated.at, &stated.source)
+        });
+        let email = taxonomy.channels.values().find(|channel| channel.kind == ChannelKind::Email);
+        let unsubscribed = self.unsubscribed(taxonomy).filter_map(|(scope, Stated { at, source, .. })| {
+            let written = self.address_at(email?, *at)?;
+            statement(email?, &written, Action::Suppress(Cause::Unsubscribe, scope), *at, source)
+        });
+        bounced.chain(unsubscribed).collect()
+    }
+
+    /// What was unsubscribed by link. Before format 8, "Unsubscribe from all" left only a statement about each topic.
+    fn unsubscribed(&self, taxonomy: &Taxonomy) -> impl Iterator<Item = (Scope, &Stated<Subscription>)> {
+        let subscriptions = &self.profile.subscriptions;
+        let on_page = |topic| subscriptions.get(topic).filter(|stated| is_by_link(stated) && stated.source == BY_PAGE);
+        let of_all: Option<Vec<_>> = taxonomy.topics.keys().map(on_page).collect();
+        let all = of_all.into_iter().flatten().max_by_key(|stated| stated.at).map(|stated| (Scope::Marketing, stated));
+        let each = subscriptions.iter().filter(|(_, stated)| is_by_link(stated)).map(|(topic, stated)| {
+            (if topic.as_str() == ALL_TOPICS { Scope::Marketing } else { Scope::Topic(topic.clone()) }, stated)
+        });
+        each.chain(all)
+    }
+
+    /// The address at that time; else the oldest that is known.
+    fn address_at(&self, channel: &Channel, at: Timestamp) -> Option<String> {
+        let then = self.addresses(channel).find(|(since, _)| *since <= at).or_else(|| self.addresses(channel).last());
+        then.map(|(_, address)| address).or_else(|| channel.address(&self.profile).map(Into::into))
+    }
+
+    fn addresses(&self, channel: &Channel) -> impl Iterator<Item = (Timestamp, String)> {
+        self.changes.iter().filter_map(move |(at, traits)| Some((*at, channel.address(traits)?.into_owned())))
+    }
+}
+
+/// `None` for a push token that has ended.
+fn cause(stated: &Stated<String>) -> Option<Cause> {
+    match stated.value.as_str() {
+        "unregistered" => None,
+        "complained" => Some(Cause::Complaint),
+        _ => Some(Cause::Bounce),
+    }
+}
+
+fn is_by_link(stated: &Stated<Subscription>) -> bool {
+    stated.value == Subscription::Unsubscribed && [BY_LINK, BY_PAGE].contains(&stated.source.as_str())
+}

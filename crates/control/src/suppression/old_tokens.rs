@@ -1,0 +1,82 @@
+//! Removes the owners of push tokens that are no longer in use. Apps get new tokens all the time, and a profile keeps only the newest.
+//!
+//! Age alone does not tell: while a profile has the token, its row is what takes it away when another customer registers it. So each node
+//! compares the old rows of its copy with the profiles of the shards that it leads.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_model::ids::{DefinitionsVersion, Slot, WorkspaceId};
+use baton_ports::replica::read_rows_ahead;
+use baton_storage::records::suppression_list::{self as rows, Change, ListKey, TokenOwner};
+use baton_storage::records::{ReadError, profile_of};
+use jiff::{SignedDuration, Timestamp};
+use tokio::time::sleep;
+
+use super::{LedReplicas, ListError, SuppressionList};
+
+/// The rows of one page, and the wait before each: a million tokens take a quarter of an hour.
+const PAGE_ROWS: usize = 1_000;
+const PAGE_EVERY: Duration = Duration::from_secs(1);
+
+/// Between the starts of two passes, in customer time.
+const PASS_EVERY: SignedDuration = SignedDuration::from_hours(24);
+
+impl SuppressionList {
+    /// Makes a pass after the node has started and then once a day, until the node stops.
+    pub async fn release_old_tokens(self: Arc<Self>, led: impl Fn() -> LedReplicas) {
+        let (mut began, mut after) = (None::<Timestamp>, None);
+        loop {
+            sleep(PAGE_EVERY).await;
+            let now = self.clock.now();
+            let is_due = after.is_some() || began.is_none_or(|began| now.duration_since(began) >= PASS_EVERY);
+            // A restore brings the documents last. Until then the profiles are incomplete.
+            let has_profiles = self.system.group().gate().definitions_version > DefinitionsVersion(0);
+            if !is_due || !has_profiles || self.group().is_none() || led().is_empty() {
+                continue;
+            }
+            began = after.and(began).or(Some(now));
+            after = self.release_page(led(), after, now).await.unwrap_or_else(|error| {
+                tracing::warn!(%error, "unused push tokens are removed from the suppression list tomorrow");
+                None
+            });
+        }
+    }
+
+    /// Returns the last key of the page, unless it is the last page.
+    async fn release_page(
+        &self,
+        led: LedReplicas,
+        after: Option<ListKey>,
+        now: Timestamp,
+    ) -> Result<Option<ListKey>, ListError> {
+        let Some(cluster) = self.system.topology().cluster.clone() else { return Ok(None) };
+        let history = SignedDuration::from_hours(24 * i64::from(cluster.history_days));
+        let page = self.read(move |records, _| rows::token_owners(records, after, PAGE_ROWS)).await?;
+        let last = page.get(PAGE_ROWS - 1).map(|(token, _)| *token);
+        let mut old = BTreeMap::<_, Vec<(ListKey, TokenOwner)>>::new();
+        for (token, owner) in page.into_iter().filter(|(_, owner)| now.duration_since(owner.at) > history) {
+            let shard = Slot::of(WorkspaceId(0), &owner.customer).shard(cluster.shard_count);
+            old.entry(shard).or_default().push((token, owner));
+        }
+        let mut unused = Vec::new();
+        for (shard, replica) in led {
+            let (Some(owners), hasher) = (old.remove(&shard), self.hasher()?) else { continue };
+            let found = read_rows_ahead(replica, move |records| {
+                let mut unused = Vec::new();
+                for (token, owner) in owners {
+                    if profile_of(records, &owner.customer)?.devices.keys().all(|known| hasher.token(known) != token) {
+                        unused.push(Change::Release(token, owner));
+                    }
+                }
+                Ok::<_, ReadError>(unused)
+            });
+            unused.extend(found.await.map_err(ListError::of)?.map_err(ListError::of)?);
+        }
+        if !unused.is_empty() {
+            self.write(unused).await?;
+        }
+        Ok(last)
+    }
+}

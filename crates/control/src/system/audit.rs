@@ -1,0 +1,188 @@
+//! What operators asked for, and what became of it: written with the rows that it changed, or with the reason why there are none.
+
+use std::collections::BTreeMap;
+
+use baton_model::access::Role;
+use baton_model::audit::{AuditRecord, Change};
+use baton_model::ids::NodeId;
+use baton_model::profile::Pause;
+use baton_placement::balancer::Balancer;
+use baton_placement::operation::Operation;
+use baton_storage::records::{ClusterRecord, Duty, DutyRecord, NodeRecord, audit, audit_write};
+use jiff::SignedDuration;
+
+use super::topology::Topology;
+use super::{SystemGroup, SystemRowsError, WriteError};
+use crate::system::placing::link_key;
+
+/// Digits of a hash that tell it from another one.
+const HASH_SHOWN: usize = 8;
+
+/// Who asked for what.
+#[derive(Debug, Clone)]
+pub struct Call {
+    /// A person, a service, or the balancer.
+    pub by: String,
+    /// A verb of `baton cluster`, or of the balancer.
+    pub action: String,
+}
+
+impl Call {
+    /// A call of `action` by `by`.
+    pub fn new(action: impl Into<String>, by: impl Into<String>) -> Self {
+        Self { by: by.into(), action: action.into() }
+    }
+}
+
+impl SystemGroup {
+    /// The newest entries, newest first, all of them older than `before` if there is one.
+    pub async fn audit(&self, before: Option<u64>, max: usize) -> Result<Vec<AuditRecord>, SystemRowsError> {
+        self.read(move |records| audit(records, before, max)).await
+    }
+
+    /// The next entry, for something that was done. Only for the writer, which writes it.
+    pub async fn entry(&self, call: Call, changes: Vec<Change>) -> Result<AuditRecord, SystemRowsError> {
+        let newest = self.audit(None, 1).await?;
+        let number = newest.first().map_or(0, |entry| entry.number) + 1;
+        let Call { by, action } = call;
+        Ok(AuditRecord { number, at: self.now(), by, action, changes, refused: None })
+    }
+
+    /// Notes something that changes no row. Only the leader can.
+    pub async fn note(&self, call: Call, changes: Vec<Change>) -> Result<(), WriteError> {
+        let mut writer = self.writer().await?;
+        let entry = self.entry(call, changes).await;
+        let entry = entry.map_err(|error| WriteError::Unknown { reason: error.to_string() })?;
+        let version = writer.version();
+        writer.write(audit_write(&entry).into_iter().collect(), version).await
+    }
+}
+
+/// What differs between two states of the cluster, in words.
+pub(super) fn changes(before: &Topology, after: &Topology) -> Vec<Change> {
+    let (mut before, after) = (in_words(before), in_words(after));
+    let mut changes: Vec<Change> = Vec::new();
+    for (what, now) in after {
+        let was = before.remove(&what).unwrap_or_default();
+        if was != now {
+            changes.push(Change { what, before: was, after: now });
+        }
+    }
+    changes.extend(before.into_iter().map(|(what, was)| Change { what, before: was, after: String::new() }));
+    changes
+}
+
+/// Everything that operators change.
+fn in_words(topology: &Topology) -> BTreeMap<String, String> {
+    let Topology {
+        cluster,
+        nodes,
+        shards,
+        placement,
+        operations,
+        duties,
+        balancer,
+        kill_switches,
+        link_key,
+        keyring,
+        list_group: _,
+        restoration,
+        occupants: _,
+    } = topology;
+    let numbers =
+        |nodes: &mut dyn Iterator<Item = NodeId>| nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(" ");
+    let places = nodes.values().map(|node| {
+        let NodeRecord { grpc_address, zone, capacity, .. } = node;
+        (format!("place of node {}", node.node), format!("{grpc_address} in zone `{zone}`, capacity {capacity}"))
+    });
+    let places: Vec<_> = places.collect();
+    let nodes = nodes.keys().map(|node| (format!("node {node}"), duties.get(node).map_or("serves".to_owned(), duty)));
+    let shards = shards.values().map(|record| {
+        let replicas = numbers(&mut record.replicas.iter().map(|placed| placed.node));
+        let pin = placement.pins.iter().find(|pin| pin.shard == record.shard);
+        let pinned = pin.map_or_else(String::new, |pin| format!(", pinned to node {}", pin.node));
+        (format!("shard {}", record.shard), format!("on nodes {replicas}{pinned}"))
+    });
+    let operations = operations.values().filter(|operation| !operation.state.is_over());
+    let operations = operations.map(|one| (format!("operation {}", one.id), operation(one)));
+    let mut words: BTreeMap<String, String> = nodes.chain(shards).chain(operations).collect();
+    words.extend(places);
+    words.extend(cluster.iter().flat_map(settings));
+    words.extend(balancer_in_words(balancer));
+    words.extend(link_key.iter().map(|key| ("key of links".to_owned(), link_key::fingerprint(key))));
+    words.insert("access".to_owned(), if keyring.is_closed { "closed" } else { "open" }.to_owned());
+    words.extend(keyring.keys.values().map(|key| {
+        let until = key.expires_at.map_or_else(String::new, |end| format!(" until {end}"));
+        let may = key.browser.as_ref().map_or_else(
+            || Role::join(&key.roles, ", "),
+            |browser| browser.origins.iter().fold("browser".to_owned(), |may, origin| format!("{may}, {origin}")),
+        );
+        (format!("key {}", key.name), format!("[{may}] from {}{until}", key.issued_at))
+    }));
+    words.extend(restoration.and_then(|restoration| restoration.catch_up).map(|catch_up| {
+        let state = match catch_up.finish.map(|finish| finish.drop_before) {
+            None => format!("from a backup of {}", catch_up.backup_at),
+            Some(None) => "finished".to_owned(),
+            Some(Some(before)) => format!("finished, without the messages that were due before {before}"),
+        };
+        ("catch-up".to_owned(), state)
+    }));
+    words.extend(kill_switches.on.iter().filter(|switch| !topology.is_backed_up(switch)).map(|switch| {
+        let Pause { by, reason, until, .. } = &switch.hold;
+        let until = until.map_or_else(String::new, |until| format!(" until {until}"));
+        (format!("kill switch of {}", switch.scope), format!("on by {by}{until}{}", because(reason)))
+    }));
+    words
+}
+
+/// What is equal on every node, under the names that it has in the configuration.
+fn settings(cluster: &ClusterRecord) -> [(String, String); 7] {
+    let settings = [
+        ("format", cluster.format.to_string()),
+        ("fallback_zone", cluster.fallback_zone.clone()),
+        ("trigger_max_age_hours", cluster.trigger_max_age_hours.to_string()),
+        ("dedup_days", cluster.dedup_days.to_string()),
+        ("history_days", cluster.history_days.to_string()),
+        ("records_days", cluster.records_days.to_string()),
+        ("hash of the join token", cluster.token_hash.chars().take(HASH_SHOWN).collect()),
+    ];
+    settings.map(|(name, value)| (name.to_owned(), value))
+}
+
+/// What an operator keeps a node from, in words.
+pub fn duty(record: &DutyRecord) -> String {
+    let DutyRecord { duty, by, reason, .. } = record;
+    let what = match duty {
+        Duty::Follows => "maintenance",
+        Duty::Leaves => "decommissioned",
+    };
+    format!("{what} by {by}{}", because(reason))
+}
+
+fn operation(operation: &Operation) -> String {
+    let Operation { shard, from, to, state, cancelled, .. } = operation;
+    let from = from.map_or_else(String::new, |from| format!(" from node {}", from.node));
+    let cancelled = if *cancelled { ", being cancelled" } else { "" };
+    format!("shard {shard}{from} to node {}: {}{cancelled}", to.node, state.as_str())
+}
+
+fn balancer_in_words(balancer: &Balancer) -> [(String, String); 5] {
+    let Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
+    let paused = paused.as_ref().map_or_else(
+        || "works".to_owned(),
+        |pause| format!("paused by {} until {}{}", pause.by, pause.until, because(&pause.reason)),
+    );
+    let rate = snapshot_mib_per_second.map_or_else(|| "as configured".to_owned(), |rate| format!("{rate} MiB/s"));
+    let words = [
+        ("balancer", paused),
+        ("patience", format!("{:#}", SignedDuration::from_millis((*patience_ms).into()))),
+        ("moves at once", moves_at_once.to_string()),
+        ("moves at once on a node", moves_per_node.to_string()),
+        ("snapshot rate", rate),
+    ];
+    words.map(|(what, value)| (what.to_owned(), value))
+}
+
+fn because(reason: &str) -> String {
+    if reason.is_empty() { String::new() } else { format!(": {reason}") }
+}

@@ -1,0 +1,219 @@
+//! What nodes are there for. Nothing that is asked for here may cost a quorum.
+
+use std::collections::BTreeSet;
+
+use baton_model::ids::{NodeId, ShardId};
+use baton_placement::operation::{Operation, State};
+use baton_placement::plan::{REPLICAS, leaders_instead, plan};
+use baton_ports::errors::ClusterError;
+use baton_rpc::peer::clock::Configured;
+use baton_storage::records::{Duty, DutyRecord, ShardRecord, duty_write, node_forget, node_write};
+
+use super::requests::Drained;
+use super::{Placing, refused};
+use crate::system::seats::fewest_zones;
+
+impl Placing {
+    /// Has a node lead nothing, so that it can be stopped for a while, unless too many others are away.
+    pub fn begin_maintenance(&mut self, node: NodeId, by: &str, reason: &str) -> Result<(), ClusterError> {
+        if self.duty(node) == Some(Duty::Leaves) {
+            return Err(refused(format!("node {node} is being decommissioned: it leads nothing already")));
+        }
+        let in_maintenance = self.topology.duties.values().filter(|record| record.duty == Duty::Follows);
+        let in_maintenance = in_maintenance.map(|record| record.node);
+        let away: BTreeSet<NodeId> =
+            self.away.iter().copied().chain(in_maintenance).filter(|away| *away != node).collect();
+        let stands_still = |nodes: &BTreeSet<NodeId>| {
+            let is_there = |other: &&NodeId| **other != node && !away.contains(other);
+            // Where its replica is needed anyhow, there is no choice.
+            nodes.contains(&node)
+                && has_quorum(nodes.len() - 1, nodes)
+                && !has_quorum(nodes.iter().filter(is_there).count(), nodes)
+        };
+        let nodes_of = |record: &ShardRecord| record.replicas.iter().map(|placed| placed.node).collect();
+        let shards = self.topology.shards.values().filter(|record| stands_still(&nodes_of(record))).count();
+        if shards > 0 || stands_still(&self.voters) {
+            return Err(refused(format!(
+                "{shards} shards or the system group would stand still without node {node}, because {} away already. Wait for them",
+                are(&away)
+            )));
+        }
+        self.set_duty(node, Some(Duty::Follows), by, reason)
+    }
+
+    /// Lets a node lead again. If it came back with a new disk, its replacement has ended the maintenance already.
+    pub fn end_maintenance(&mut self, node: NodeId) -> Result<(), ClusterError> {
+        if self.topology.was_removed(node) || self.is_being_replaced(node) {
+            return Ok(());
+        }
+        if self.duty(node) == Some(Duty::Leaves) {
+            return Err(refused(format!(
+                "node {node} is being decommissioned, and not in maintenance: `baton cluster recommission {node}` takes it back"
+            )));
+        }
+        self.set_duty(node, None, "", "")
+    }
+
+    pub(super) fn duty(&self, node: NodeId) -> Option<Duty> {
+        self.topology.duties.get(&node).map(|record| record.duty)
+    }
+
+    /// Keeps a node from something, or from nothing any more.
+    pub(super) fn set_duty(
+        &mut self,
+        node: NodeId,
+        duty: Option<Duty>,
+        by: &str,
+        reason: &str,
+    ) -> Result<(), ClusterError> {
+        if !self.topology.nodes.contains_key(&node) {
+            return Err(refused(format!("node {node} does not exist")));
+        }
+        let (by, reason) = (by.to_owned(), reason.to_owned());
+        let record = duty.map(|duty| DutyRecord { node, duty, by, reason, since: self.at });
+        self.writes.push(duty_write(node, record.as_ref()));
+        match record {
+            Some(record) => self.topology.duties.insert(node, record),
+            None => self.topology.duties.remove(&node),
+        };
+        Ok(())
+    }
+
+    /// A node was started with other settings than it had.
+    pub(crate) fn configure(&mut self, node: NodeId, now: Configured) -> Result<(), ClusterError> {
+        let record = self.topology.nodes.get_mut(&node);
+        let record = record.ok_or_else(|| refused(format!("node {node} does not exist")))?;
+        (record.grpc_address, record.zone, record.capacity) = (now.grpc_address, now.zone, now.capacity);
+        self.writes.push(node_write(record));
+        Ok(())
+    }
+
+    /// Gives the shards that prefer this node to others, and those of `led`, which it leads for somebody who is away.
+    pub fn drain(&mut self, node: NodeId, led: &BTreeSet<ShardId>) -> Result<Drained, ClusterError> {
+        if !self.topology.nodes.contains_key(&node) {
+            return Err(refused(format!("node {node} does not exist")));
+        }
+        let (mut drained, layout) = (Drained::default(), self.layout());
+        // A shard that prefers somebody who is away would soon come to this node, which leads least.
+        let all = layout.shards.keys().copied().collect();
+        for (shard, instead) in leaders_instead(&layout, node, &all) {
+            let is_its = led.contains(&shard) || layout.shards[&shard].first() == Some(&node);
+            if let Some(leader) = instead {
+                self.prefer_leader(shard, leader)?;
+            }
+            match instead {
+                Some(leader) if is_its => drained.leaders.push((shard, leader)),
+                None if is_its => drained.stay.push(shard),
+                _ => {}
+            }
+        }
+        Ok(drained)
+    }
+
+    /// Has all replicas leave a node, if there is room for them elsewhere.
+    pub fn decommission(&mut self, node: NodeId, by: &str, reason: &str) -> Result<Vec<Operation>, ClusterError> {
+        if self.topology.was_removed(node) {
+            return Ok(Vec::new());
+        }
+        let zones = fewest_zones(&self.topology.layout());
+        self.set_duty(node, Some(Duty::Leaves), by, reason)?;
+        self.cancel_early(|operation| operation.to.node == node)?;
+        let layout = self.layout();
+        let plan = plan(&layout);
+        if !plan.stuck.is_empty() {
+            let open = layout.nodes.values().filter(|place| place.takes_replicas).count();
+            let away: BTreeSet<NodeId> = self.away.iter().copied().filter(|away| *away != node).collect();
+            let (away, first) = match away.len() {
+                0 => (String::new(), "Add a node first"),
+                _ => (format!(" {} away,", are(&away)), "Bring them back, or add a node first"),
+            };
+            return Err(refused(format!(
+                "{} replicas would have no other place: {open} nodes are left,{away} and shards have up to {REPLICAS} replicas. {first}",
+                plan.stuck.len()
+            )));
+        }
+        let left = fewest_zones(&plan.after);
+        if left < zones {
+            return Err(refused(format!(
+                "shards would be in {left} zones instead of {zones}: add a node in the zone of node {node} first"
+            )));
+        }
+        self.carry_out(&plan, by)
+    }
+
+    /// Forgets a node that has nothing any more. Its replacement may have removed it already.
+    pub fn remove(&mut self, node: NodeId) -> Result<(), ClusterError> {
+        if self.topology.was_removed(node) {
+            return Ok(());
+        }
+        if !self.topology.nodes.contains_key(&node) {
+            return Err(refused(format!("node {node} does not exist")));
+        }
+        let here = |shard: &&ShardId| self.topology.replica_on(**shard, node).is_some();
+        let replicas = self.topology.shards.keys().filter(here).count();
+        let leaves = |operation: &&Operation| operation.from.is_some_and(|from| from.node == node);
+        let touches =
+            |operation: &&Operation| operation.state.holds_group() && (operation.to.node == node || leaves(operation));
+        let operations = self.topology.operations.values().filter(touches).count();
+        if replicas + operations > 0 {
+            return Err(refused(format!(
+                "node {node} has {replicas} replicas and {operations} operations in progress: decommission it, and wait for them"
+            )));
+        }
+        let deleting = self.topology.operations.values().filter(leaves).filter(|left| left.state == State::Deleting);
+        let deleting: Vec<Operation> = deleting.cloned().collect();
+        if !deleting.is_empty() && !self.away.contains(&node) {
+            return Err(refused(format!("node {node} deletes the data of {} replicas: wait for it", deleting.len())));
+        }
+        let rest: BTreeSet<NodeId> = self.voters.iter().copied().filter(|voter| *voter != node).collect();
+        let away: BTreeSet<NodeId> = rest.intersection(&self.away).copied().collect();
+        if rest.len() < self.voters.len() && !has_quorum(rest.len() - away.len(), &rest) {
+            return Err(refused(format!(
+                "the system group would stand still without the vote of node {node}, because {} away. Bring them back, or remove them \
+                 first",
+                are(&away)
+            )));
+        }
+        // What a lost node still has goes with it.
+        for operation in deleting {
+            self.note(&operation, State::Done);
+        }
+        self.set_duty(node, None, "", "")?;
+        self.topology.nodes.remove(&node);
+        self.writes.push(node_forget(node));
+        Ok(())
+    }
+
+    /// Takes a node back, and ends what has not gone too far.
+    pub fn recommission(&mut self, node: NodeId, by: &str) -> Result<(), ClusterError> {
+        if self.duty(node) == Some(Duty::Follows) {
+            return Err(refused(format!(
+                "node {node} is in maintenance, and keeps its replicas: `baton cluster maintenance {node} --off` ends that"
+            )));
+        }
+        self.set_duty(node, None, by, "")?;
+        self.cancel_early(|operation| operation.from.is_some_and(|from| from.node == node)).map(|_| ())
+    }
+
+    /// Ends what has not gone too far, and returns it.
+    pub(super) fn cancel_early(&mut self, which: impl Fn(&Operation) -> bool) -> Result<Vec<Operation>, ClusterError> {
+        let mut cancelled = Vec::new();
+        let is_early =
+            |operation: &Operation| !operation.cancelled && operation.state.may_be_cancelled() && which(operation);
+        while let Some(id) = self.topology.operations.values().find(|one| is_early(one)).map(|one| one.id) {
+            cancelled.push(self.cancel(id)?);
+        }
+        Ok(cancelled)
+    }
+}
+
+/// Whether so many of these nodes are a quorum of them.
+fn has_quorum(there: usize, nodes: &BTreeSet<NodeId>) -> bool {
+    there * 2 > nodes.len()
+}
+
+/// `node 3 is`, `nodes 3, 4 are`.
+pub(super) fn are(nodes: &BTreeSet<NodeId>) -> String {
+    let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+    if names.len() == 1 { format!("node {} is", names[0]) } else { format!("nodes {} are", names.join(", ")) }
+}

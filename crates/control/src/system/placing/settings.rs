@@ -1,0 +1,44 @@
+//! What is equal on every node.
+
+use baton_config::ClusterConfig;
+use baton_config::check::cluster as check;
+use baton_model::span::Span;
+use baton_ports::errors::ClusterError;
+use baton_storage::records::cluster_write;
+
+use super::requests::SettingsChange;
+use super::{Placing, refused};
+use crate::settings::days;
+
+impl Placing {
+    /// Changes settings, if they are in range and the newest documents look back no further than events are kept then.
+    pub fn set_settings(
+        &mut self,
+        change: SettingsChange,
+        fits: impl FnOnce(Span) -> Result<(), String>,
+    ) -> Result<(), ClusterError> {
+        let Some(cluster) = &mut self.topology.cluster else {
+            return Err(refused("the cluster is being founded".to_owned()));
+        };
+        let SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days } = change;
+        let settings = ClusterConfig {
+            fallback_zone: fallback_zone.unwrap_or_else(|| cluster.fallback_zone.clone()),
+            trigger_max_age_hours: trigger_max_age_hours.unwrap_or(cluster.trigger_max_age_hours),
+            dedup_days: dedup_days.unwrap_or(cluster.dedup_days),
+            history_days: history_days.unwrap_or(cluster.history_days),
+            records_days: records_days.unwrap_or(cluster.records_days),
+            ..ClusterConfig::default()
+        };
+        check(&settings).map_err(|error| refused(error.to_string()))?;
+        if settings.history_days < cluster.history_days {
+            fits(days(settings.history_days)).map_err(refused)?;
+        }
+        cluster.fallback_zone = settings.fallback_zone;
+        cluster.trigger_max_age_hours = settings.trigger_max_age_hours;
+        cluster.dedup_days = settings.dedup_days;
+        cluster.history_days = settings.history_days;
+        cluster.records_days = settings.records_days;
+        self.writes.push(cluster_write(cluster));
+        Ok(())
+    }
+}

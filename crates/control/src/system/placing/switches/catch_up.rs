@@ -1,0 +1,70 @@
+//! The restore of a cluster is recorded, and its catch-up begins and is finished.
+
+use baton_model::catch_up::{CatchUp, Finish, Restoration};
+use baton_model::format::Format;
+use baton_model::ids::ClusterId;
+use baton_model::kill_switch::{KillSwitches, Scope};
+use baton_ports::errors::ClusterError;
+use baton_storage::records::restoration_write;
+use jiff::Timestamp;
+
+use crate::system::placing::Placing;
+use crate::system::topology::Topology;
+
+impl Placing {
+    /// Continues the lineage of a backup whose cluster was itself restored. A catch-up that was not finished continues too, because the
+    /// backup holds its stored events.
+    pub fn inherit_restoration(&mut self, backed_up: Restoration) {
+        self.put_restoration(Restoration { catch_up: backed_up.unfinished(), ..backed_up });
+    }
+
+    /// Records the restore with its last piece, before the backup's kill switches are added. A catch-up begins if an operator has turned the
+    /// kill switch of everything on here, even if it has expired during the restore.
+    pub fn end_restore(
+        &mut self,
+        of_cluster: Option<ClusterId>,
+        backup_at: Timestamp,
+        backed_up: &KillSwitches,
+        now: Timestamp,
+    ) {
+        let Topology { cluster: Some(cluster), kill_switches, restoration, .. } = &self.topology else { return };
+        // When the last piece is repeated, the backup's own switch is on already.
+        let is_held =
+            kill_switches.on.iter().any(|switch| switch.scope == Scope::Everything && !backed_up.on.contains(switch));
+        let known =
+            restoration.unwrap_or(Restoration { lineage: of_cluster.unwrap_or(cluster.cluster), catch_up: None });
+        let catch_up = known.catch_up.or(is_held.then_some(CatchUp { backup_at, since: now, finish: None }));
+        self.put_restoration(Restoration { catch_up, ..known });
+    }
+
+    /// Finishes the catch-up if there is one and `is_finishing`. Otherwise there is nothing that `finish` could drop.
+    pub fn finish_catch_up(&mut self, is_finishing: bool, finish: Finish) -> Result<(), ClusterError> {
+        let refused = |reason: &str| Err(ClusterError::Refused { reason: reason.to_owned() });
+        let known = self.topology.restoration.filter(|_| is_finishing).and_then(|known| Some((known, known.catch_up?)));
+        match known {
+            _ if finish.drop_before > Some(finish.at) => {
+                refused("drop_before is in the future: write the time of the failure")
+            }
+            Some((known, catch_up @ CatchUp { finish: None, .. })) => {
+                self.put_restoration(Restoration {
+                    catch_up: Some(CatchUp { finish: Some(finish), ..catch_up }),
+                    ..known
+                });
+                Ok(())
+            }
+            // A retry of the call that finished it.
+            Some((_, CatchUp { finish: Some(before), .. })) if before.drop_before == finish.drop_before => Ok(()),
+            _ if finish.drop_before.is_none() => Ok(()),
+            _ => refused(
+                "drop_before applies only when the kill switch of everything is turned off during the catch-up after a restore",
+            ),
+        }
+    }
+
+    fn put_restoration(&mut self, restoration: Restoration) {
+        if self.topology.format() >= Some(Format::CATCH_UP) && self.topology.restoration != Some(restoration) {
+            self.writes.push(restoration_write(&restoration));
+            self.topology.restoration = Some(restoration);
+        }
+    }
+}

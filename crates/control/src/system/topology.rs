@@ -1,0 +1,204 @@
+//! The cluster as its rows say: kept up to date on every node, as its replica of the system group applies them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use baton_model::access::Keyring;
+use baton_model::audit::Change;
+use baton_model::catch_up::{CatchUp, Restoration};
+use baton_model::format::Format;
+use baton_model::ids::{NodeId, ReplicaId, ShardId};
+use baton_model::kill_switch::KillSwitches;
+use baton_placement::balancer::Balancer;
+use baton_placement::operation::{Operation, OperationId};
+use baton_storage::records::suppression_list::{self, ListGroup};
+use baton_storage::records::{
+    ClusterRecord, DutyRecord, LinkKey, NodeRecord, PlacementRecord, ReadError, ShardRecord, audit_write, balancer,
+    cluster, cluster_write, duties, keyring, kill_switches, link_key, nodes, operations, placement, restoration,
+    shards,
+};
+use jiff::Timestamp;
+use tokio::sync::watch;
+
+use super::audit::Call;
+use super::{SystemGroup, SystemRowsError, WriteError};
+use crate::clock::TestClock;
+
+/// Who belongs to the cluster, and where its shards are.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Topology {
+    /// The cluster, once it was founded.
+    pub cluster: Option<ClusterRecord>,
+    /// Its nodes.
+    pub nodes: BTreeMap<NodeId, NodeRecord>,
+    /// Its shards; none before all wanted nodes are there.
+    pub shards: BTreeMap<ShardId, ShardRecord>,
+    /// What is known of all placing.
+    pub placement: PlacementRecord,
+    /// Replicas on their way, and those that arrived last.
+    pub operations: BTreeMap<OperationId, Operation>,
+    /// What nodes are kept from.
+    pub duties: BTreeMap<NodeId, DutyRecord>,
+    /// How replicas move by themselves.
+    pub balancer: Balancer,
+    /// What operators hold.
+    pub kill_switches: KillSwitches,
+    /// What signs links to customers; none below format 5.
+    pub link_key: Option<LinkKey>,
+    /// Who may call.
+    pub keyring: Keyring,
+    /// The Raft group of the suppression list; none below format 8.
+    pub list_group: Option<ListGroup>,
+    /// Its restore, if it was restored from format 8 on.
+    pub restoration: Option<Restoration>,
+    /// Which node last answered this one at a peer address that several nodes have. It is observed here, and not stored.
+    pub occupants: BTreeMap<String, NodeId>,
+}
+
+impl Topology {
+    /// Where customer time stands, if it was ever stepped.
+    pub fn test_clock(&self) -> Option<Timestamp> {
+        self.cluster.as_ref()?.test_clock
+    }
+
+    /// What nodes write for each other, once the cluster is known.
+    pub fn format(&self) -> Option<Format> {
+        self.cluster.as_ref().map(|cluster| Format(cluster.format))
+    }
+
+    /// The catch-up after a restore, until the operator finishes it.
+    pub fn catch_up(&self) -> Option<CatchUp> {
+        self.restoration?.unfinished()
+    }
+
+    /// Whether that was a node, and is none any more. One that joins is not known everywhere at once, but its number is not either.
+    pub fn was_removed(&self, node: NodeId) -> bool {
+        let was_there = self.cluster.as_ref().is_some_and(|cluster| node.0 > 0 && node.0 < cluster.next_node);
+        was_there && !self.nodes.is_empty() && !self.nodes.contains_key(&node)
+    }
+
+    /// The node that has the peer address of this one, if that is another: it replaces this one. It is the node that last answered there,
+    /// or else the one that joined last.
+    pub fn replacement_of(&self, node: &NodeRecord) -> Option<&NodeRecord> {
+        let answered = self.occupants.get(&node.peer_address).and_then(|occupant| self.nodes.get(occupant));
+        let newest = || self.nodes.values().rfind(|other| other.peer_address == node.peer_address);
+        answered.or_else(newest).filter(|occupant| occupant.node != node.node)
+    }
+
+    /// The nodes that can be asked: all but those whose address now belongs to a replacement.
+    pub fn current_nodes(&self) -> impl Iterator<Item = &NodeRecord> {
+        self.nodes.values().filter(|node| self.replacement_of(node).is_none())
+    }
+
+    /// The replica of a shard that is on a node, if one is.
+    pub fn replica_on(&self, shard: ShardId, node: NodeId) -> Option<ReplicaId> {
+        let record = self.shards.get(&shard)?;
+        record.replicas.iter().find(|placed| placed.node == node).map(|placed| placed.replica)
+    }
+}
+
+impl SystemGroup {
+    /// The newest that this node knows.
+    pub fn topology(&self) -> Arc<Topology> {
+        Arc::clone(&self.topology.borrow())
+    }
+
+    /// The topology as it changes.
+    pub fn watch_topology(&self) -> watch::Receiver<Arc<Topology>> {
+        self.topology.subscribe()
+    }
+
+    /// Reads the topology from the rows that are applied here.
+    pub async fn read_topology(&self) -> Result<Topology, SystemRowsError> {
+        let occupants = self.topology().occupants.clone();
+        self.read(|records| {
+            let nodes = nodes(records)?.into_iter().map(|node| (node.node, node)).collect();
+            let shards = shards(records)?.into_iter().map(|shard| (shard.shard, shard)).collect();
+            let operations = operations(records)?.into_iter().map(|operation| (operation.id, operation)).collect();
+            let duties = duties(records)?.into_iter().map(|duty| (duty.node, duty)).collect();
+            let (cluster, placement, balancer) = (cluster(records)?, placement(records)?, balancer(records)?);
+            let (kill_switches, link_key) = (kill_switches(records)?, link_key(records)?);
+            Ok::<_, ReadError>(Topology {
+                cluster,
+                nodes,
+                shards,
+                placement,
+                operations,
+                duties,
+                balancer,
+                kill_switches,
+                link_key,
+                keyring: keyring(records)?,
+                list_group: suppression_list::group(records)?,
+                restoration: restoration(records)?,
+                occupants,
+            })
+        })
+        .await
+    }
+
+    /// Reads the topology now.
+    pub async fn refresh(&self) -> Result<(), SystemRowsError> {
+        let _in_turn = self.refreshing.lock().await;
+        let now = self.read_topology().await?;
+        self.topology.send_if_modified(|before| {
+            let changed = **before != now;
+            if changed {
+                *before = Arc::new(now);
+            }
+            changed
+        });
+        Ok(())
+    }
+
+    /// Notes that `node` answered at `address` when another node was asked.
+    pub async fn note_occupant(&self, address: &str, node: NodeId) {
+        let _in_turn = self.refreshing.lock().await;
+        self.topology.send_if_modified(|topology| {
+            topology.nodes.get(&node).is_some_and(|record| record.peer_address == address)
+                && Arc::make_mut(topology).occupants.insert(address.to_owned(), node) != Some(node)
+        });
+    }
+
+    /// Reads the topology now, and whenever something was applied, until the replica stops.
+    pub async fn follow(self: Arc<Self>) {
+        let mut applied = self.group().applied();
+        loop {
+            if let Err(error) = self.refresh().await {
+                tracing::error!(%error, "what this node knows of the cluster may be old");
+            }
+            if applied.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Notes where customer time was stepped to. Only the leader can.
+    pub async fn write_test_clock(&self, to: Timestamp, by: &str) -> Result<(), WriteError> {
+        let mut writer = self.writer().await?;
+        let unread = |error: SystemRowsError| WriteError::Unknown { reason: error.to_string() };
+        let known = self.read_topology().await.map_err(unread)?;
+        let Some(mut cluster) = known.cluster.filter(|cluster| cluster.test_clock.is_none_or(|at| at < to)) else {
+            return Ok(());
+        };
+        let before = cluster.test_clock.replace(to).map(|at| at.to_string()).unwrap_or_default();
+        let change = Change { what: "test clock".to_owned(), before, after: to.to_string() };
+        let entry = self.entry(Call::new("advance-clock", by), vec![change]).await.map_err(unread)?;
+        let rows = std::iter::once(cluster_write(&cluster)).chain(audit_write(&entry));
+        let version = writer.version();
+        writer.write(rows.collect(), version).await
+    }
+
+    /// Keeps a node's test clock where the cluster's stands, until the replica stops.
+    pub async fn keep_test_clock(self: Arc<Self>, clock: Arc<TestClock>) {
+        let mut topology = self.watch_topology();
+        loop {
+            if let Some(at) = topology.borrow_and_update().test_clock() {
+                clock.step_to(at);
+            }
+            if topology.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+}

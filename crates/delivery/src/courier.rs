@@ -1,0 +1,181 @@
+//! The courier as shards have it: nothing is admitted while this node's opt-outs may be out of date, nothing goes to a suppressed address,
+//! mails get their tracked links, and what goes out counts for the reputation of its channel.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_control::definitions::DefinitionStore;
+use baton_control::suppression::{ListError, Refusal, SuppressionList};
+use baton_model::ids::{self, WorkspaceId};
+use baton_model::queue::Route;
+use baton_model::reason::Reason;
+use baton_model::send::MessageStatus;
+use baton_model::suppression::{Action, CanonicalAddress, Cause, Scope, Statement};
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::ChannelId;
+use baton_ports::channel::{Delivery, Outcome};
+use baton_ports::courier::{Admission, Attempted, Courier, Obstacle, Screening};
+use baton_providers::Slot;
+use baton_storage::records::suppression_list::token_forget;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use tokio::time::timeout;
+
+use crate::links::Links;
+use crate::provider_health::ProviderHealth;
+use crate::tracked_links::track;
+
+/// Stands before the providers of a node. Clones share everything.
+#[derive(Clone)]
+pub struct NodeCourier(pub Arc<CourierParts>);
+
+/// What the courier needs.
+pub struct CourierParts {
+    /// The providers, and how they are doing.
+    pub providers: Arc<ProviderHealth>,
+    /// The suppression list.
+    pub list: Arc<SuppressionList>,
+    /// The published documents.
+    pub definitions: Arc<DefinitionStore>,
+    /// Signs and reads the links in messages.
+    pub links: Links,
+    /// The number of shards in the cluster.
+    pub shard_count: u32,
+}
+
+/// A message for an inbox needs no provider, and has no slot.
+struct NodeAdmission {
+    parts: Arc<CourierParts>,
+    slot: Option<Slot>,
+}
+
+impl Courier for NodeCourier {
+    fn try_admit(&self, route: &Route) -> Option<Box<dyn Admission>> {
+        if !self.0.list.allows(route.category) {
+            return None;
+        }
+        let is_inbox = self.0.kind(&route.channel) == Some(ChannelKind::Inbox);
+        Some(self.admission(if is_inbox { None } else { Some(self.0.providers.courier.try_admit(route)?) }))
+    }
+
+    fn admit(&self, route: Route, wanted: usize, patience: Duration) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
+        let this = self.clone();
+        let admit = async move {
+            let CourierParts { providers, list, .. } = &*this.0;
+            if timeout(patience, list.until_allows(route.category)).await.is_err() {
+                return Vec::new();
+            }
+            if this.0.kind(&route.channel) == Some(ChannelKind::Inbox) {
+                return (0..wanted).map(|_| this.admission(None)).collect();
+            }
+            let slots = providers.courier.admit(&route, wanted, patience).await;
+            slots.into_iter().filter(|_| list.allows(route.category)).map(|slot| this.admission(Some(slot))).collect()
+        };
+        admit.boxed()
+    }
+
+    fn obstacle(&self, route: &Route) -> Obstacle {
+        let (list, obstacle) = (&self.0.list, self.0.providers.courier.obstacle(route));
+        if list.allows(route.category) {
+            obstacle
+        } else {
+            Obstacle { reason: list.why_not_current().to_owned(), ..obstacle }
+        }
+    }
+
+    fn reports_by_id(&self, provider: &str) -> bool {
+        self.0.providers.accounts.get(provider).is_some_and(|known| known.account.reports_by_id())
+    }
+}
+
+impl NodeCourier {
+    fn admission(&self, slot: Option<Slot>) -> Box<dyn Admission> {
+        Box::new(NodeAdmission { parts: Arc::clone(&self.0), slot })
+    }
+}
+
+impl Admission for NodeAdmission {
+    fn pace(&mut self) -> BoxFuture<'_, ()> {
+        async {
+            if let Some(slot) = &mut self.slot {
+                slot.pace().await;
+            }
+        }
+        .boxed()
+    }
+
+    fn attempt(&mut self, mut delivery: Delivery, screening: Screening) -> BoxFuture<'_, Result<Attempted, Reason>> {
+        let attempt = async move {
+            let (parts, later) = (&*self.parts, |reason| Ok(Obstacle { provider: None, reason }.into()));
+            let Some(slot) = &mut self.slot else { return later("the channel is no inbox any more".to_owned()) };
+            track(&parts.links, &mut delivery);
+            let address = screening.destination.as_ref().map(|destination| destination.address.clone());
+            match parts.list.screen(&delivery, screening).await {
+                Ok(()) => {}
+                Err(Refusal::Later(reason)) => return later(reason),
+                Err(Refusal::Never(reason)) => return Err(reason),
+            }
+            if address.as_ref().is_some_and(is_national) {
+                parts.providers.national_numbers.note(parts.providers.clock.machine_now());
+            }
+            let shard = ids::Slot::of(WorkspaceId(0), &delivery.customer_id).shard(parts.shard_count);
+            let (send, channel) = (delivery.send_id, delivery.channel.clone());
+            let token = delivery.device.as_ref().map(|_| delivery.message.to().to_owned());
+            let attempted = slot.deliver(delivery).await;
+            // Tokens of devices end all the time, and nobody minds.
+            let is_judged = address.as_ref().is_some_and(|address| address.kind != ChannelKind::Chat);
+            if is_judged && matches!(attempted.outcome, Outcome::Accepted { .. } | Outcome::NoAddress { .. }) {
+                let (reputation, now) = (&parts.providers.reputation, parts.providers.clock.now());
+                reputation.sent(&channel, shard, now);
+                if let Outcome::NoAddress { .. } = attempted.outcome {
+                    reputation.reported(&channel, shard, now, MessageStatus::Bounced);
+                }
+            }
+            if let Outcome::NoAddress { reason } = &attempted.outcome
+                && parts.list.exists()
+            {
+                let (by, action) = (
+                    attempted.provider.clone().unwrap_or_default(),
+                    Action::Suppress(Cause::Bounce, Scope::Everything),
+                );
+                let bounce = address.map(|address| Statement {
+                    address,
+                    action,
+                    at: None,
+                    id: format!("message {send}"),
+                    by,
+                    detail: reason.clone(),
+                });
+                if let Err(error) = parts.record_bad_address(bounce, token).await {
+                    tracing::warn!(%error, "a bounce applies only to the customer whose message it was");
+                }
+            }
+            Ok(attempted)
+        };
+        attempt.boxed()
+    }
+
+    fn successor(&self, route: &Route) -> Option<Box<dyn Admission>> {
+        let slot = self.slot.as_ref().filter(|_| self.parts.list.allows(route.category))?.successor(route)?;
+        Some(Box::new(Self { parts: Arc::clone(&self.parts), slot: Some(slot) }))
+    }
+}
+
+impl CourierParts {
+    fn kind(&self, channel: &ChannelId) -> Option<ChannelKind> {
+        self.definitions.newest().current().taxonomy.channels.get(channel).map(|known| known.kind)
+    }
+
+    async fn record_bad_address(&self, bounce: Option<Statement>, token: Option<String>) -> Result<(), ListError> {
+        let hasher = self.list.hasher()?;
+        let forgotten = token.map(|token| token_forget(hasher.token(&token)).into());
+        self.list
+            .write(bounce.map(|bounce| hasher.change(bounce)).into_iter().chain(forgotten).collect())
+            .await
+            .map(drop)
+    }
+}
+
+fn is_national(address: &CanonicalAddress) -> bool {
+    matches!(address.kind, ChannelKind::Sms | ChannelKind::Whatsapp) && !address.text.starts_with('+')
+}

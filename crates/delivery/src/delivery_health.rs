@@ -1,0 +1,132 @@
+//! What delays messages on this node or makes them fail, although no provider is paused: for `baton cluster health` and the metrics.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use baton_actors::Waiting;
+use baton_control::suppression::SuppressionList;
+use baton_model::send::Category;
+use baton_ports::clock::MachineTime;
+use jiff::SignedDuration;
+
+use crate::provider_health::ProviderHealth;
+
+/// A transactional message that has waited longer is late. Campaigns at a limited rate wait by design, so others have more time.
+const TRANSACTIONAL_LATE_AFTER: Duration = Duration::from_mins(1);
+const OTHERS_LATE_AFTER: Duration = Duration::from_hours(1);
+
+/// Confirmations of the suppression list pause during an election. A longer pause is a problem.
+const UNCONFIRMED_MAX: Duration = Duration::from_secs(3);
+
+/// For so long a run of refusals, or a number without a country, is reported after the last such message.
+const REPORTED_FOR: Duration = Duration::from_hours(24);
+
+/// Messages to phone numbers without a known country, and when the last went out.
+#[derive(Debug, Default)]
+pub struct NationalNumbers(Mutex<Option<(u64, MachineTime)>>);
+
+impl NationalNumbers {
+    /// Counts one such number.
+    pub fn note(&self, now: MachineTime) {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        *known = Some((known.map_or(0, |(count, _)| count) + 1, now));
+    }
+}
+
+impl ProviderHealth {
+    /// What makes this node unhealthy.
+    pub fn problems(&self, list: &SuppressionList) -> Vec<String> {
+        let age = list.age();
+        let unconfirmed = (age > UNCONFIRMED_MAX).then(|| format!("{} (for {})", list.why_not_current(), words(age)));
+        let refusing = self.refusing().into_iter().map(|(provider, (answer, count))| {
+            format!(
+                "provider {provider} has refused {count} messages in a row and accepted none; the last answer: {answer}"
+            )
+        });
+        unconfirmed.into_iter().chain(late(&self.waiting.all())).chain(refusing).chain(self.rules.problems()).collect()
+    }
+
+    /// What deserves a look although messages go out.
+    pub fn warnings(&self) -> Vec<String> {
+        let known = *self.national_numbers.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let recent = known.filter(|(_, last)| self.clock.machine_now().since(*last) < REPORTED_FOR);
+        let advice = "store numbers with `+`, or set the trait `address.country` or delivery.default_country";
+        recent
+            .map(|(count, _)| format!("messages to phone numbers without a known country: {count}; {advice}"))
+            .into_iter()
+            .collect()
+    }
+
+    pub(crate) fn measure_delays(&self, list: &SuppressionList) {
+        let (waiting, refusing) = (self.waiting.all(), self.refusing());
+        for provider in self.courier.names() {
+            let oldest = |is_counted: fn(Category) -> bool| {
+                let theirs = waiting
+                    .iter()
+                    .filter(|it| it.obstacle.provider.as_deref() == Some(provider) && is_counted(it.category));
+                theirs.map(|it| it.oldest).max().unwrap_or_default().as_secs_f64()
+            };
+            let ages = (oldest(|category| category == Category::Transactional), oldest(|_| true));
+            self.metrics.delays.set_provider(provider, ages, refusing.get(provider).map_or(0, |(_, count)| *count));
+        }
+        self.metrics.delays.set_list_age(list.age().as_secs_f64());
+    }
+
+    /// The last answer and the length of each recent run of refusals.
+    fn refusing(&self) -> BTreeMap<String, (String, u32)> {
+        let now = self.clock.machine_now();
+        let recent = self.courier.refusing().into_iter().filter(|(_, (run, _))| now.since(run.last) < REPORTED_FOR);
+        recent.map(|(provider, (run, count))| (provider, (run.answer, count))).collect()
+    }
+}
+
+/// The queues that are falling behind, each provider once.
+fn late(waiting: &[Waiting]) -> Vec<String> {
+    let limit =
+        |category| if category == Category::Transactional { TRANSACTIONAL_LATE_AFTER } else { OTHERS_LATE_AFTER };
+    let mut oldest = BTreeMap::<Option<&str>, &Waiting>::new();
+    for late in waiting.iter().filter(|it| !it.obstacle.reason.is_empty() && it.oldest > limit(it.category)) {
+        let known = oldest.entry(late.obstacle.provider.as_deref()).or_insert(late);
+        *known = std::cmp::max_by_key(*known, late, |it| it.oldest);
+    }
+    let line = |(provider, oldest): (Option<&str>, &Waiting)| {
+        let sends: usize =
+            waiting.iter().filter(|it| it.obstacle.provider.as_deref() == provider).map(|it| it.sends).sum();
+        let whose =
+            provider.map_or_else(|| "a queue".to_owned(), |provider| format!("the queue of provider {provider}"));
+        format!(
+            "{whose} is falling behind: {sends} messages wait, the oldest for {}; {}",
+            words(oldest.oldest),
+            oldest.obstacle.reason
+        )
+    };
+    oldest.into_iter().map(line).collect()
+}
+
+fn words(time: Duration) -> String {
+    format!("{:#}", SignedDuration::from_secs(time.as_secs().try_into().unwrap_or(i64::MAX)))
+}
+
+#[cfg(test)]
+mod tests {
+    use baton_ports::courier::Obstacle;
+
+    use super::*;
+
+    #[test]
+    fn a_queue_is_late_after_a_minute_for_receipts_and_after_an_hour_for_campaigns() {
+        let waiting = |category, sends, seconds| {
+            let obstacle = Obstacle { provider: Some("relay".to_owned()), reason: "every slot is taken".to_owned() };
+            Waiting { obstacle, channel: None, category, sends, oldest: Duration::from_secs(seconds) }
+        };
+        assert_eq!(late(&[waiting(Category::Transactional, 5, 59), waiting(Category::Marketing, 900, 3_000)]), [""; 0]);
+        assert_eq!(
+            late(&[waiting(Category::Transactional, 5, 61), waiting(Category::Transactional, 7, 125)]),
+            [
+                "the queue of provider relay is falling behind: 12 messages wait, the oldest for 2m 5s; every slot is taken"
+            ]
+        );
+        assert_eq!(late(&[waiting(Category::Marketing, 900, 3_601)]).len(), 1);
+    }
+}

@@ -1,0 +1,151 @@
+//! The items that a message shows: those of the document, those that were uploaded, and what a service says, one over the other.
+
+mod services;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use baton_control::definitions::DefinitionStore;
+use baton_control::system::SystemGroup;
+use baton_journey::catalog::Catalog;
+use baton_journey::definitions::Definitions;
+use baton_journey::template::Template;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::text_id::{CatalogId, ItemId, TemplateId};
+use baton_model::value::{Fields, Value, weight};
+use baton_ports::items::{Items, ItemsError};
+use baton_storage::records::item;
+use futures::FutureExt;
+use futures::future::{BoxFuture, try_join_all};
+
+pub use services::Services;
+
+/// The most ids of one variable. Those after them are left out: no message shows so many.
+const IDS_MAX: usize = 50;
+
+/// The most bytes of the items of one message, which are stored with it. With more it is a `render_error`.
+const WEIGHT_MAX: usize = 64 * 1024;
+
+/// Looks items up for a node.
+pub struct CatalogItems {
+    /// The system group.
+    pub system: Arc<SystemGroup>,
+    /// The published documents.
+    pub definitions: Arc<DefinitionStore>,
+    /// Looks up items in external services.
+    pub services: Services,
+}
+
+impl Items for CatalogItems {
+    fn of<'a>(
+        &'a self,
+        version: DefinitionsVersion,
+        template: &'a TemplateId,
+        vars: &'a Fields,
+    ) -> BoxFuture<'a, Result<Fields, ItemsError>> {
+        let read = async move {
+            let library = self.definitions.newest();
+            let absent = || ItemsError::Unavailable(format!("version {version} of the documents is not on this node"));
+            self.read(library.version(version).ok_or_else(absent)?, template, vars).await
+        };
+        read.boxed()
+    }
+}
+
+impl CatalogItems {
+    /// As [`Items::of`], by those documents.
+    pub async fn read(
+        &self,
+        documents: &Definitions,
+        template: &TemplateId,
+        vars: &Fields,
+    ) -> Result<Fields, ItemsError> {
+        let mut variables = Vec::new();
+        for (name, id) in documents.templates.get(template).into_iter().flat_map(Template::lookups) {
+            if let Some(catalog) = documents.catalogs.get(id) {
+                variables.push(self.variable(name, vars.get(name).unwrap_or(&Value::Null), (id, catalog)));
+            }
+        }
+        let items: Fields = try_join_all(variables).await?.into_iter().collect();
+        if weight(&items) > WEIGHT_MAX {
+            return Err(ItemsError::Unfit(format!(
+                "its items have more than {WEIGHT_MAX} bytes: name fewer, or smaller ones"
+            )));
+        }
+        Ok(items)
+    }
+
+    /// An item that nobody knows has no value, and is left out of a list.
+    async fn variable(
+        &self,
+        name: &str,
+        given: &Value,
+        from: (&CatalogId, &Catalog),
+    ) -> Result<(String, Value), ItemsError> {
+        let named =
+            if let Value::List(list) = given { &list[..list.len().min(IDS_MAX)] } else { std::slice::from_ref(given) };
+        let unfit = || {
+            let write = "give it a text, a whole number, or a list of those";
+            ItemsError::Unfit(format!("`vars.{name}` is no id of an item of `{}`: {write}", from.0))
+        };
+        let ids: Vec<Option<ItemId>> =
+            named.iter().map(|one| id_of(one).ok_or_else(unfit)).collect::<Result<_, _>>()?;
+        let uploaded = self.uploaded(from.0.clone(), ids.iter().flatten().cloned().collect()).await?;
+        let items = ids.iter().map(|id| {
+            let uploaded = id.as_ref().and_then(|id| uploaded.get(id)).cloned();
+            self.item(from, id.as_ref(), uploaded)
+        });
+        let mut items = try_join_all(items).await?.into_iter().flatten().map(Value::Map);
+        let value =
+            if let Value::List(_) = given { Value::List(items.collect()) } else { items.next().unwrap_or(Value::Null) };
+        Ok((name.to_owned(), value))
+    }
+
+    async fn item(
+        &self,
+        (name, catalog): (&CatalogId, &Catalog),
+        id: Option<&ItemId>,
+        uploaded: Option<Fields>,
+    ) -> Result<Option<Fields>, ItemsError> {
+        let Some(id) = id else { return Ok(catalog.fallback.clone()) };
+        let mut layers: Vec<Fields> = catalog.items.get(id).cloned().into_iter().chain(uploaded).collect();
+        if let Some(service) = &catalog.service {
+            match self.services.ask(service, id).await {
+                Ok(answer) => layers.extend(answer),
+                Err(reason) if layers.is_empty() && catalog.fallback.is_none() => {
+                    return Err(ItemsError::Unavailable(format!(
+                        "the service of catalog `{name}` gives no item: {reason}"
+                    )));
+                }
+                Err(_) => {}
+            }
+        }
+        if layers.is_empty() {
+            return Ok(catalog.fallback.clone());
+        }
+        let mut fields = Fields::from_iter([("id".to_owned(), Value::from(id.as_str()))]);
+        for (name, value) in layers.into_iter().flatten() {
+            fields.insert(name, value);
+        }
+        Ok(Some(fields))
+    }
+
+    async fn uploaded(&self, catalog: CatalogId, ids: Vec<ItemId>) -> Result<BTreeMap<ItemId, Fields>, ItemsError> {
+        let read = self.system.read(move |records| {
+            let known = |id| item(records, &catalog, &id).map(|packed| Some((id, packed?.to_fields()))).transpose();
+            ids.into_iter().filter_map(known).collect()
+        });
+        read.await.map_err(|error| ItemsError::Unavailable(error.to_string()))
+    }
+}
+
+/// The id that a value is, if it is of a kind that ids are; none within that if it names nothing.
+#[expect(clippy::option_option, reason = "a wrong kind is a fault of the journey, an empty id one of an event")]
+fn id_of(value: &Value) -> Option<Option<ItemId>> {
+    match value {
+        Value::Null => Some(None),
+        Value::String(text) => Some(text.trim().parse().ok()),
+        Value::Int(number) => Some(number.to_string().parse().ok()),
+        Value::Bool(_) | Value::Double(_) | Value::List(_) | Value::Map(_) => None,
+    }
+}

@@ -1,0 +1,132 @@
+//! One message by one provider of a configuration, without a node.
+
+use std::sync::Arc;
+
+use baton_config::{Config, DeliveryConfig, ProviderKind, read_recipe};
+use baton_control::clock::WallClock;
+use baton_model::ids::{Epoch, SendId};
+use baton_model::send::Category;
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
+use baton_ports::callbacks::References;
+use baton_ports::channel::{Delivery, Email, HeldTemplate, Note, Rendered};
+use baton_ports::clock::Clock;
+use baton_ports::public_paths::{LINKS, PROVIDERS, TEST};
+use baton_provider_recipe::Recipe;
+use baton_providers::http::Exchange;
+
+use super::Transport;
+use super::{ProviderError, Providers, wrong};
+
+/// A message to try a provider with.
+#[derive(Debug, Clone)]
+pub struct Trial {
+    /// The provider, as the configuration names it.
+    pub provider: String,
+    /// The address.
+    pub to: String,
+    /// The subject of a mail, the title of a push message.
+    pub subject: String,
+    /// The text.
+    pub text: String,
+    /// What goes out in its place.
+    pub held: Option<HeldTemplate>,
+    /// Some recipes send marketing messages differently.
+    pub category: Category,
+}
+
+/// What came of it.
+#[derive(Debug, Clone)]
+pub struct Tried {
+    /// Request and answer are those of providers with a recipe.
+    pub exchange: Exchange,
+    /// What of the provider's own tracking its recipe cannot turn off.
+    pub own_tracking: Option<String>,
+}
+
+/// Stands in for the references of a cluster, whose key is not available without a node. A cluster ignores reports that name it.
+struct TestReferences {
+    public_url: Option<String>,
+}
+
+impl References for TestReferences {
+    fn reference(&self, _: &CustomerId, send: SendId) -> Option<String> {
+        Some(format!("provider-test_{send}"))
+    }
+
+    fn callback(&self, provider: &str, reference: &str) -> Option<String> {
+        self.public_url.as_ref().map(|url| format!("{url}{PROVIDERS}{provider}/{reference}"))
+    }
+}
+
+impl Trial {
+    /// The recipe of the provider with that name. If none is configured, the name is that of a built-in recipe or the path of a file.
+    pub fn recipe(config: &Config, name: &str) -> Result<Recipe, ProviderError> {
+        let written = match config.delivery.providers.get(name).map(|provider| &provider.kind) {
+            Some(ProviderKind::Http(provider)) => &provider.recipe,
+            Some(_) => return Err(wrong(name, "type", "is not `http`, so the provider has no recipe")),
+            None => name,
+        };
+        read_recipe(written).map_err(|reason| wrong(name, "recipe", reason))
+    }
+
+    /// Makes one attempt. No other provider of the configuration is looked at.
+    pub async fn run(self, config: &Config) -> Result<Tried, ProviderError> {
+        let (public_url, config) = (config.public.url.clone(), &config.delivery);
+        let Some(configured) = config.providers.get(&self.provider) else {
+            let known: Vec<&str> = config.providers.keys().map(String::as_str).collect();
+            return Err(ProviderError::Absent { name: self.provider, known: baton_journey::nearest::one_of(&known) });
+        };
+        let names = [self.provider.clone()];
+        let mut providers = Providers::of(&DeliveryConfig {
+            providers: [(self.provider.clone(), configured.clone())].into(),
+            ..DeliveryConfig::default()
+        })?;
+        let recipe = providers.accounts.values().next().map(|known| &known.account.recipe);
+        let own_tracking = recipe.and_then(|recipe| recipe.own_tracking.clone());
+        let is_mail = matches!(configured.kind, ProviderKind::Smtp { .. })
+            || recipe.is_some_and(|recipe| recipe.channel == ChannelKind::Email);
+        let Self { to, subject, text, held, category, .. } = self;
+        let message = if is_mail {
+            Rendered::Email(Email {
+                from: None,
+                reply_to: None,
+                to,
+                unsubscribe: public_url.as_ref().map(|url| format!("{url}{LINKS}{TEST}")),
+                subject,
+                text: Some(text),
+                html: None,
+            })
+        } else {
+            Rendered::Note(Note { to, title: Some(subject), body: text, data: Fields::new(), held })
+        };
+        let clock = Arc::new(WallClock::default());
+        let delivery = Delivery { category, ..standalone_delivery(message, &*clock) };
+        if let Some((Transport::Http(provider), ..)) =
+            providers.transports.pop_if(|(it, ..)| matches!(it, Transport::Http(_)))
+        {
+            let provider = provider.with_references(Some(Arc::new(TestReferences { public_url })));
+            return Ok(Tried { exchange: provider.exchange(&delivery).await, own_tracking });
+        }
+        let outcome =
+            providers.courier(clock, None)?.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
+        Ok(Tried { exchange: Exchange { request: None, answer: None, outcome }, own_tracking })
+    }
+}
+
+/// The attempt at a message that is no customer's send.
+pub fn standalone_delivery(message: Rendered, clock: &dyn Clock) -> Delivery {
+    Delivery {
+        send_id: SendId(uuid::Uuid::new_v4().as_u128()),
+        epoch: Epoch(0),
+        attempt: 1,
+        customer_id: "nobody".parse().expect("it is an id"),
+        channel: "none".parse().expect("it is an id"),
+        category: Category::Transactional,
+        device: None,
+        tracking: None,
+        attempted_at: clock.wall_now(),
+        message,
+    }
+}

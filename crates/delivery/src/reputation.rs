@@ -1,0 +1,161 @@
+//! A channel pauses by itself when too many of its messages bounce or are complained about: providers close accounts for that.
+//!
+//! Each node counts what it has sent in the last day, in memory. A report counts only where this node sent to that shard in that hour, so
+//! those about the messages of an earlier leader weigh on nobody.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use baton_config::DeliveryConfig;
+use baton_control::definitions::DefinitionStore;
+use baton_control::system::SystemGroup;
+use baton_model::ids::ShardId;
+use baton_model::kill_switch::Scope;
+use baton_model::send::MessageStatus;
+use baton_model::text_id::ChannelId;
+use jiff::Timestamp;
+use tokio::time::sleep;
+
+use crate::provider_health::ProviderHealth;
+
+/// Who turns the kill switch.
+const BY: &str = "reputation";
+
+/// For how long, unless somebody turns it off.
+const PAUSE: Duration = Duration::from_hours(24);
+
+/// The hours that count.
+const HOURS: i64 = 24;
+
+/// Fewer messages, or fewer reports, say nothing of a rate.
+const SENT_MIN: u32 = 200;
+const REPORTS_MIN: u32 = 5;
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// What became of the messages of this node, by channel, hour and shard.
+#[derive(Debug, Default)]
+pub struct Reputation(Mutex<BTreeMap<ChannelId, Hours>>);
+
+type Hours = BTreeMap<(i64, ShardId), Counts>;
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Counts {
+    sent: u32,
+    bounced: u32,
+    complained: u32,
+}
+
+impl Reputation {
+    /// Counts a message that a provider took, or refused for its address.
+    pub(crate) fn sent(&self, channel: &ChannelId, shard: ShardId, now: Timestamp) {
+        let mut all = self.all();
+        let counts = all.entry(channel.clone()).or_default().entry((hour(now), shard)).or_default();
+        counts.sent = counts.sent.saturating_add(1);
+    }
+
+    /// Counts the first report of a kind about a message.
+    pub fn reported(&self, channel: &ChannelId, shard: ShardId, sent_at: Timestamp, status: MessageStatus) {
+        let mut all = self.all();
+        let Some(counts) = all.get_mut(channel).and_then(|hours| hours.get_mut(&(hour(sent_at), shard))) else {
+            return;
+        };
+        match status {
+            MessageStatus::Bounced => counts.bounced = counts.sent.min(counts.bounced + 1),
+            MessageStatus::Complained => counts.complained = counts.sent.min(counts.complained + 1),
+            _ => {}
+        }
+    }
+
+    /// The channels that have passed a limit, and which.
+    fn beyond(&self, limits: &DeliveryConfig, now: Timestamp) -> Vec<(ChannelId, String)> {
+        let judge = |(channel, hours): (&ChannelId, &mut Hours)| {
+            hours.retain(|(sent_in, _), _| hour(now) - sent_in < HOURS);
+            let sum = |count: fn(&Counts) -> u32| hours.values().map(count).fold(0, u32::saturating_add);
+            let sent = sum(|counts| counts.sent);
+            let reports = [
+                (sum(|counts| counts.bounced), "bounced", limits.bounces_percent_max),
+                (sum(|counts| counts.complained), "were complained about", limits.complaints_percent_max),
+            ];
+            let is_beyond = |(count, _, percent): &(u32, &str, f64)| {
+                *count >= REPORTS_MIN && f64::from(*count) * 100.0 > f64::from(sent) * percent
+            };
+            let (count, what, percent) = reports.into_iter().find(is_beyond).filter(|_| sent >= SENT_MIN)?;
+            Some((channel.clone(), format!("{count} of {sent} messages {what}, more than {percent} %")))
+        };
+        self.all().iter_mut().filter_map(judge).collect()
+    }
+
+    fn all(&self) -> MutexGuard<'_, BTreeMap<ChannelId, Hours>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Pauses channels until the node stops. `hold` turns the kill switch of a channel on: by whom, why, and for how long.
+pub async fn watch<F, E>(
+    providers: Arc<ProviderHealth>,
+    system: Arc<SystemGroup>,
+    definitions: Arc<DefinitionStore>,
+    limits: DeliveryConfig,
+    hold: impl Fn(ChannelId, &'static str, String, Duration) -> F,
+) where
+    F: Future<Output = Result<(), E>>,
+    E: std::fmt::Display,
+{
+    let ProviderHealth { reputation, clock, metrics, .. } = &*providers;
+    loop {
+        let (now, topology) = (clock.now(), system.topology());
+        for channel in definitions.newest().current().taxonomy.channels.keys() {
+            let mut switches =
+                topology.kill_switches.on.iter().filter(|switch| switch.hold.until.is_none_or(|until| until > now));
+            let held = switches.find(|switch| matches!(&switch.scope, Scope::Channel(held) if held == channel));
+            metrics
+                .recipes
+                .set_channel_paused(channel.as_str(), held.is_some_and(|switch| switch.hold.by.as_str() == BY));
+            if held.is_some() {
+                // The person who resumes the channel has seen these reports.
+                reputation.all().remove(channel);
+            }
+        }
+        for (channel, reason) in reputation.beyond(&limits, now) {
+            match hold(channel.clone(), BY, reason.clone(), PAUSE).await {
+                Ok(()) => {
+                    reputation.all().remove(&channel);
+                    tracing::error!(%channel, reason, "a channel has paused");
+                }
+                Err(error) => tracing::debug!(%channel, %error, "a channel cannot be paused yet"),
+            }
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+fn hour(at: Timestamp) -> i64 {
+    at.as_second().div_euclid(3_600)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_channel_is_beyond_its_limit_by_the_messages_that_this_node_sent_within_a_day() {
+        let channel = ChannelId::new("email").unwrap();
+        let at = |hour: i64| Timestamp::from_second(hour * 3_600).unwrap();
+        let judged = |sent, (reports, status), shard, now| {
+            let reputation = Reputation::default();
+            (0..sent).for_each(|_| reputation.sent(&channel, ShardId(0), at(1)));
+            (0..reports).for_each(|_| reputation.reported(&channel, ShardId(shard), at(1), status));
+            reputation.beyond(&DeliveryConfig::default(), at(now)).pop().map(|(_, reason)| reason).unwrap_or_default()
+        };
+        let (bounced, complained) = (MessageStatus::Bounced, MessageStatus::Complained);
+        assert_eq!(judged(200, (21, bounced), 0, 24), "21 of 200 messages bounced, more than 10 %");
+        assert_eq!(judged(800, (5, complained), 0, 1), "5 of 800 messages were complained about, more than 0.5 %");
+        assert_eq!(judged(200, (20, bounced), 0, 1), "");
+        assert_eq!(judged(199, (199, bounced), 0, 1), "", "too few messages");
+        assert_eq!(judged(200, (4, complained), 0, 1), "", "too few reports");
+        assert_eq!(judged(200, (21, bounced), 1, 1), "", "another node sent them");
+        assert_eq!(judged(200, (21, bounced), 0, 25), "", "that was yesterday");
+    }
+}

@@ -1,0 +1,27 @@
+//! The links in a mail that report opens and clicks.
+//!
+//! A link seals the send, the customer, the purpose and the page, none for the image. So it leads to that page or nowhere, and it does
+//! while no shard answers.
+
+use baton_ports::channel::{Delivery, Rendered};
+use baton_ports::public_paths::TRACK;
+
+use crate::links::Links;
+
+/// What the links are sealed as.
+pub const TRACKED: &str = "tracked links";
+
+/// Makes the links of a mail tracked ones, as far as it is to be tracked and the world reaches the cluster.
+pub(crate) fn track(links: &Links, delivery: &mut Delivery) {
+    let Delivery { send_id, customer_id, tracking: Some(tracking), message: Rendered::Email(mail), .. } = delivery
+    else {
+        return;
+    };
+    let (Some(html), Some(url), Some(signer)) = (&mut mail.html, &links.url, links.signer(TRACKED)) else { return };
+    let link = |page: &str| {
+        let texts = [customer_id.as_str(), tracking.consent.as_str(), page].join("\0");
+        format!("{url}{TRACK}{}", signer.seal(&[&send_id.0.to_be_bytes(), texts.as_bytes()].concat()))
+    };
+    let image = tracking.opens.then(|| link(""));
+    *html = baton_templates::tracked(html, |page| tracking.clicks.then(|| link(page)), image.as_deref());
+}

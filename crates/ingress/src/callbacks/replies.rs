@@ -1,0 +1,161 @@
+//! What customers write. A keyword holds for the number; everything is an event of those who have the address.
+
+use std::sync::Arc;
+
+use baton_api::customers::addresses::Holders;
+use baton_api::messages::opt_outs::OptOutRequest;
+use baton_api::messages::reports::OutcomeReport;
+use baton_api::own_calls::OwnCallError;
+use baton_delivery::providers::{RecipeAccount, standalone_delivery};
+use baton_governance::destination;
+use baton_model::address::AddressKind;
+use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
+use baton_model::opt_out::Number;
+use baton_model::redaction::without_provider_words;
+use baton_model::send::MessageStatus;
+use baton_model::suppression::CanonicalAddress;
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::{ChannelId, CustomerId};
+use baton_model::value::{Fields, Packed, Value};
+use baton_ports::channel::{Note, Outcome, Rendered};
+use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_provider_recipe::{Keyword, Reply};
+
+use super::{ProviderCallbacks, retry};
+use crate::holders::holders;
+use crate::persist::persist;
+
+/// How much of a text and of a subject is kept: a mail may quote everything before it.
+const TEXT_BYTES_MAX: usize = 8_000;
+const SUBJECT_BYTES_MAX: usize = 1_000;
+
+impl ProviderCallbacks {
+    /// Keywords come first: they need no shard.
+    pub(super) async fn take_replies(
+        &self,
+        provider: &str,
+        known: &RecipeAccount,
+        replies: &[Reply],
+    ) -> Result<(), OwnCallError> {
+        let kind = known.account.recipe.channel;
+        for reply in replies {
+            if let Some((number, keyword @ (Keyword::Stop | Keyword::Start))) = keyword(reply, kind) {
+                let by = provider.parse().map_err(|error| OwnCallError { reason: format!("{error}") })?;
+                let request = OptOutRequest {
+                    number,
+                    is_stopped: keyword == Keyword::Stop,
+                    at: reply.at,
+                    by,
+                    id: Some(format!("reply {}", reply.id)),
+                };
+                if retry(|| self.calls.set_opt_out(request.clone())).await? {
+                    self.confirm(provider, known, reply, keyword);
+                }
+            }
+        }
+        for reply in replies {
+            let keyword = keyword(reply, kind).map(|(_, keyword)| keyword);
+            let customers = holders(&self.list, &self.calls, &sender(reply, kind)).await?;
+            // An address that so many share is nobody's.
+            let customers = if customers.len() < Holders::MAX { customers } else { Vec::new() };
+            let mut is_new = customers.is_empty();
+            for customer in customers {
+                let answers = keyword.is_none() && !reply.is_automatic;
+                is_new |= self.tell(customer, event(provider, kind, reply, keyword), kind, answers).await?;
+            }
+            if keyword == Some(Keyword::Help) && is_new {
+                self.confirm(provider, known, reply, Keyword::Help);
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives a customer the event; `false` if they had it. If it `answers`, their last message on such a channel is replied to.
+    async fn tell(
+        &self,
+        customer: CustomerId,
+        event: Event,
+        kind: ChannelKind,
+        answers: bool,
+    ) -> Result<bool, OwnCallError> {
+        let library = self.definitions.newest();
+        let channels = library.current().taxonomy.channels.values().filter(|channel| answers && channel.kind == kind);
+        let channels: Vec<ChannelId> = channels.map(|channel| channel.id.clone()).collect();
+        // Before the event, to which a journey may answer with the next one.
+        let last = retry(|| self.calls.last_sent(&customer, &channels)).await?;
+        let at = event.timestamp;
+        match persist(&self.calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
+            Some(EventAnswer::Accepted(_)) => {}
+            Some(EventAnswer::Duplicate | EventAnswer::Rejected { .. }) => return Ok(false),
+            _ => return Err(OwnCallError { reason: "a reply is not taken yet".to_owned() }),
+        }
+        if let Some(send) = last {
+            let report = OutcomeReport { customer, send, status: MessageStatus::Replied, at, detail: String::new() };
+            retry(|| self.calls.report(report.clone())).await?;
+        }
+        Ok(true)
+    }
+
+    /// Answers a keyword, unless the provider has: one attempt, for which nobody waits, also to a number that has just stopped.
+    fn confirm(&self, provider: &str, known: &RecipeAccount, reply: &Reply, keyword: Keyword) {
+        let Some(text) = known.confirmation(keyword).filter(|_| !reply.is_confirmed) else { return };
+        let note = Note {
+            to: format!("+{}", reply.from.as_str()),
+            title: None,
+            body: text.to_owned(),
+            data: Fields::new(),
+            held: None,
+        };
+        let delivery = standalone_delivery(Rendered::Note(note), &*self.providers.clock);
+        let (courier, names) = (Arc::clone(&self.providers.courier), [provider.to_owned()]);
+        tokio::spawn(async move {
+            let outcome = courier.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
+            if !matches!(outcome, Outcome::Accepted { .. }) {
+                let answer = without_provider_words(outcome.reason());
+                tracing::warn!(provider = names[0], keyword = keyword.name(), answer, "a keyword was not confirmed");
+            }
+        });
+    }
+}
+
+/// The keyword that a reply from a number is.
+fn keyword(reply: &Reply, kind: ChannelKind) -> Option<(Number, Keyword)> {
+    Number::new(kind, reply.from.as_str()).zip(reply.keyword)
+}
+
+fn sender(reply: &Reply, kind: ChannelKind) -> CanonicalAddress {
+    let text = reply.from.as_str();
+    match reply.from.kind() {
+        AddressKind::Phone => destination::international(kind, text),
+        AddressKind::Email => destination::of(kind, text, &Fields::new(), None)
+            .map_or(CanonicalAddress { kind, text: text.to_owned() }, |it| it.address),
+    }
+}
+
+fn event(provider: &str, kind: ChannelKind, reply: &Reply, keyword: Option<Keyword>) -> Event {
+    let cut = |text: &'_ str, bytes_max| text[..text.floor_char_boundary(bytes_max)].to_owned();
+    let properties = [
+        ("type", Some(kind.name().to_owned())),
+        ("provider", Some(provider.to_owned())),
+        ("text", Some(cut(&reply.text, TEXT_BYTES_MAX))),
+        ("subject", reply.subject.as_ref().map(|subject| cut(subject, SUBJECT_BYTES_MAX))),
+        ("keyword", keyword.map(|keyword| keyword.name().to_owned())),
+    ];
+    Event {
+        message_id: format!("reply {}", reply.id).parse().expect("it is short, and made of letters"),
+        former_message_id: None,
+        kind: EventKind::Track,
+        name: MESSAGE_RECEIVED.parse().expect("it is a name"),
+        client_timestamp: None,
+        timestamp: reply.at,
+        sent_at: None,
+        historical: false,
+        properties: properties
+            .into_iter()
+            .filter_map(|(name, text)| Some((name.to_owned(), Value::String(text?))))
+            .chain(reply.is_automatic.then(|| ("automatic".to_owned(), Value::Bool(true))))
+            .collect(),
+        context: Packed::default(),
+        traits: Fields::new(),
+    }
+}

@@ -1,0 +1,140 @@
+//! The customers who have an address, and the events that tell them of changes in the suppression list.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_api::customers::addresses::Holders;
+use baton_api::own_calls::{KnownCustomer, OwnCallError, OwnCalls};
+use baton_control::definitions::DefinitionStore;
+use baton_control::suppression::{CustomerNotice, ListError, SuppressionList};
+use baton_governance::destination;
+use baton_model::address::{Address, AddressKind};
+use baton_model::event::{Event, EventKind};
+use baton_model::suppression::{CanonicalAddress, LIFTED, LIFTED_CHANNELS};
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::CustomerId;
+use baton_model::value::{Fields, Packed, Value};
+use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_storage::records::suppression_list::{Change, Effect, TokenOwner};
+use jiff::Timestamp;
+
+use crate::persist::{persist, retry};
+
+/// How long one call about a customer may take.
+const CALL_MAX: Duration = Duration::from_secs(3);
+
+/// Tells customers of the changes that concern them, until the node stops.
+pub async fn keep_telling(list: Arc<SuppressionList>, calls: OwnCalls, definitions: Arc<DefinitionStore>) {
+    list.keep_telling(|notice| deliver(&list, notice, &calls, &definitions)).await;
+}
+
+/// Who loses a token that was registered at `at`, and when. The list knows only when its owner first registered it, so a late event of
+/// another customer can seem newer. The owner's profile knows better, and then the owner takes the token back.
+async fn loser(
+    list: &SuppressionList,
+    calls: &OwnCalls,
+    former: CustomerId,
+    token: &str,
+    at: Timestamp,
+) -> Result<(CustomerId, Timestamp), OwnCallError> {
+    let KnownCustomer { devices, .. } = retry(|| calls.customer(&former, CALL_MAX)).await?;
+    let Some(&seen_at) = devices.get(token).filter(|seen_at| **seen_at > at) else { return Ok((former, at)) };
+    let failed = |error: ListError| OwnCallError { reason: error.to_string() };
+    let claim = Change::Claim(
+        list.hasher().map_err(failed)?.token(token),
+        TokenOwner { customer: former.clone(), at: seen_at },
+    );
+    Ok(match list.write(vec![claim]).await.map_err(failed)?.pop() {
+        Some(Effect::Lost(loser, at)) => (loser, at),
+        _ => (former, at),
+    })
+}
+
+async fn deliver(
+    list: &SuppressionList,
+    notice: CustomerNotice,
+    calls: &OwnCalls,
+    definitions: &DefinitionStore,
+) -> Result<(), OwnCallError> {
+    let events = match notice {
+        CustomerNotice::TokenLost(customer, token, at) => {
+            let (loser, at) = loser(list, calls, customer, &token, at).await?;
+            vec![event(loser, baton_customer::DEVICE_REMOVED, ("token", Value::String(token)), Some(at))]
+        }
+        CustomerNotice::Lifted(address, named) => {
+            let library = definitions.newest();
+            let channels = library.current().taxonomy.channels.values().filter(|channel| channel.kind == address.kind);
+            let channels: Vec<&str> = channels.map(|channel| channel.id.as_str()).collect();
+            let mut events = Vec::new();
+            for customer in holders(list, calls, &address).await?.into_iter().chain(named) {
+                let KnownCustomer { suppressed, .. } = retry(|| calls.customer(&customer, CALL_MAX)).await?;
+                if suppressed.iter().any(|channel| channels.contains(&channel.as_str())) {
+                    let channels = Value::List(channels.iter().copied().map(Value::from).collect());
+                    events.push(event(customer, LIFTED, (LIFTED_CHANNELS, channels), None));
+                }
+            }
+            events
+        }
+    };
+    let answers = persist(calls, &events.iter().collect::<Vec<_>>()).await;
+    if answers.iter().any(|answer| matches!(answer, EventAnswer::Retry { .. } | EventAnswer::Unknown)) {
+        return Err(OwnCallError { reason: "a customer who has the address could not be told".to_owned() });
+    }
+    Ok(())
+}
+
+/// The customers who have an address, in any of its usual spellings.
+pub(crate) async fn holders(
+    list: &SuppressionList,
+    calls: &OwnCalls,
+    address: &CanonicalAddress,
+) -> Result<Vec<CustomerId>, OwnCallError> {
+    let spellings = destination::spellings(address);
+    if spellings.is_empty() {
+        return Ok(Vec::new());
+    }
+    let found = retry(async || calls.find(spellings.clone()).await.map_err(|reason| OwnCallError { reason })).await?;
+    let (exact, national) = (Address::new(AddressKind::Phone, &address.text), destination::national_digits(address));
+    let mut holders = Vec::new();
+    for (spelling, Holders(customers)) in spellings.iter().zip(found) {
+        for customer in customers {
+            // The same national digits are another number in another country.
+            if address.kind != ChannelKind::Email && Some(spelling) != exact.as_ref() {
+                let KnownCustomer { traits, .. } = retry(|| calls.customer(&customer, CALL_MAX)).await?;
+                let stored =
+                    traits.get("phone").map(|phone| phone.as_str().map_or_else(|| phone.to_string(), str::to_owned));
+                let theirs = stored.and_then(|stored| list.destination(address.kind, &stored, &traits));
+                if !theirs.is_some_and(|it| {
+                    it.address == *address
+                        || national.as_ref().is_some_and(|digits| it.national_digits.contains(digits))
+                }) {
+                    continue;
+                }
+            }
+            holders.push(customer);
+        }
+    }
+    Ok(holders)
+}
+
+fn event(
+    customer: CustomerId,
+    name: &str,
+    (property, value): (&str, Value),
+    timestamp: Option<Timestamp>,
+) -> IngestEvent {
+    let event = Event {
+        message_id: uuid::Uuid::new_v4().to_string().parse().expect("a UUID is an id"),
+        former_message_id: None,
+        kind: EventKind::Track,
+        name: name.parse().expect("it is a name"),
+        client_timestamp: None,
+        timestamp,
+        sent_at: None,
+        historical: false,
+        properties: [(property.to_owned(), value)].into_iter().collect(),
+        context: Packed::default(),
+        traits: Fields::new(),
+    };
+    IngestEvent { customer, event }
+}

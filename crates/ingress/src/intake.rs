@@ -1,0 +1,91 @@
+//! Events of the libraries of Segment and their relatives, on their way to the shards. These libraries send a whole batch again or
+//! nothing, and show nobody what was refused: so the node waits and tries again for them, and tells the operator.
+
+mod browser;
+
+use std::sync::Arc;
+
+use baton_api::events::warnings::EventWarnings;
+use baton_api::own_calls::OwnCalls;
+use baton_control::definitions::DefinitionStore;
+use baton_model::access::{KEY_PREFIX, Key};
+use baton_model::event::EventWarning;
+use baton_model::reason::{Reason, ReasonCode};
+use baton_model::text_id::CustomerId;
+use baton_ports::clock::Clock;
+use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::intake::{Intake, Posted, Unreadable};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+
+use crate::persist::persist;
+
+/// The intake of a node.
+pub struct LibraryIntake {
+    /// The published documents.
+    pub definitions: Arc<DefinitionStore>,
+    /// The node's clock.
+    pub clock: Arc<dyn Clock>,
+    /// Counts warnings about events.
+    pub warnings: Arc<EventWarnings>,
+    /// Calls the API, which routes to the leader.
+    pub calls: OwnCalls,
+}
+
+impl Intake for LibraryIntake {
+    fn take(&self, key: Arc<Key>, calls: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>> {
+        let take = async move {
+            let mut answers = vec![EventAnswer::Unknown; calls.len()];
+            let mut waiting = Vec::new();
+            for (place, call) in calls.into_iter().enumerate() {
+                let customer = call.as_ref().ok().map(|posted| posted.event.customer.clone());
+                match call.and_then(|posted| self.as_trusted(&key, posted)) {
+                    Ok(event) => waiting.push((place, event)),
+                    Err(Unreadable { field, message }) => {
+                        answers[place] =
+                            EventAnswer::Rejected { reason: Reason::new(ReasonCode::InvalidEvent, message), field };
+                        self.calls.count(&answers[place]);
+                        self.note_rejection(&key, &answers[place], customer.as_ref());
+                    }
+                }
+            }
+            let events: Vec<&IngestEvent> = waiting.iter().map(|(_, event)| event).collect();
+            for ((place, event), answer) in waiting.iter().zip(persist(&self.calls, &events).await) {
+                self.note_rejection(&key, &answer, Some(&event.customer));
+                answers[*place] = answer;
+            }
+            answers
+        };
+        take.boxed()
+    }
+
+    fn note_unknown_path(&self, path: &str) {
+        // Libraries put their key into some paths.
+        let parts: Vec<&str> =
+            path.split('/').map(|part| if part.contains(KEY_PREFIX) { "KEY" } else { part }).collect();
+        let message =
+            format!("a request to `{}` was answered 404: check the URL that the sender uses", parts.join("/"));
+        self.warnings.note(&EventWarning::new("unknown_path", "path", message), None);
+    }
+}
+
+impl LibraryIntake {
+    /// The event as far as its key vouches for it.
+    fn as_trusted(&self, key: &Key, posted: Posted) -> Result<IngestEvent, Unreadable> {
+        if key.browser.is_none() {
+            return Ok(posted.event);
+        }
+        let (library, now) = (self.definitions.newest(), self.clock.wall_now());
+        let (event, warning) = browser::as_trusted(key, posted, &library.current().taxonomy, now)?;
+        if let Some(warning) = warning {
+            self.warnings.note(&warning, Some(&event.customer));
+        }
+        Ok(event)
+    }
+
+    fn note_rejection(&self, key: &Key, answer: &EventAnswer, customer: Option<&CustomerId>) {
+        let EventAnswer::Rejected { reason, field } = answer else { return };
+        let message = format!("a call with the key `{}` was rejected: {}", key.name, reason.detail);
+        self.warnings.note(&EventWarning::new("rejected", field.as_deref().unwrap_or("call"), message), customer);
+    }
+}

@@ -1,0 +1,354 @@
+//! What customers say who follow a link. It goes to the suppression list for the address that had the link, which needs no decision, and
+//! becomes events of the customer, as if a service had sent them, which apply on all their channels.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_api::messages::reports::OutcomeReport;
+use baton_api::own_calls::{KnownCustomer, OwnCalls};
+use baton_control::definitions::DefinitionStore;
+use baton_control::suppression::{BY_LINK, BY_PAGE, SuppressionList, new_id};
+use baton_delivery::links::{Links, Named};
+use baton_journey::definitions::Definitions;
+use baton_model::event::{Event, EventKind};
+use baton_model::profile::{ALL_TOPICS, Stated, Subscription, applicable};
+use baton_model::send::{Category, MessageStatus};
+use baton_model::suppression::{Action, CanonicalAddress, Cause, Record, Scope, Statement, Subject};
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::TopicId;
+use baton_model::value::{Fields, Packed, Value};
+use baton_ports::clock::Clock;
+use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
+use baton_ports::preferences::{Choices, Preferences, PreferencesError, TopicChoice, Wish};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use tokio::time::{Instant, sleep, timeout_at};
+
+/// How long a customer waits at most. It outlives an election, and mail providers wait for so long.
+const ANSWER_MAX: Duration = Duration::from_secs(8);
+
+/// How long one call to the node that leads may take.
+const CALL_MAX: Duration = Duration::from_secs(3);
+
+/// The wait before it is asked again.
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+/// When a customer, or their mail provider, may come back.
+const COME_BACK_AFTER: Duration = Duration::from_secs(10);
+
+/// How often statements are made again that seem to have changed nothing. More would only fill the customer's history.
+const ROUNDS_MAX: u32 = 3;
+
+/// The pages of a node.
+pub struct CustomerPreferences {
+    /// Signs and reads the links in messages.
+    pub links: Links,
+    /// The suppression list.
+    pub list: Arc<SuppressionList>,
+    /// The published documents.
+    pub definitions: Arc<DefinitionStore>,
+    /// Calls the API, which routes to the leader.
+    pub calls: OwnCalls,
+    /// The node's clock.
+    pub clock: Arc<dyn Clock>,
+}
+
+/// What the customer has stated about topics.
+type Statements = BTreeMap<TopicId, Stated<Subscription>>;
+
+impl Preferences for CustomerPreferences {
+    fn read(&self, link: String) -> BoxFuture<'_, Result<Choices, PreferencesError>> {
+        let read = async move {
+            let named = self.named(&link)?;
+            let known = self.customer(&named, Instant::now() + ANSWER_MAX).await?;
+            Ok(choices(&named.topic, &self.in_effect(&named, &known).await?, self.definitions.newest().current()))
+        };
+        read.boxed()
+    }
+
+    fn change(&self, link: String, wish: Wish) -> BoxFuture<'_, Result<Choices, PreferencesError>> {
+        let change = async move {
+            let named = self.named(&link)?;
+            // A call to another node may hang for longer than the customer does.
+            let end = Instant::now() + ANSWER_MAX;
+            let done = timeout_at(end, self.carry_out(&named, &wish, end)).await;
+            done.unwrap_or_else(|_| Err(unavailable("the node that leads the customer's shard did not answer")))
+        };
+        change.boxed()
+    }
+}
+
+impl CustomerPreferences {
+    fn named(&self, link: &str) -> Result<Named, PreferencesError> {
+        self.links.named(link).ok_or(PreferencesError::Link)
+    }
+
+    /// What is known of the customer, as soon as a node can say so.
+    async fn customer(&self, named: &Named, end: Instant) -> Result<KnownCustomer, PreferencesError> {
+        loop {
+            match self.calls.customer(&named.customer, CALL_MAX).await {
+                Ok(known) => return Ok(known),
+                Err(error) if Instant::now() + ASK_AGAIN_AFTER >= end => return Err(unavailable(error.reason)),
+                Err(_) => sleep(ASK_AGAIN_AFTER).await,
+            }
+        }
+    }
+
+    /// The address that had the link. An older link does not say, and most are in mails.
+    fn address(&self, named: &Named, known: &KnownCustomer) -> Option<CanonicalAddress> {
+        let email =
+            known.traits.get("email").and_then(Value::as_str).filter(|_| named.send.is_none() && self.list.exists());
+        named
+            .address
+            .clone()
+            .or_else(|| Some(self.list.destination(ChannelKind::Email, email?, &known.traits)?.address))
+    }
+
+    /// The statement that applies to each topic, whether the customer made it or anybody else who has the address.
+    async fn in_effect(&self, named: &Named, known: &KnownCustomer) -> Result<Statements, PreferencesError> {
+        let mut record = Record::default();
+        if let Some(address) = self.address(named, known) {
+            self.list.catch_up().await.map_err(unavailable)?;
+            record = self.list.record(address).await.map_err(unavailable)?;
+            record.entries.retain(|entry| entry.cause == Cause::Unsubscribe);
+        }
+        let in_effect = |topic: &TopicId| {
+            let own = applicable(&known.subscriptions, Some(topic));
+            let subscribed_at = own.filter(|own| own.value == Subscription::Subscribed).map(|own| own.at);
+            let entry = record.forbidding(&Subject {
+                category: Category::Marketing,
+                topic: Some(topic.clone()),
+                subscribed_at,
+            });
+            let of_address =
+                entry.map(|entry| Stated { value: Subscription::Unsubscribed, at: entry.at, source: entry.by.clone() });
+            Some((topic.clone(), of_address.or(own.cloned())?))
+        };
+        Ok(self
+            .definitions
+            .newest()
+            .current()
+            .taxonomy
+            .topics
+            .keys()
+            .chain([&named.topic])
+            .filter_map(in_effect)
+            .collect())
+    }
+
+    /// States what is missing until nothing is.
+    async fn carry_out(&self, named: &Named, wish: &Wish, end: Instant) -> Result<Choices, PreferencesError> {
+        // First, so that it holds even if the customer's shard does not answer.
+        self.tell_list(named.address.clone(), named, wish, &[]).await?;
+        let (mut rounds, mut salt) = (0, String::new());
+        loop {
+            let (known, library) = (self.customer(named, end).await?, self.definitions.newest());
+            let mut in_effect = self.in_effect(named, &known).await?;
+            let missing = self.missing(named, wish, &known, &in_effect);
+            if named.address.is_none() || matches!(wish, Wish::Choose(_)) {
+                self.tell_list(self.address(named, &known), named, wish, &missing).await?;
+            }
+            if known.is_parked {
+                salt = self.salt();
+            }
+            let event = |(topic, value): &(TopicId, Subscription)| {
+                let event = statement(topic, *value, known.subscriptions.get(topic), wish, &salt);
+                IngestEvent { customer: named.customer.clone(), event }
+            };
+            let answers = self.calls.ingest(missing.iter().map(event).collect(), WhenParked::Store, CALL_MAX).await;
+            if let Some(EventAnswer::Rejected { reason, .. }) =
+                answers.iter().find(|answer| matches!(answer, EventAnswer::Rejected { .. }))
+            {
+                return Err(unavailable(format!("the customer's statement is rejected: {reason}")));
+            }
+            if answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))) {
+                self.count(named, wish).await;
+                let (at, source) = (self.clock.now(), source(wish));
+                in_effect.extend(
+                    missing.into_iter().map(|(topic, value)| (topic, Stated { value, at, source: source.to_owned() })),
+                );
+                return Ok(choices(&named.topic, &in_effect, library.current()));
+            }
+            if !answers.contains(&EventAnswer::Duplicate) {
+                sleep(ASK_AGAIN_AFTER).await;
+            } else if rounds == ROUNDS_MAX {
+                return Err(unavailable("the customer's statements do not stay"));
+            } else {
+                // It was made before, and taken back within the same instant, as may be while customer time stands still.
+                (rounds, salt) = (rounds + 1, self.salt());
+            }
+        }
+    }
+
+    fn salt(&self) -> String {
+        format!(" {}", self.clock.wall_now().as_nanosecond())
+    }
+
+    /// What the customer has still to state. Events may be stored for a parked customer, who therefore states everything.
+    fn missing(
+        &self,
+        named: &Named,
+        wish: &Wish,
+        known: &KnownCustomer,
+        in_effect: &Statements,
+    ) -> Vec<(TopicId, Subscription)> {
+        let (library, nothing) = (self.definitions.newest(), Statements::new());
+        let stated = match wish {
+            Wish::Choose(chosen) if known.is_parked => {
+                let published =
+                    chosen.iter().filter(|(topic, _)| library.current().taxonomy.topics.contains_key(*topic));
+                return published.map(|(topic, wanted)| (topic.clone(), subscription(*wanted))).collect();
+            }
+            Wish::Choose(_) => in_effect,
+            _ if known.is_parked => &nothing,
+            _ => &known.subscriptions,
+        };
+        let mut missing = missing(&named.topic, wish, stated, library.current());
+        if *wish == Wish::UnsubscribeFromAll
+            && self.list.exists()
+            && (!missing.is_empty() || applicable(stated, None).is_none())
+        {
+            missing.push((ALL_TOPICS.parse().expect("it is an id"), Subscription::Unsubscribed));
+        }
+        missing
+    }
+
+    /// Writes a wish to the suppression list; of a choice, those topics that differ.
+    async fn tell_list(
+        &self,
+        address: Option<CanonicalAddress>,
+        named: &Named,
+        wish: &Wish,
+        differing: &[(TopicId, Subscription)],
+    ) -> Result<(), PreferencesError> {
+        let Some(address) = address else { return Ok(()) };
+        let action = |(topic, value): &(TopicId, Subscription)| match value {
+            Subscription::Subscribed => Action::Lift(vec![Cause::Unsubscribe], Some(Scope::Topic(topic.clone()))),
+            Subscription::Unsubscribed => Action::Suppress(Cause::Unsubscribe, Scope::Topic(topic.clone())),
+        };
+        let actions = match wish {
+            Wish::OneClick | Wish::Unsubscribe => vec![action(&(named.topic.clone(), Subscription::Unsubscribed))],
+            Wish::UnsubscribeFromAll => vec![Action::Suppress(Cause::Unsubscribe, Scope::Marketing)],
+            Wish::Choose(_) => differing.iter().map(action).collect(),
+        };
+        let by = source(wish);
+        let statement = |action| Statement {
+            address: address.clone(),
+            action,
+            at: None,
+            id: new_id(),
+            by: by.to_owned(),
+            detail: String::new(),
+        };
+        self.list.state(actions.into_iter().map(statement).collect()).await.map(drop).map_err(unavailable)
+    }
+
+    /// Counts the unsubscribe for the message that had the link. The customer is unsubscribed whether or not that succeeds.
+    async fn count(&self, named: &Named, wish: &Wish) {
+        let leaves = if let Wish::Choose(chosen) = wish { chosen.get(&named.topic) == Some(&false) } else { true };
+        let Some(send) = named.send.filter(|_| leaves) else { return };
+        let (customer, detail) = (named.customer.clone(), source(wish).to_owned());
+        let report = OutcomeReport { customer, send, status: MessageStatus::Unsubscribed, at: None, detail };
+        if let Err(error) = self.calls.report(report).await {
+            tracing::warn!(%error, "an unsubscribe is not counted for its message");
+        }
+    }
+}
+
+fn source(wish: &Wish) -> &'static str {
+    if *wish == Wish::OneClick { BY_LINK } else { BY_PAGE }
+}
+
+fn subscription(is_wanted: bool) -> Subscription {
+    if is_wanted { Subscription::Subscribed } else { Subscription::Unsubscribed }
+}
+
+fn unavailable(reason: impl std::fmt::Display) -> PreferencesError {
+    PreferencesError::Unavailable { reason: format!("{reason}"), after: COME_BACK_AFTER }
+}
+
+/// What has still to be stated. Who wants no more of something says so, also where silence means the same today.
+fn missing(
+    of_link: &TopicId,
+    wish: &Wish,
+    stated: &Statements,
+    definitions: &Definitions,
+) -> Vec<(TopicId, Subscription)> {
+    let topics = &definitions.taxonomy.topics;
+    let refused = |topic: &&TopicId| stated.get(*topic).is_none_or(|known| known.value != Subscription::Unsubscribed);
+    let refuse = |topic: &TopicId| (topic.clone(), Subscription::Unsubscribed);
+    match wish {
+        Wish::OneClick | Wish::Unsubscribe => Some(of_link).filter(refused).map(refuse).into_iter().collect(),
+        Wish::UnsubscribeFromAll => {
+            let unpublished = Some(of_link).filter(|topic| !topics.contains_key(*topic));
+            topics.keys().chain(unpublished).filter(refused).map(refuse).collect()
+        }
+        Wish::Choose(chosen) => {
+            let differs = |(topic, wanted): (&TopicId, &bool)| {
+                let gets = topics.get(topic).map(|known| gets(topic, stated, Some(known.default)))?;
+                (gets != *wanted).then(|| (topic.clone(), subscription(*wanted)))
+            };
+            chosen.iter().filter_map(differs).collect()
+        }
+    }
+}
+
+/// Whether the customer gets a topic: as stated, or by its default. One that is no longer published has none.
+fn gets(topic: &TopicId, stated: &Statements, default: Option<Subscription>) -> bool {
+    stated.get(topic).map(|known| known.value).or(default) == Some(Subscription::Subscribed)
+}
+
+fn choices(of_link: &TopicId, stated: &Statements, definitions: &Definitions) -> Choices {
+    let choice = |topic: &TopicId| {
+        let (texts, known) = (definitions.topic_texts.get(topic), definitions.taxonomy.topics.get(topic));
+        TopicChoice {
+            id: topic.clone(),
+            name: texts.and_then(|texts| texts.name.clone()).unwrap_or_else(|| readable(topic)),
+            description: texts.and_then(|texts| texts.description.clone()).unwrap_or_default(),
+            subscribed: gets(topic, stated, known.map(|known| known.default)),
+        }
+    };
+    let mut topics: Vec<TopicChoice> = definitions.taxonomy.topics.keys().map(choice).collect();
+    topics.sort_by_cached_key(|topic| topic.name.to_lowercase());
+    Choices { topic: choice(of_link), topics }
+}
+
+/// The name of a topic for which nobody wrote one: `cart_reminders` is `Cart reminders`.
+fn readable(topic: &TopicId) -> String {
+    let words = topic.as_str().replace(['_', '-'], " ");
+    let mut letters = words.trim().chars();
+    letters.next().map_or(words.clone(), |first| first.to_uppercase().chain(letters).collect())
+}
+
+/// The event that states it. Its id follows from what was stated before: the same wish that comes again meanwhile is a duplicate, and one
+/// after another statement is not.
+fn statement(
+    topic: &TopicId,
+    value: Subscription,
+    before: Option<&Stated<Subscription>>,
+    wish: &Wish,
+    salt: &str,
+) -> Event {
+    let status = if value == Subscription::Subscribed { "subscribed" } else { "unsubscribed" };
+
+    let before = before.map_or_else(|| "first".to_owned(), |before| before.at.as_millisecond().to_string());
+    let id = format!("{status} {topic} {before}{salt}");
+    let properties = [("topic", topic.as_str()), ("status", status), ("source", source(wish))];
+    Event {
+        message_id: id.parse().expect("it is shorter than ids may be, and made of such"),
+        former_message_id: None,
+        kind: EventKind::Track,
+        name: "Subscription Changed".parse().expect("it is a name"),
+        client_timestamp: None,
+        timestamp: None,
+        sent_at: None,
+        historical: false,
+        properties: properties.into_iter().map(|(name, text)| (name.to_owned(), Value::from(text))).collect(),
+        context: Packed::default(),
+        traits: Fields::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,92 @@
+//! Three topics, what a customer has stated about them, and what they want.
+
+use baton_control::settings::days;
+use baton_journey::parse::parse_all;
+use baton_journey::publish;
+use baton_journey::text::Source;
+use baton_model::ids::DefinitionsVersion;
+use jiff::Timestamp;
+
+use super::*;
+
+const TOPICS: &str = "
+{kind: Topic, id: offers, default: subscribed, name: Weekly offers, description: Each Friday}
+---
+{kind: Topic, id: cart_reminders, default: subscribed}
+---
+{kind: Topic, id: news, default: unsubscribed}
+";
+
+fn definitions() -> Definitions {
+    publish(&parse_all(&[Source::new("topics.yaml", TOPICS)]).unwrap(), DefinitionsVersion(1), days(400)).unwrap()
+}
+
+fn topic(id: &str) -> TopicId {
+    TopicId::new(id).unwrap()
+}
+
+/// What was stated, a second after 1970 each: `offers+` for yes, `offers-` for no.
+fn stated(words: &str) -> Statements {
+    let statement = |word: &str| {
+        let (id, is_no) = (word.trim_end_matches(['+', '-']), word.ends_with('-'));
+        let value = if is_no { Subscription::Unsubscribed } else { Subscription::Subscribed };
+        (topic(id), Stated { value, at: Timestamp::from_second(1).unwrap(), source: String::new() })
+    };
+    words.split_whitespace().map(statement).collect()
+}
+
+#[test]
+fn only_what_is_missing_is_stated() {
+    let choose = |words: &str| {
+        Wish::Choose(stated(words).into_iter().map(|(id, on)| (id, on.value == Subscription::Subscribed)).collect())
+    };
+    let table = [
+        ("", Wish::OneClick, "offers-"),
+        ("offers+", Wish::Unsubscribe, "offers-"),
+        ("offers-", Wish::OneClick, ""),
+        ("offers- news+", Wish::UnsubscribeFromAll, "cart_reminders- news-"),
+        ("offers- news- cart_reminders-", Wish::UnsubscribeFromAll, ""),
+        ("", choose("offers+ news-"), ""),
+        ("", choose("offers- news+"), "news+ offers-"),
+        ("offers-", choose("offers+ unpublished+"), "offers+"),
+    ];
+    for (before, wish, expected) in table {
+        let missing = missing(&topic("offers"), &wish, &stated(before), &definitions());
+        let sign = |value| if value == Subscription::Subscribed { '+' } else { '-' };
+        let said: Vec<String> = missing.into_iter().map(|(id, value)| format!("{id}{}", sign(value))).collect();
+        assert_eq!(said.join(" "), expected, "{before} {wish:?}");
+    }
+    let gone =
+        missing(&topic("gone"), &Wish::UnsubscribeFromAll, &stated("offers- news- cart_reminders-"), &definitions());
+    assert_eq!(gone, [(topic("gone"), Subscription::Unsubscribed)], "a topic may be published again");
+}
+
+#[test]
+fn topics_are_shown_as_their_documents_name_them_with_what_holds() {
+    let seen = choices(&topic("offers"), &stated("news+ offers-"), &definitions());
+    let topics: Vec<_> =
+        seen.topics.iter().map(|topic| (&*topic.name, &*topic.description, topic.subscribed)).collect();
+    assert_eq!(topics, [("Cart reminders", "", true), ("News", "", true), ("Weekly offers", "Each Friday", false)]);
+    assert_eq!(seen.topic.name, "Weekly offers");
+    let gone = choices(&topic("old-sale"), &stated("old-sale+"), &definitions()).topic;
+    assert_eq!((gone.name.as_str(), gone.subscribed), ("Old sale", true));
+}
+
+#[test]
+fn the_same_wish_is_the_same_event_until_something_else_is_stated() {
+    let event = |before: Option<i64>, wish| {
+        let stated = |second| Stated {
+            value: Subscription::Subscribed,
+            at: Timestamp::from_second(second).unwrap(),
+            source: String::new(),
+        };
+        statement(&topic("offers"), Subscription::Unsubscribed, before.map(stated).as_ref(), &wish, "")
+    };
+    let first = event(None, Wish::OneClick);
+    assert_eq!(first.message_id, event(None, Wish::OneClick).message_id);
+    assert_ne!(first.message_id, event(Some(1), Wish::OneClick).message_id);
+    assert_ne!(event(Some(1), Wish::OneClick).message_id, event(Some(2), Wish::OneClick).message_id);
+    let source = |event: Event| event.properties.text("source").map(str::to_owned);
+    assert_eq!(source(first).as_deref(), Some("unsubscribe link"));
+    assert_eq!(source(event(None, Wish::Unsubscribe)).as_deref(), Some("preference page"));
+}

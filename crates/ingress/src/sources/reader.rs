@@ -1,0 +1,250 @@
+//! The reader of one partition, for one epoch of the shard that keeps its offset.
+//!
+//! Invariants: the offset moves only behind records whose events are durable. No event is sent before a row pins the documents that made it
+//! and the customer who was found for it; so whoever reads the record again sends the same event, which is a repeat. Rows are written in
+//! the reader's epoch or not at all, so a reader that was replaced sends nothing that its successor does not know of.
+
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_api::sources::activity::SeenOfPartition;
+use baton_api::sources::batch::Batch;
+use baton_model::format::Format;
+use baton_model::ids::{DefinitionsVersion, Epoch};
+use baton_model::source::{Found, Leftover, Loss, Mark, PartitionId, Payload, Pin, Progress, SourceCounts, Stamp};
+use baton_ports::broker::{Partition, Reading};
+use baton_ports::record_store::Records;
+use baton_source::{Origin, Source, Start};
+use baton_storage::records;
+use baton_worker::shards::ServedShard;
+use tokio::time::{Instant, sleep};
+
+use super::Sources;
+use super::recreation::is_recreated;
+use super::topics::TopicReading;
+
+/// The wait before a partition is opened again.
+const OPEN_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// A partition without records counts as read once it has been open for so long.
+const SOUND_AFTER: Duration = Duration::from_secs(3);
+
+pub(super) struct Reader {
+    pub(super) reading: TopicReading,
+    pub(super) id: PartitionId,
+    /// Where to begin if it was never read.
+    pub(super) start: Start,
+    pub(super) served: Arc<ServedShard>,
+    pub(super) epoch: Epoch,
+}
+
+/// What the rows of a partition say, or are to say.
+#[derive(Clone, PartialEq)]
+struct Rows {
+    progress: Progress,
+    leftovers: Vec<Leftover>,
+}
+
+/// A partition that is open.
+struct Open {
+    partition: Box<dyn Partition>,
+    rows: Rows,
+    stored: Rows,
+}
+
+impl Reader {
+    /// Reads until it is dropped.
+    pub(super) async fn run(self) {
+        loop {
+            let Err(problem) = self.read().await;
+            self.tell(Some(problem));
+            sleep(OPEN_AGAIN_AFTER).await;
+        }
+    }
+
+    async fn read(&self) -> Result<Infallible, String> {
+        let (mut open, opened) = (self.open().await?, Instant::now());
+        loop {
+            let fetched = open.partition.fetch().await.map_err(|error| error.0)?;
+            if fetched.has_reconnected && self.is_recreated(&open.rows.progress, &self.extent().await?).await? {
+                return Err("the topic was recreated".to_owned());
+            }
+            let (is_idle, mut waiting) = (fetched.records.is_empty(), VecDeque::from(fetched.records));
+            while !waiting.is_empty() {
+                waiting = self.take_some(&mut open, waiting).await?;
+            }
+            open.rows.move_to(fetched.next);
+            // Otherwise it is stored with the pin of the next records.
+            if is_idle {
+                self.store(&mut open).await?;
+            }
+            if !is_idle || opened.elapsed() >= SOUND_AFTER {
+                self.tell(None);
+            }
+        }
+    }
+
+    async fn open(&self) -> Result<Open, String> {
+        let (TopicReading { broker, topic, .. }, id) = (&self.reading, self.id.clone());
+        let read = move |rows: &dyn Records| {
+            Ok((records::progress(rows, &id)?, records::leftovers(rows, &id)?, records::restored(rows)?.is_some()))
+        };
+        let (known, leftovers, is_restored) = self.served.read(read).await.map_err(|error| error.to_string())?;
+        if let Some(known) = &known {
+            self.see(known);
+        }
+        let extent = self.extent().await?;
+        let rows = Rows { progress: self.within(known.clone(), &extent).await?, leftovers };
+        if known.as_ref() != Some(&rows.progress) {
+            self.write(&rows, false).await?;
+        }
+        self.seen(|seen| seen.end = Some(extent.end));
+        let cluster = self.sources().customers.cluster.to_string();
+        let reading = Reading {
+            cluster: cluster[cluster.len().saturating_sub(8)..].to_owned(),
+            source: self.id.source.clone(),
+            is_restored,
+            epoch: self.epoch,
+            topic: topic.name.clone(),
+            partition: self.id.number,
+            from: rows.progress.next,
+        };
+        let partition = broker.open(reading).await.map_err(|error| error.0)?;
+        Ok(Open { partition, stored: rows.clone(), rows })
+    }
+
+    /// Where to go on in a partition that has these offsets.
+    async fn within(&self, known: Option<Progress>, extent: &Range<u64>) -> Result<Progress, String> {
+        let (source, partition) = (&self.id.source, self.id.number);
+        let mut progress = known.unwrap_or_else(|| Progress {
+            partition: self.id.clone(),
+            next: if self.start == Start::Earliest { extent.start } else { extent.end },
+            pin: None,
+            counts: SourceCounts::default(),
+            loss: None,
+            mark: None,
+        });
+        let loss = |records| Some(Loss { at: self.sources().customers.clock.wall_now(), records });
+        if self.is_recreated(&progress, extent).await? {
+            tracing::error!(%source, partition, "the topic was recreated: the partition is read from its beginning");
+            progress = Progress { next: extent.start, pin: None, mark: None, loss: loss(0), ..progress };
+        } else if progress.next < extent.start {
+            let records = extent.start - progress.next;
+            tracing::error!(%source, partition, records, "the broker has removed records before they were read");
+            (progress.next, progress.loss) = (extent.start, loss(records));
+        } else if progress.mark.is_none() && progress.next > extent.start && self.writes_marks() {
+            progress.mark = self.sample(progress.next - 1).await?.map(|record| Mark::after(None, record));
+        }
+        Ok(progress)
+    }
+
+    async fn is_recreated(&self, progress: &Progress, extent: &Range<u64>) -> Result<bool, String> {
+        is_recreated(progress, extent, |from| self.sample(from)).await
+    }
+
+    async fn extent(&self) -> Result<Range<u64>, String> {
+        self.reading.broker.extent(&self.reading.topic.name, self.id.number).await.map_err(|error| error.0)
+    }
+
+    async fn sample(&self, from: u64) -> Result<Option<Stamp>, String> {
+        self.reading.broker.sample(&self.reading.topic.name, self.id.number, from).await.map_err(|error| error.0)
+    }
+
+    fn writes_marks(&self) -> bool {
+        self.sources().customers.system.format() >= Format::SOURCE_IDENTITIES
+    }
+
+    /// Takes as many of the first records as make a batch, and gives the others back.
+    async fn take_some(&self, open: &mut Open, mut waiting: VecDeque<Payload>) -> Result<VecDeque<Payload>, String> {
+        let sources = &self.reading.sources;
+        open.rows.move_to(waiting.front().map_or(0, |first| first.offset));
+        let pin = open.rows.progress.pin.take();
+        let (version, source) = self.source(pin.as_ref().map(|pin| pin.version))?;
+        let (until, format) =
+            (pin.as_ref().map_or(u64::MAX, |pin| pin.until), self.sources().customers.system.format());
+        let (mut batch, waiting) =
+            sources.aside(move || (Batch::map(&source, &mut waiting, until, format), waiting)).await?;
+        let mut pin = pin.unwrap_or(Pin { until: batch.end(), version, found: Found::new() });
+        batch.address(&sources.calls, &mut pin.found).await?;
+        open.rows.progress.pin = Some(pin);
+        open.rows.progress.mark = batch.mark(open.rows.progress.mark).filter(|_| self.writes_marks());
+        self.store(open).await?;
+        while let Err(problem) = sources.send(&mut batch).await {
+            self.tell(Some(problem));
+        }
+        open.rows.move_to(batch.end());
+        open.rows.progress.counts += batch.counts();
+        Leftover::keep(&mut open.rows.leftovers, batch.leftovers(self.sources().customers.clock.wall_now(), true));
+        self.sources().metrics.sources.count(&self.id.source, batch.counts(), 0);
+        Ok(waiting)
+    }
+
+    /// The source as of that version, or the newest if it still reads this topic.
+    fn source(&self, pinned: Option<DefinitionsVersion>) -> Result<(DefinitionsVersion, Arc<Source>), String> {
+        let library = self.sources().customers.definitions.newest();
+        let version = pinned.unwrap_or(library.current().version);
+        let definitions =
+            library.version(version).ok_or_else(|| format!("this node does not have version {version} yet"))?;
+        let reads_it = |source: &&Arc<Source>| {
+            !source.is_paused && matches!(&source.origin, Origin::Topic(topic) if topic.path() == self.id.topic)
+        };
+        let source = definitions.event_sources.get(&self.id.source).filter(reads_it);
+        Ok((version, Arc::clone(source.ok_or("the source has just changed")?)))
+    }
+
+    /// Makes the rows durable, and tells the broker.
+    async fn store(&self, open: &mut Open) -> Result<(), String> {
+        if open.rows != open.stored {
+            self.write(&open.rows, open.rows.leftovers != open.stored.leftovers).await?;
+            open.stored = open.rows.clone();
+        }
+        open.partition.acknowledge(open.stored.progress.next).await.map_err(|error| error.0)
+    }
+
+    async fn write(&self, Rows { progress, leftovers }: &Rows, with_leftovers: bool) -> Result<(), String> {
+        if self.sources().customers.readiness.disk_is_low() {
+            return Err("the disk is almost full".to_owned());
+        }
+        let mut writes = vec![records::progress_write(progress)];
+        writes.extend(with_leftovers.then(|| records::leftovers_write(&self.id, leftovers)));
+        if !self.served.handle.write(self.epoch, writes).await {
+            return Err(format!("shard {} does not take the offset now", self.served.shard));
+        }
+        self.see(progress);
+        Ok(())
+    }
+
+    fn see(&self, progress: &Progress) {
+        self.seen(|seen| (seen.next, seen.loss) = (Some(progress.next), progress.loss));
+    }
+
+    /// Says why the partition is not read on, or that it is. The log has the first of several reasons in a row.
+    fn tell(&self, problem: Option<String>) {
+        self.seen(|seen| {
+            if let (None, Some(problem)) = (&seen.problem, &problem) {
+                tracing::warn!(source = %self.id.source, partition = self.id.number, problem, "a partition is not read on");
+            }
+            seen.problem = problem;
+        });
+    }
+
+    fn seen(&self, note: impl FnOnce(&mut SeenOfPartition)) {
+        self.sources().activity.with(&self.id.source, |seen| seen.partitions.get_mut(&self.id.number).map(note));
+    }
+
+    fn sources(&self) -> &Sources {
+        &self.reading.sources
+    }
+}
+
+impl Rows {
+    /// Everything before that offset is done with.
+    fn move_to(&mut self, next: u64) {
+        let progress = &mut self.progress;
+        progress.next = progress.next.max(next);
+        progress.pin.take_if(|pin| pin.until <= progress.next);
+    }
+}

@@ -1,0 +1,92 @@
+//! Requests to the sources that are webhooks. Nothing of a body is parsed or kept before its sender is known.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use baton_api::sources::batch::Batch;
+use baton_model::source::{Found, Leftover, LeftoverKind, Payload, SourceCounts};
+use baton_ports::webhooks::{Proof, WebhookError, WebhookReceipt, WebhookRequest, Webhooks};
+use baton_source::{Origin, Scheme, Signature, Signed, Source};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+
+use super::{SMALL_BYTES, Sources};
+
+impl Webhooks for Sources {
+    fn proof(&self, source: &str) -> Result<Proof, WebhookError> {
+        Ok(if signature(&*self.webhook(source)?).is_some() { Proof::Signature } else { Proof::Key })
+    }
+
+    fn take(&self, request: WebhookRequest) -> BoxFuture<'_, Result<WebhookReceipt, WebhookError>> {
+        let take = async move {
+            let source = self.webhook(&request.source)?;
+            let name = self.believe(&source, &request)?;
+            if source.is_paused {
+                return Err(WebhookError::NotYet("the source is paused".to_owned()));
+            }
+            let has_id = Scheme::has_request_id(signature(&source).map(|signed| &signed.scheme), &request.headers);
+            let payload = Payload { name, headers: request.headers, body: request.body, ..Payload::default() };
+            let (mapped, format) = (Arc::clone(&source), self.customers.system.format());
+            let map = self.aside(move || Batch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX, format));
+            let mut batch = map.await.map_err(WebhookError::NotYet)?;
+            let large = u32::try_from(batch.weight.saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
+            let no_room = |_| WebhookError::NotYet("this node holds as many large requests as it can".to_owned());
+            let _held = self.held_bytes.try_acquire_many(large).map_err(no_room)?;
+            batch.address(&self.calls, &mut Found::new()).await.map_err(WebhookError::NotYet)?;
+            if !has_id {
+                batch.renew_opt_outs();
+            }
+            self.send(&mut batch).await.map_err(WebhookError::NotYet)?;
+            let receipt = self.note(&source, &batch);
+            batch.unreadable.map_or(Ok(receipt), |reason| Err(WebhookError::Unreadable(reason)))
+        };
+        take.boxed()
+    }
+}
+
+impl Sources {
+    fn webhook(&self, id: &str) -> Result<Arc<Source>, WebhookError> {
+        let source = self.customers.definitions.newest().current().event_sources.get(id).cloned();
+        source.filter(|source| matches!(source.origin, Origin::Webhook(_))).ok_or(WebhookError::NoSource)
+    }
+
+    /// The name of a request whose sender is known.
+    fn believe(&self, source: &Source, request: &WebhookRequest) -> Result<String, WebhookError> {
+        let signed = Signed { url: &request.url, headers: &request.headers, body: &request.body };
+        let Some(signature) = signature(source) else {
+            let changed = || WebhookError::NotYet("the source has just changed".to_owned());
+            return (request.proof == Proof::Key).then(|| Scheme::name_of(None, signed)).ok_or_else(changed);
+        };
+        let secrets = self.credentials.secrets(signature).map_err(WebhookError::NotYet)?;
+        let now = self.customers.clock.wall_now();
+        let verify = |body| signature.scheme.verify(Signed { body, ..signed }, &secrets, now);
+        // A sender may sign before it packs, or after.
+        let as_packed = |error| request.packed.as_deref().and_then(|packed| verify(packed).ok()).ok_or(error);
+        let checked = verify(&request.body).or_else(as_packed);
+        self.activity.with(&source.id, |seen| seen.note_signature(&checked, now));
+        checked.map_err(|error| {
+            self.metrics.sources.count(&source.id, SourceCounts::default(), 1);
+            WebhookError::Unsigned(error.to_string())
+        })?;
+        Ok(Scheme::name_of(Some(&signature.scheme), signed))
+    }
+
+    fn note(&self, source: &Source, batch: &Batch) -> WebhookReceipt {
+        let (counts, leftovers) = (batch.counts(), batch.leftovers(self.customers.clock.wall_now(), false));
+        let set_aside = leftovers.iter().filter(|leftover| leftover.kind == LeftoverKind::SetAside);
+        let set_aside = set_aside.map(|leftover| leftover.reason.clone()).collect();
+        self.metrics.sources.count(&source.id, counts, 0);
+        self.activity.with(&source.id, |seen| {
+            seen.counts += counts;
+            Leftover::keep(&mut seen.leftovers, leftovers);
+        });
+        WebhookReceipt { counts, set_aside }
+    }
+}
+
+fn signature(source: &Source) -> Option<&Signature> {
+    match &source.origin {
+        Origin::Webhook(signature) => signature.as_ref(),
+        Origin::Topic(_) => None,
+    }
+}

@@ -1,0 +1,65 @@
+//! Notes an open or a click when a tracked link is followed.
+
+use std::sync::Arc;
+
+use baton_api::messages::reports::OutcomeReport;
+use baton_api::own_calls::OwnCalls;
+use baton_delivery::links::Links;
+use baton_delivery::tracked_links::TRACKED;
+use baton_model::ids::SendId;
+use baton_model::send::MessageStatus;
+use baton_model::text_id::{CustomerId, PurposeId};
+use baton_ports::tracker::{Followed, Tracker};
+use tokio::sync::Semaphore;
+
+use crate::persist::retry;
+
+/// Opens and clicks that are being noted. Further ones are answered, and not noted.
+const NOTING_MAX: usize = 4_096;
+
+/// Follows the tracked links of a cluster.
+pub struct LinkTracker {
+    links: Links,
+    calls: Arc<OwnCalls>,
+    places: Arc<Semaphore>,
+}
+
+impl LinkTracker {
+    /// Reports opens and clicks through `calls`.
+    pub fn new(links: Links, calls: OwnCalls) -> Self {
+        Self { links, calls: Arc::new(calls), places: Arc::new(Semaphore::new(NOTING_MAX)) }
+    }
+
+    fn note(&self, purpose: PurposeId, report: OutcomeReport) {
+        let (Ok(place), calls) = (Arc::clone(&self.places).try_acquire_owned(), Arc::clone(&self.calls)) else {
+            return;
+        };
+        tokio::spawn(async move {
+            let note =
+                async || Ok(calls.consents(&report.customer, &purpose).await? && calls.report(report.clone()).await?);
+            if let Err(error) = retry(note).await {
+                tracing::debug!(%error, "an open or a click was not noted");
+            }
+            drop(place);
+        });
+    }
+}
+
+impl Tracker for LinkTracker {
+    fn follow(&self, link: &str, counts: bool) -> Option<Followed> {
+        let contents = self.links.signer(TRACKED)?.open(link)?;
+        let (send, texts) = contents.split_first_chunk()?;
+        // Ids hold no control characters.
+        let mut texts = str::from_utf8(texts).ok()?.splitn(3, '\0');
+        let (customer, purpose): (CustomerId, PurposeId) = (texts.next()?.parse().ok()?, texts.next()?.parse().ok()?);
+        let (status, followed) = match texts.next()? {
+            "" => (MessageStatus::Opened, Followed::Image),
+            page => (MessageStatus::Clicked, Followed::Page(page.to_owned())),
+        };
+        if counts {
+            let send = SendId(u128::from_be_bytes(*send));
+            self.note(purpose, OutcomeReport { customer, send, status, at: None, detail: String::new() });
+        }
+        Some(followed)
+    }
+}

@@ -1,0 +1,76 @@
+//! Topics, purposes and channels.
+
+use baton_model::taxonomy::{Channel, ChannelKind, Purpose, Taxonomy, Topic};
+use baton_model::text_id::ChannelId;
+
+use crate::document::channel::ChannelDocument;
+use crate::document::{Body, Document};
+use crate::error::Faults;
+use crate::publish::known::absent;
+use crate::publish::reporter;
+use crate::step::call::CALL;
+use crate::text::path::Path;
+
+/// Adds the topics, purposes and channels among `documents`.
+pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, faults: &mut Faults) {
+    for document in documents {
+        match &document.body {
+            Body::Topic(topic) => {
+                let (id, default, channels) = (topic.id.clone(), topic.default.into(), topic.channels.clone());
+                taxonomy.topics.insert(topic.id.clone(), Topic { id, default, channels });
+            }
+            Body::Purpose(purpose) => {
+                let (id, legal_basis) = (purpose.id.clone(), purpose.legal_basis.clone());
+                taxonomy.purposes.insert(purpose.id.clone(), Purpose { id, legal_basis });
+            }
+            Body::Channel(channel) => {
+                if let Some(message) = wrong_trait(channel) {
+                    reporter(document, faults).add(&Path::root().field("trait"), message);
+                }
+                taxonomy.channels.insert(channel.id.clone(), compile_channel(channel));
+            }
+            _ => (),
+        }
+    }
+    add_call(taxonomy);
+    check_topics(documents, taxonomy, faults);
+}
+
+/// The channel of calls, if no document says what it is: also without a journey that makes some, as enrolments of an earlier version
+/// may.
+fn add_call(taxonomy: &mut Taxonomy) {
+    let id: ChannelId = CALL.parse().expect("it is an id");
+    taxonomy.channels.entry(id.clone()).or_insert(Channel::new(id, ChannelKind::Webhook));
+}
+
+/// One channel.
+fn compile_channel(channel: &ChannelDocument) -> Channel {
+    let ChannelDocument { id, address, chat_trait, roles, providers, at_most_once } = channel.clone();
+    Channel { id, kind: address, chat_trait, roles, providers, at_most_once }
+}
+
+/// A chat names the trait with its address, and no other channel does.
+fn wrong_trait(channel: &ChannelDocument) -> Option<&'static str> {
+    match (channel.address, channel.chat_trait.as_deref()) {
+        (ChannelKind::Chat, None | Some("")) => {
+            Some("is missing: write the trait that has a customer's id in this chat, such as `telegram_id`")
+        }
+        (ChannelKind::Chat, Some(_)) | (_, None) => None,
+        (_, Some(_)) => Some("is for `type: chat`: leave it out"),
+    }
+}
+
+/// Topics name channels that exist.
+fn check_topics(documents: &[Document], taxonomy: &Taxonomy, faults: &mut Faults) {
+    for document in documents {
+        let Body::Topic(topic) = &document.body else {
+            continue;
+        };
+        for (index, channel) in topic.channels.iter().enumerate() {
+            if !taxonomy.channels.contains_key(channel) {
+                let message = absent("channel", channel.as_str(), taxonomy.channels.keys().map(ChannelId::as_str));
+                reporter(document, faults).add(&Path::root().field("channels").item(index), message);
+            }
+        }
+    }
+}

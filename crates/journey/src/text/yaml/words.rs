@@ -1,0 +1,265 @@
+//! What is no YAML, in the words of those who write documents: the library speaks of scalars and flow mappings.
+
+use serde_saphyr::granit_parser::ErrorKind;
+use serde_saphyr::{Error, ExternalMessageSource, UserMessageFormatter};
+
+use crate::text::look_alikes::{advice_for_line, values};
+
+/// What is wrong, and where, in the lines and characters of the text, from 1.
+pub(super) struct Said {
+    pub(super) line: usize,
+    pub(super) column: usize,
+    pub(super) message: String,
+}
+
+/// An error of the library about a text.
+pub(super) fn in_words(error: &Error, text: &str) -> Said {
+    let at = error.location().map_or((1, 1), |at| (at.line(), at.column()));
+    let place = Place::new(text, usize::try_from(at.0).unwrap_or(1).max(1), usize::try_from(at.1).unwrap_or(1).max(1));
+    let said = place.open_quote(error).or_else(|| place.cause(error));
+    said.unwrap_or_else(|| {
+        let message = message(error.without_snippet(), &place);
+        Said { line: place.line, column: place.column, message }
+    })
+}
+
+/// Where the library noticed an error.
+struct Place<'t> {
+    text: &'t str,
+    line: usize,
+    column: usize,
+    /// That line.
+    here: &'t str,
+}
+
+impl<'t> Place<'t> {
+    fn new(text: &'t str, line: usize, column: usize) -> Self {
+        Self { text, line, column, here: text.lines().nth(line - 1).unwrap_or_default() }
+    }
+
+    /// What explains the error whatever the library calls it: a sign that is not what it seems to be, here or on the line before, or that
+    /// line itself.
+    fn cause(&self, error: &Error) -> Option<Said> {
+        let lines = self.text.lines().zip(1..).take(self.line - 1);
+        let before = lines.filter(|(line, _)| !line.trim().is_empty()).last();
+        let look_alike = |(line, number): (&str, usize)| {
+            let (at, message) = advice_for_line(line)?;
+            Some(Said { line: number, column: 1 + line[..at].chars().count(), message })
+        };
+        let template = || {
+            let is_template = |(_, value): &(usize, &str)| ["{{", "{%"].iter().any(|sign| value.starts_with(sign));
+            let (_, value) = values(self.here).find(is_template)?;
+            let message = format!("`{}` begins a map in YAML: write the text in quotes", &value[..2]);
+            Some(Said { line: self.line, column: self.column, message })
+        };
+        let no_field = |(line, number): (&str, usize)| {
+            let indent = |line: &str| line.len() - line.trim_start().len();
+            let is_one = line.contains(": ") || line.trim_end().ends_with(':');
+            let is_meant = matches!(scanned(error), Some(ErrorKind::MappingValueNotAllowed))
+                && self.is_first_colon()
+                && !is_one
+                && indent(line) == indent(self.here);
+            is_meant.then(|| Said { line: number, column: 1 + indent(line), message: NO_FIELD.to_owned() })
+        };
+        look_alike((self.here, self.line))
+            .or_else(|| look_alike(before?))
+            .or_else(template)
+            .or_else(|| no_field(before?))
+    }
+
+    /// Where a text in quotes begins that never ends: the library notices it lines later.
+    fn open_quote(&self, error: &Error) -> Option<Said> {
+        let kind = scanned(error)?;
+        if !matches!(kind, ErrorKind::UnclosedQuotedScalar | ErrorKind::InvalidQuotedScalarIndent) {
+            return None;
+        }
+        let lines: Vec<&str> = self.text.lines().take(self.line).collect();
+        let is_open = |line: &&str, quote: char| line.matches(quote).count() % 2 == 1;
+        let found = |quote| Some((lines.iter().rposition(|line| is_open(line, quote))?, quote));
+        let (index, quote) = found('"').or_else(|| found('\''))?;
+        let column = 1 + lines[index].chars().collect::<Vec<_>>().iter().rposition(|letter| *letter == quote)?;
+        let message = format!("the text in quotes that begins here does not end: write `{quote}` behind it");
+        Some(Said { line: index + 1, column, message })
+    }
+
+    /// Whether the error is where the line begins.
+    fn is_at_start(&self) -> bool {
+        self.here.chars().take(self.column - 1).all(|letter| letter == ' ' || letter == '-')
+    }
+
+    /// Whether the colon here is the first one of its line that could end a name.
+    fn is_first_colon(&self) -> bool {
+        let before: String = self.here.chars().take(self.column - 1).collect();
+        !before.contains(": ")
+    }
+}
+
+/// What the scanner found, if it was the scanner.
+fn scanned(error: &Error) -> Option<&ErrorKind> {
+    match error.without_snippet() {
+        Error::ExternalMessage { source, .. } => match source.as_ref() {
+            ExternalMessageSource::Parser(error) => Some(error.kind()),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+fn message(error: &Error, place: &Place<'_>) -> String {
+    if let Some(said) = scanned(error).and_then(|kind| of_scanner(kind, place)) {
+        return said;
+    }
+    let said = match error {
+        Error::AliasError { error, .. } => return message(error, place),
+        Error::DuplicateMappingKey { key, .. } => return stands_twice(key.as_deref(), place),
+        Error::NonFiniteFloat { value, .. } => {
+            return format!("`{value}` is no finite number: write one, or a text in quotes");
+        }
+        Error::Unexpected { .. } | Error::NullIntoString { .. } => "the name of a field is a text: write it in quotes",
+        Error::UnknownAnchor { .. } | Error::RecursiveReferencesRequireWeakTypes { .. } => ANCHOR,
+        Error::UnsupportedTag { .. }
+        | Error::InvalidScalar { .. }
+        | Error::InvalidBinaryBase64 { .. }
+        | Error::BinaryNotUtf8 { .. }
+        | Error::TaggedScalarCannotDeserializeIntoString { .. } => TAG,
+        Error::MergeValueNotMapOrSeqOfMaps { .. } => {
+            "`<<` takes the fields of another map: write `<<: *name`, or `\"<<\"` for a name"
+        }
+        Error::MultipleDocuments { .. } => "`...` ends the document: write a line `---` before the next one",
+        Error::Budget { .. }
+        | Error::AliasReplayLimitExceeded { .. }
+        | Error::AliasExpansionLimitExceeded { .. }
+        | Error::AliasReplayStackDepthExceeded { .. } => {
+            "the document is too large or too deeply nested: write several smaller ones"
+        }
+        other => return format!("this is not YAML: {}", other.render_with_formatter(&UserMessageFormatter)),
+    };
+    said.to_owned()
+}
+
+const ANCHOR: &str = "`*` and `&` refer to other values in YAML: write a text that begins with them in quotes";
+const TAG: &str = "`!` says of which type a value is in YAML: write a text that begins with it in quotes";
+const TAB: &str = "a tab stands here: indent with spaces";
+const INDENTED: &str = "this line begins in another column than those that it belongs to: indent them alike";
+const NO_FIELD: &str = "this line is no field: write `name: value`, with a space behind the colon";
+const COLON: &str = "a `: ` makes a name of what stands before it: write a text that has one in quotes";
+const ENDED: &str = "the value has ended before this: write the whole text in quotes";
+const BLOCK: &str = "behind `|` and `>` a text begins on the next line, indented: put it there, or write it in quotes";
+const ESCAPE: &str = "`\\` begins a special character within `\"`: write `\\\\`, or put the text between `'`";
+const DIRECTIVE: &str = "a line that begins with `%` is an instruction to YAML: leave it out";
+
+/// What the scanner says about signs and columns; `None` for what no text that people write brings about.
+fn of_scanner(kind: &ErrorKind, place: &Place<'_>) -> Option<String> {
+    use ErrorKind as Kind;
+    let said = match kind {
+        Kind::UnexpectedCharacter { character } if character.is_control() => {
+            return Some(format!(
+                "a character that nobody sees (U+{:04X}) stands here: take it out",
+                u32::from(*character)
+            ));
+        }
+        Kind::UnexpectedCharacter { character: '`' } => "no text begins with a backtick in YAML: write it in quotes",
+        Kind::UnexpectedCharacter { character } => {
+            return Some(format!("no text begins with `{character}` in YAML: write it in quotes"));
+        }
+        Kind::UnclosedFlowCollection { open } | Kind::MismatchedFlowCollectionEnd { open, .. } => {
+            return Some(format!("`{open}` is not closed: close it, or write a text that has it in quotes"));
+        }
+        Kind::TabNotAllowed
+        | Kind::TabInBlockIndentation
+        | Kind::TabInIndentation
+        | Kind::TabInPlainScalar
+        | Kind::TabAtBlockScalarStart => TAB,
+        Kind::MappingValueNotAllowed if place.is_first_colon() => INDENTED,
+        Kind::MappingValueNotAllowed | Kind::InvalidMappingValueWhitespace => COLON,
+        Kind::ExpectedBlockMappingKey | Kind::ExpectedBlockSequenceEntry if place.is_at_start() => INDENTED,
+        Kind::InvalidIndentation | Kind::InvalidBlockScalarIndent | Kind::InvalidFlowScalarIndent => INDENTED,
+        Kind::ExpectedBlockMappingKey
+        | Kind::ExpectedBlockSequenceEntry
+        | Kind::InvalidTrailingDoubleQuotedScalar
+        | Kind::InvalidDocumentEnd => ENDED,
+        Kind::InvalidTrailingSingleQuotedScalar => {
+            "`'` ends the text: write `''` for an apostrophe, or put the text between `\"`"
+        }
+        Kind::SimpleKeyExpected | Kind::InvalidSimpleKey => NO_FIELD,
+        Kind::ExpectedFlowMappingSeparator
+        | Kind::ExpectedFlowSequenceSeparator
+        | Kind::InvalidColonPlacement
+        | Kind::UnexpectedEofFlowSequence
+        | Kind::UnexpectedEofFlowMapping => "a bracket is not closed before this, or a comma is missing: write it",
+        Kind::UnexpectedEofImplicitFlowMapping | Kind::ExpectedNodeContent => {
+            "a value is missing here: write it, or take a comma out"
+        }
+        Kind::MisplacedFlowCollectionEnd => {
+            "this bracket closes nothing: take it out, or write a text that has it in quotes"
+        }
+        Kind::BlockEntryInFlowCollection
+        | Kind::BlockSequenceEntryNotAllowed
+        | Kind::InvalidBlockEntryWhitespace
+        | Kind::PlainScalarStartsWithDashFlowIndicator => {
+            "`-` begins an item of a list, on a line of its own: write a text that begins with it in quotes"
+        }
+        Kind::MappingKeyNotAllowed => "no text begins with `? ` in YAML: write it in quotes",
+        Kind::ZeroBlockScalarIndent | Kind::InvalidBlockScalarHeader => BLOCK,
+        Kind::CommentNotSeparated | Kind::CommentInterceptedScalar => {
+            "`#` begins a comment: write a space before it, or the text in quotes"
+        }
+        Kind::BomInsideDocument => "a byte-order mark stands here, which nobody sees: write the line anew",
+        Kind::RecursionLimitExceeded => "the document is too deeply nested: write it with fewer brackets in each other",
+        other => return of_special_signs(other).map(str::to_owned),
+    };
+    Some(said.to_owned())
+}
+
+/// What the scanner says about signs that have a meaning of their own, which few people know.
+fn of_special_signs(kind: &ErrorKind) -> Option<&'static str> {
+    use ErrorKind as Kind;
+    Some(match kind {
+        Kind::UnknownQuotedScalarEscape
+        | Kind::InvalidQuotedScalarHexEscape
+        | Kind::InvalidLowSurrogateHexEscape
+        | Kind::InvalidLowSurrogate
+        | Kind::MissingLowSurrogate
+        | Kind::UnpairedLowSurrogate
+        | Kind::InvalidUnicodeEscape => ESCAPE,
+        Kind::MissingAnchorOrAliasName => ANCHOR,
+        Kind::UndeclaredTagHandle
+        | Kind::ExpectedTagBang
+        | Kind::InvalidTagTerminator
+        | Kind::MissingTagUri
+        | Kind::UnclosedVerbatimTag
+        | Kind::InvalidTagEscape
+        | Kind::InvalidTagUtf8LeadingByte
+        | Kind::InvalidTagUtf8TrailingByte
+        | Kind::InvalidTagUtf8 => TAG,
+        Kind::ExpectedDocumentStart
+        | Kind::DuplicateVersionDirective
+        | Kind::UnsupportedYamlMajorVersion
+        | Kind::DuplicateTagDirective
+        | Kind::InvalidDirectiveTerminator
+        | Kind::MissingYamlVersionSeparator
+        | Kind::MissingDirectiveName
+        | Kind::InvalidDirectiveName
+        | Kind::YamlVersionTooLong
+        | Kind::MissingYamlVersion
+        | Kind::InvalidTagDirectiveTerminator
+        | Kind::ExpectedTagDirectiveBang
+        | Kind::InvalidGlobalTagCharacter => DIRECTIVE,
+        _ => return None,
+    })
+}
+
+/// A field that stands twice, or the first one of a second document.
+fn stands_twice(name: Option<&str>, place: &Place<'_>) -> String {
+    let kinds = place.text.lines().filter(|line| line.starts_with("kind:")).count();
+    if place.column == 1 && kinds > 1 {
+        return "a second document begins here: write a line `---` before it".to_owned();
+    }
+    match name {
+        Some(name) => format!("the field `{name}` stands twice: keep one of them"),
+        None => "a field stands twice: keep one of them".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,128 @@
+//! What journeys may name: topics, purposes and channels, as published.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::profile::{Profile, Subscription};
+use crate::text_id::{ChannelId, PurposeId, TopicId};
+use crate::value::Value;
+
+/// The topics, purposes and channels of one version of the definitions.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Taxonomy {
+    /// Subscription topics.
+    pub topics: BTreeMap<TopicId, Topic>,
+    /// Consent purposes.
+    pub purposes: BTreeMap<PurposeId, Purpose>,
+    /// Channels.
+    pub channels: BTreeMap<ChannelId, Channel>,
+}
+
+/// A subject that customers subscribe to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Topic {
+    /// Its id.
+    pub id: TopicId,
+    /// What holds for a customer who never said.
+    pub default: Subscription,
+    /// The channels on which it is sent; empty means all.
+    pub channels: Vec<ChannelId>,
+}
+
+/// A purpose that customers consent to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Purpose {
+    /// Its id.
+    pub id: PurposeId,
+    /// The legal basis, as its author wrote it.
+    pub legal_basis: String,
+}
+
+/// A way to a customer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Channel {
+    /// Its id, such as `email`.
+    pub id: ChannelId,
+    /// What address it needs.
+    pub kind: ChannelKind,
+    /// The trait that has the address of a chat.
+    pub chat_trait: Option<String>,
+    /// The roles of messages it carries; empty means all.
+    pub roles: Vec<String>,
+    /// The providers to try, in order, as the nodes' configuration names them.
+    pub providers: Vec<String>,
+    /// The attempt is recorded before it is made and never repeated. `None`: its providers decide, see [`Unkeyed`].
+    pub at_most_once: Option<bool>,
+}
+
+/// What address a channel needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ChannelKind {
+    /// The trait `email`.
+    Email,
+    /// The trait `phone`.
+    Sms,
+    /// The trait `phone`.
+    Whatsapp,
+    /// The token of the device that was seen last.
+    Push,
+    /// A trait that the channel names, unless an unsigned event set it.
+    Chat,
+    /// None: the customer keeps the message, for an app to show.
+    Inbox,
+    /// None: the receiver knows the customer by id.
+    Webhook,
+}
+
+impl ChannelKind {
+    /// Its name in documents.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Email => "email",
+            Self::Sms => "sms",
+            Self::Whatsapp => "whatsapp",
+            Self::Push => "push",
+            Self::Chat => "chat",
+            Self::Inbox => "inbox",
+            Self::Webhook => "webhook",
+        }
+    }
+}
+
+impl Channel {
+    /// One with nothing but its kind.
+    pub fn new(id: ChannelId, kind: ChannelKind) -> Self {
+        Self { id, kind, chat_trait: None, roles: Vec::new(), providers: Vec::new(), at_most_once: None }
+    }
+
+    /// The customer's address on it; `None` is *unreachable*.
+    pub fn address<'p>(&self, profile: &'p Profile) -> Option<Cow<'p, str>> {
+        let text = match self.kind {
+            ChannelKind::Email => profile.text_trait("email")?,
+            ChannelKind::Sms | ChannelKind::Whatsapp => return text_or_number(profile.traits.get("phone")?),
+            ChannelKind::Push => profile.newest_device()?.0,
+            ChannelKind::Chat => return text_or_number(profile.trusted_trait(self.chat_trait.as_deref()?)?),
+            ChannelKind::Inbox | ChannelKind::Webhook => return Some("".into()),
+        };
+        (!text.trim().is_empty()).then_some(text.into())
+    }
+}
+
+fn text_or_number(address: &Value) -> Option<Cow<'_, str>> {
+    match address {
+        Value::Int(number) => Some(number.to_string().into()),
+        other => other.as_str().filter(|text| !text.trim().is_empty()).map(Cow::from),
+    }
+}
+
+/// For how long providers recognise a repeated attempt by its idempotency key, as the nodes are configured: zero if they take no key.
+/// Providers that recognise it for ever are not listed.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Unkeyed {
+    /// By name.
+    pub providers: BTreeMap<String, Duration>,
+    /// By channel: the shortest time among the providers that the configuration gives it.
+    pub channels: BTreeMap<ChannelId, Duration>,
+}

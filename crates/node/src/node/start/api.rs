@@ -1,0 +1,70 @@
+//! The parts of this node that the API is built from.
+
+use std::sync::Arc;
+
+use baton_api::Api;
+use baton_api::events::warnings::EventWarnings;
+use baton_control::source_credentials::SourceCredentials;
+use baton_rpc::peer::clock::Configured;
+use baton_worker::customers::LocalCustomers;
+use baton_worker::health::vitals::Vitals;
+use baton_worker::observer::CallsObserver;
+use baton_worker::routing::Routes;
+
+use super::Context;
+use super::disk::Disk;
+use super::raft::Raft;
+use super::shards::StartedShards;
+
+pub(super) fn of(
+    context: &Context,
+    (disk, raft): (&Disk, &Raft),
+    started: &StartedShards,
+    vitals: Vitals,
+    credentials: Arc<SourceCredentials>,
+) -> Arc<Api> {
+    let (here, config, parts) = (context.here(), &context.config, &started.courier.0);
+    let customers = LocalCustomers {
+        cluster: context.cluster(),
+        shard_count: context.identity.shard_count,
+        system: Arc::clone(&vitals.leadership.system),
+        shards: Arc::clone(&started.shards),
+        definitions: Arc::clone(&parts.definitions),
+        settings: Arc::clone(&started.settings),
+        clock: context.clock(),
+        readiness: Arc::clone(&disk.readiness),
+    };
+    Arc::new(Api {
+        config: Arc::new(config.clone()),
+        configured: Configured {
+            grpc_address: here.grpc_address.clone(),
+            zone: config.node.zone.clone(),
+            capacity: config.node.capacity,
+        },
+        guard: Arc::clone(&context.guard),
+        routing: Arc::new(Routes::of(here, context.identity.shard_count, &vitals.leadership)),
+        peers: raft.peers.clone(),
+        inbox: Arc::new(raft.groups.inbox()),
+        system: Arc::clone(&customers.system),
+        definitions: Arc::clone(&customers.definitions),
+        clock: Arc::clone(&customers.clock),
+        readiness: Arc::clone(&customers.readiness),
+        shards: Arc::clone(&customers.shards),
+        customers: Arc::new(customers),
+        vitals: Arc::new(vitals),
+        incarnations: Arc::clone(&disk.incarnations),
+        waits: Arc::default(),
+        test_clock: context.clocks.test_clock.clone(),
+        stepping: Arc::default(),
+        list: Arc::clone(&parts.list),
+        courier: started.courier.clone(),
+        providers: Arc::clone(&parts.providers),
+        items: Arc::clone(&started.items),
+        links: parts.links.clone(),
+        credentials,
+        activity: Arc::default(),
+        warnings: Arc::new(EventWarnings::new(context.clock(), Arc::clone(&context.metrics))),
+        observer: Arc::new(CallsObserver { metrics: Arc::clone(&context.metrics) }),
+        metrics: Arc::clone(&context.metrics),
+    })
+}

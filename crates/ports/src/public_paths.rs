@@ -1,0 +1,13 @@
+//! The paths below the public URL, which messages link to and the public HTTP server answers.
+
+/// The path of links, below the address of the pages.
+pub const LINKS: &str = "/unsubscribe/";
+
+/// The link of messages that go out to try a template: it names nobody.
+pub const TEST: &str = "test";
+
+/// The path of tracked links, below the public URL.
+pub const TRACK: &str = "/track/";
+
+/// What the addresses of providers begin with, behind the public URL.
+pub const PROVIDERS: &str = "/providers/";

@@ -1,0 +1,262 @@
+//! From the text of a recipe to one that works, or to all that is wrong with it.
+
+mod outcomes;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use baton_journey::DocumentError;
+use baton_journey::text::deserializer::read_fields;
+use baton_journey::text::node::Node;
+use baton_journey::text::path::Path;
+use baton_journey::text::{Source, yaml};
+use baton_model::span::Span;
+use baton_model::taxonomy::ChannelKind;
+use baton_model::value::Value;
+
+use crate::answers::{AnswerLine, Meaning};
+use crate::document::{AnswerDocument, RecipeDocument, RequestDocument};
+use crate::expression::{Expression, text};
+use crate::recipe::{Key, Recipe};
+use crate::request::{Encoding, RequestShape};
+use crate::template::{Shape, Text, WHEN};
+use crate::variables::{OF_ANSWERS, variables};
+
+/// The keys that every provider's table may have.
+const OF_THE_TABLE: [&str; 13] = [
+    "type",
+    "recipe",
+    "endpoint",
+    "hosts",
+    "platforms",
+    "in_flight_max",
+    "per_second",
+    "timeout_seconds",
+    "stop_reply",
+    "start_reply",
+    "help_reply",
+    "port",
+    "security",
+];
+
+impl Recipe {
+    /// Reads a recipe; errors call it `name`.
+    pub fn read(name: &str, text: &str) -> Result<Self, Vec<DocumentError>> {
+        let source = Source::new(name, text.trim_start_matches('\u{feff}'));
+        let fault = |at, path, message| DocumentError { file: source.name.clone(), at, path, message };
+        let tree = yaml::parse(&source).map_err(|error| vec![fault(error.at, Path::root(), error.message)])?;
+        let mut compiler = Compiler { tree: &tree, faults: Vec::new() };
+        let recipe = match read_fields::<RecipeDocument>(&tree) {
+            Ok(document) => compiler.recipe(document),
+            Err(errors) => {
+                let placed =
+                    errors.into_iter().map(|error| fault(error.at.unwrap_or(tree.at), error.path, error.message));
+                return Err(placed.collect());
+            }
+        };
+        let faults: Vec<_> =
+            compiler.faults.into_iter().map(|(path, message)| fault(tree.locate(&path), path, message)).collect();
+        recipe.filter(|_| faults.is_empty()).ok_or(faults)
+    }
+}
+
+/// Whether the provider has idempotency keys, and how long it keeps them.
+fn idempotency(written: &Value) -> Result<(bool, Option<Duration>), String> {
+    match written {
+        Value::Null => Ok((false, None)),
+        Value::Bool(has_keys) => Ok((*has_keys, None)),
+        other => {
+            let span = other.as_str().and_then(|text| text.parse::<Span>().ok()).filter(Span::is_positive);
+            let window = span.and_then(|span| Duration::try_from_secs_f64(span.nominal_seconds()).ok());
+            let expected = "must be `true`, `false`, or how long the provider keeps a key, such as `24h`";
+            window.map(|window| (true, Some(window))).ok_or_else(|| expected.to_owned())
+        }
+    }
+}
+
+/// Collects what is wrong. What returns `None` has said why.
+struct Compiler<'t> {
+    tree: &'t Node,
+    faults: Vec<(Path, String)>,
+}
+
+impl Compiler<'_> {
+    fn recipe(&mut self, document: RecipeDocument) -> Option<Recipe> {
+        let RecipeDocument { channel, needs_country_code, ref platforms, ref hosts, .. } = document;
+        let (mut keys, mut secrets) = self.keys(&document);
+        let of_message: Vec<&str> = variables(channel).collect();
+        let of_account = keys.keys().map(String::as_str).filter(|key| !of_message.contains(key));
+        let names: Vec<&str> = of_message.iter().copied().chain(of_account).collect();
+        let request = self.request(&document.request, &names);
+        let of_request = names.iter().copied().filter(|name| !OF_ANSWERS.contains(name));
+        let of_answers: Vec<&str> = OF_ANSWERS.into_iter().chain(of_request).collect();
+        let path = Path::root().field("answers");
+        let lines = document.answers.iter().enumerate();
+        let answers: Vec<_> = lines.filter_map(|(at, line)| self.answer(line, &path.item(at), &of_answers)).collect();
+        let variables = names.into_iter().map(str::to_owned).collect();
+        let idempotency = self.take(&Path::root().field("idempotent"), idempotency(&document.idempotent));
+        self.require(
+            document.answers.iter().any(|line| line.accepted.is_some()),
+            "answers",
+            "has no line with `accepted`: write one",
+        );
+        let is_push = channel == ChannelKind::Push;
+        self.require(
+            is_push != platforms.is_empty(),
+            "platforms",
+            "is for `channel: push`, which needs it: write such as `[android]`",
+        );
+        let outcomes = document.outcomes.and_then(|outcomes| self.outcomes(outcomes, channel, &keys));
+        for key in outcomes.iter().flat_map(|outcomes| &outcomes.proofs).flat_map(crate::verify::Proof::keys) {
+            keys.entry((*key).to_owned()).or_insert(Key::Optional(Value::Null));
+            secrets.insert((*key).to_owned());
+        }
+        let request = request?;
+        let is_open = request.url.of_origin().any(|part| !keys.contains_key(part.source()));
+        self.require(
+            is_open != hosts.is_empty(),
+            "hosts",
+            "is for a URL whose host messages say, which needs it: write the hosts that may be asked",
+        );
+        let (is_idempotent, idempotency_window) = idempotency?;
+        Some(Recipe {
+            channel,
+            is_idempotent,
+            idempotency_window,
+            needs_country_code,
+            reserved_data: document.reserved_data,
+            platforms: platforms.clone(),
+            hosts: hosts.clone(),
+            own_tracking: document.own_tracking,
+            auth: document.request.auth,
+            keys,
+            secrets,
+            variables,
+            request,
+            answers,
+            outcomes,
+        })
+    }
+
+    /// What the operator gives, and which of it is secret.
+    fn keys(&mut self, document: &RecipeDocument) -> (BTreeMap<String, Key>, BTreeSet<String>) {
+        let needed = document.needs.iter().map(|name| ("needs", name, Key::Needed));
+        let optional = document.optional.iter().map(|(name, value)| ("optional", name, Key::Optional(value.clone())));
+        let mut keys = BTreeMap::new();
+        for (field, name, key) in needed.chain(optional) {
+            let is_name = name.starts_with(|first: char| first.is_ascii_lowercase())
+                && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
+            // A mail's own sender wins over the account's.
+            let is_taken = OF_THE_TABLE.contains(&name.as_str())
+                || variables(document.channel).any(|taken| taken == name && name != "from");
+            let message = format!(
+                "has `{name}`: write a name in small letters that does not end in `_file`, and that neither a message nor a provider's table has"
+            );
+            self.require(is_name && !is_taken && !name.ends_with("_file"), field, &message);
+            keys.insert(name.clone(), key);
+        }
+        let (hidden, shown) = document.request.auth.as_ref().map(crate::Auth::keys).unwrap_or_default();
+        let of_auth = hidden.iter().chain(&shown).map(|name| ("request.auth", *name));
+        for (field, name) in of_auth.chain(document.secrets.iter().map(|name| ("secrets", name))) {
+            self.require(keys.contains_key(name), field, &format!("names the key `{name}`: write it under `needs`"));
+        }
+        (keys, hidden.into_iter().chain(&document.secrets).cloned().collect())
+    }
+
+    fn request(&mut self, document: &RequestDocument, names: &[&str]) -> Option<RequestShape> {
+        let RequestDocument { post, put, get, headers, json, form, .. } = document;
+        let path = Path::root().field("request");
+        let mut header = |(name, value): (&String, &Value)| {
+            let path = path.field("headers").field(name);
+            let lower = self.take(&path, baton_source::header_name(name))?;
+            Some((lower, self.shape(value, &path, names)?))
+        };
+        let headers = headers.iter().filter_map(&mut header).collect();
+        let body = match (json, form) {
+            (Some(json), None) => self.shape(json, &path.field("json"), names).map(|shape| (Encoding::Json, shape)),
+            (None, Some(form @ Value::Map(_))) => {
+                self.shape(form, &path.field("form"), names).map(|shape| (Encoding::Form, shape))
+            }
+            (None, None) => None,
+            _ => self.refuse(&path.field("form"), "is a map of fields, in place of `json`: write one of the two"),
+        };
+        let (method, url) = match (post, put, get) {
+            (Some(url), None, None) => ("POST", url),
+            (None, Some(url), None) => ("PUT", url),
+            (None, None, Some(url)) => ("GET", url),
+            _ => return self.refuse(&path, "has one URL: write it behind `post`, `put` or `get`"),
+        };
+        let path = path.field(&method.to_ascii_lowercase());
+        if !["https://", "http://", "{{"].iter().any(|start| url.starts_with(start)) {
+            return self.refuse(&path, "is no URL: write `https://…`");
+        }
+        Some(RequestShape { method, url: self.take(&path, Text::compile(url, names))?, headers, body })
+    }
+
+    fn shape(&mut self, value: &Value, path: &Path, names: &[&str]) -> Option<Shape> {
+        Some(match value {
+            Value::String(source) => Shape::Text(self.take(path, Text::compile(source, names))?),
+            Value::List(items) => Shape::List(
+                items.iter().enumerate().filter_map(|(at, item)| self.shape(item, &path.item(at), names)).collect(),
+            ),
+            Value::Map(fields) => {
+                if fields.iter().any(|(name, _)| name.starts_with('{')) {
+                    return self.refuse(path, "is read as a map: put quotes around it, as in `\"{{ to }}\"`");
+                }
+                let when = fields.get(WHEN).and_then(|when| self.expression(&text(when), &path.field(WHEN), names));
+                let fields = fields.iter().filter(|(name, _)| *name != WHEN);
+                let field = |(name, value): (&String, &Value)| {
+                    Some((name.clone(), self.shape(value, &path.field(name), names)?))
+                };
+                Shape::Object { when, fields: fields.filter_map(field).collect() }
+            }
+            literal => Shape::Literal(literal.clone()),
+        })
+    }
+
+    fn answer(&mut self, line: &AnswerDocument, path: &Path, names: &[&str]) -> Option<AnswerLine> {
+        let meanings = [
+            ("accepted", Meaning::Accepted, &line.accepted),
+            ("refused", Meaning::Refused, &line.refused),
+            ("address_is_bad", Meaning::AddressIsBad, &line.address_is_bad),
+            ("opted_out", Meaning::OptedOut, &line.opted_out),
+            ("our_fault", Meaning::OurFault, &line.our_fault),
+            ("throttled", Meaning::Throttled, &line.throttled),
+            ("postponed", Meaning::Postponed, &line.postponed),
+            ("retry", Meaning::Retry, &line.retry),
+            ("unknown", Meaning::Unknown, &line.unknown),
+        ];
+        let when = self.expression(&line.when, &path.field("when"), names);
+        let written: Vec<_> =
+            meanings.iter().filter_map(|(name, meaning, said)| Some((name, *meaning, said.as_ref()?))).collect();
+        let [(name, meaning, said)] = written[..] else {
+            let names = baton_journey::nearest::one_of(&meanings.map(|(name, ..)| name));
+            return self.refuse(path, &format!("means one thing: write {names}"));
+        };
+        let said = match said {
+            Value::Bool(true) => None,
+            Value::String(source) => self.expression(source, &path.field(name), names),
+            _ => self.refuse(&path.field(name), "says what is kept of the answer: write an expression, or `true`"),
+        };
+        let after = line.after.as_ref().and_then(|after| self.expression(&text(after), &path.field("after"), names));
+        Some(AnswerLine { when: when?, meaning, said, after })
+    }
+
+    fn expression(&mut self, source: &str, path: &Path, names: &[&str]) -> Option<Expression> {
+        self.take(path, Expression::compile(source, names))
+    }
+
+    fn take<T>(&mut self, path: &Path, result: Result<T, String>) -> Option<T> {
+        result.map_err(|message| self.faults.push((path.clone(), message))).ok()
+    }
+
+    fn refuse<T>(&mut self, path: &Path, message: &str) -> Option<T> {
+        self.take(path, Err(message.to_owned()))
+    }
+
+    fn require(&mut self, holds: bool, field: &str, message: &str) {
+        if !holds {
+            self.faults.push((Path::root().join(field), message.to_owned()));
+        }
+    }
+}

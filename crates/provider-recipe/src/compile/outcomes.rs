@@ -1,0 +1,139 @@
+//! The part of a recipe that is about webhooks.
+
+use std::collections::BTreeMap;
+
+use baton_journey::text::deserializer::read;
+use baton_journey::text::node::{Data, Node};
+use baton_journey::text::path::Path;
+use baton_model::address::AddressKind;
+use baton_model::send::MessageStatus;
+use baton_model::taxonomy::ChannelKind;
+use baton_rules::OneOrMany;
+use baton_source::Scheme;
+
+use super::Compiler;
+use crate::document::{EventDocument, OutcomesDocument, RepliesDocument};
+use crate::expression::Expression;
+use crate::recipe::Key;
+use crate::reply::Replies;
+use crate::variables::{OF_KEYWORDS, OF_WEBHOOKS};
+use crate::verify::{Proof, TOKEN};
+use crate::webhook_report::{Each, EventLine, Outcomes};
+
+impl Compiler<'_> {
+    pub(super) fn outcomes(
+        &mut self,
+        document: OutcomesDocument,
+        channel: ChannelKind,
+        keys: &BTreeMap<String, Key>,
+    ) -> Option<Outcomes> {
+        let path = Path::root().field("outcomes");
+        let verify = self.tree.get("outcomes")?.get("verify")?;
+        let written = if let Data::List(items) = &verify.data { items } else { std::slice::from_ref(verify) };
+        let proofs: Vec<Proof> =
+            written.iter().filter_map(|node| self.take(&path.field("verify"), proof(node))).collect();
+        self.require(
+            !written.is_empty(),
+            "outcomes.verify",
+            "is empty: write how a webhook proves that it is the provider's",
+        );
+        let lacks_token = proofs.contains(&Proof::Twilio) && !keys.contains_key(TOKEN);
+        self.require(
+            !lacks_token,
+            "outcomes.verify",
+            "is `twilio`, which signs with the key `token`: write it under `needs`",
+        );
+        let each = self.each(document.each.as_deref(), &path);
+        let lines = document.events.iter().enumerate();
+        let events = lines.filter_map(|(at, line)| self.event(line, &document, at)).collect();
+        let replies = document.replies.and_then(|replies| self.replies(&replies, channel));
+        let subscribe_url = self.optional(document.subscribe_url.as_ref(), &path.field("subscribe_url"));
+        Some(Outcomes { proofs, each: each?, events, replies, subscribe_url, receipt: document.answer })
+    }
+
+    fn event(&mut self, line: &EventDocument, all: &OutcomesDocument, at: usize) -> Option<EventLine> {
+        let outer = Path::root().field("outcomes");
+        let path = outer.field("events").item(at);
+        let place = |is_own: bool, field: &str| if is_own { path.field(field) } else { outer.field(field) };
+        if matches!(line.is, MessageStatus::Decided | MessageStatus::Failed | MessageStatus::NotSent) {
+            return self.refuse(
+                &path.field("is"),
+                "is nothing that a provider reports: write `undelivered` for a message that it gave up",
+            );
+        }
+        let when = self.expression(&line.when, &path.field("when"), &OF_WEBHOOKS);
+        let of_callback = OneOrMany(vec!["ref".to_owned()]);
+        let reference = line.r#ref.as_ref().or(all.r#ref.as_ref()).unwrap_or(&of_callback);
+        Some(EventLine {
+            reference: self.several(&reference.0, &place(line.r#ref.is_some(), "ref")),
+            id: self.optional(line.id.as_ref().or(all.id.as_ref()), &place(line.id.is_some(), "id")),
+            at: self.optional(line.at.as_ref().or(all.at.as_ref()), &place(line.at.is_some(), "at")),
+            detail: self
+                .optional(line.detail.as_ref().or(all.detail.as_ref()), &place(line.detail.is_some(), "detail")),
+            status: line.is,
+            when: when?,
+        })
+    }
+
+    fn replies(&mut self, document: &RepliesDocument, channel: ChannelKind) -> Option<Replies> {
+        let path = Path::root().field("outcomes").field("replies");
+        let kind = match channel {
+            ChannelKind::Email => AddressKind::Email,
+            ChannelKind::Sms | ChannelKind::Whatsapp => AddressKind::Phone,
+            _ => {
+                return self.refuse(
+                    &path,
+                    "is for `email`, `sms` and `whatsapp`, whose customers are found by address: leave it out",
+                );
+            }
+        };
+        let each = document.each.as_deref().and_then(|each| self.each(Some(each), &path));
+        let from = self.expression(&document.from, &path.field("from"), &OF_WEBHOOKS);
+        Some(Replies {
+            when: self.optional(document.when.as_ref(), &path.field("when")),
+            id: self.optional(document.id.as_ref(), &path.field("id")),
+            text: self.several(document.text.as_ref().map_or(&[], |text| &text.0), &path.field("text")),
+            subject: self.optional(document.subject.as_ref(), &path.field("subject")),
+            at: self.optional(document.at.as_ref(), &path.field("at")),
+            confirmed: document
+                .confirmed
+                .as_ref()
+                .and_then(|source| self.expression(source, &path.field("confirmed"), &OF_KEYWORDS)),
+            keyword: self.optional(document.keyword.as_ref(), &path.field("keyword")),
+            automatic: self.optional(document.automatic.as_ref(), &path.field("automatic")),
+            kind,
+            each,
+            from: from?,
+        })
+    }
+
+    fn each(&mut self, written: Option<&str>, within: &Path) -> Option<Each> {
+        let mut names = written.unwrap_or("body").trim().split('.').map(str::to_owned);
+        let (root, names): (_, Vec<String>) = (names.next(), names.collect());
+        let is_name = |name: &String| !name.is_empty() && !name.contains([' ', '(', '[']);
+        if root.as_deref() == Some("body") && names.iter().all(is_name) {
+            return Some(Each(names));
+        }
+        self.refuse(&within.field("each"), "is no path of fields: write such as `body.entry.changes`")
+    }
+
+    fn optional(&mut self, source: Option<&String>, path: &Path) -> Option<Expression> {
+        self.expression(source?, path, &OF_WEBHOOKS)
+    }
+
+    fn several(&mut self, sources: &[String], path: &Path) -> Vec<Expression> {
+        sources.iter().filter_map(|source| self.expression(source, path, &OF_WEBHOOKS)).collect()
+    }
+}
+
+fn proof(node: &Node) -> Result<Proof, String> {
+    if let Some(name) = node.as_str() {
+        return Proof::named(name);
+    }
+    let scheme = if node.get("signature").is_some() {
+        Scheme::of_ed25519(read(node).map_err(|error| error.message)?)
+    } else {
+        Scheme::of(&read(node).map_err(|error| error.message)?)
+    };
+    scheme.map(Proof::Signature).map_err(|(field, message)| format!("`{field}` {message}"))
+}

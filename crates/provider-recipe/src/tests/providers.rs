@@ -1,0 +1,153 @@
+//! Whose fault the built-in recipes take an answer to be, and which reports end an address.
+
+use std::collections::BTreeMap;
+
+use baton_model::send::MessageStatus::{Bounced, Undelivered};
+use serde_json::{Value, json};
+
+use crate::Meaning::{self, AddressIsBad, OurFault, Postponed, Refused, Throttled};
+use crate::recipe::Key;
+use crate::{Account, HttpAnswer, Keyword, Recipe, WebhookReport, built_in};
+
+fn recipe(name: &str) -> Recipe {
+    Recipe::read(name, built_in().into_iter().find(|(known, _)| *known == name).unwrap().1).unwrap()
+}
+
+/// `message` has the variables that matter; it may override keys of the account.
+fn meaning(name: &str, status: u16, body: &Value, message: &Value) -> Option<Meaning> {
+    let recipe = recipe(name);
+    let needed = recipe.keys.iter().filter(|(_, key)| matches!(key, Key::Needed));
+    let given: BTreeMap<_, _> = needed.map(|(name, _)| (name.as_str(), "value")).collect();
+    let account = Account::new(recipe.clone(), &given).unwrap();
+    let value = |json: Value| serde_json::from_value(json).unwrap();
+    let answer =
+        HttpAnswer { status, headers: value(json!({"x-amzn-errortype": body["type"]})), body: value(body.clone()) };
+    account.verdict(&answer, &serde_json::from_value(message.clone()).unwrap()).map(|verdict| verdict.meaning)
+}
+
+fn news(name: &str, body: &Value) -> WebhookReport {
+    recipe(name).unverified_news(&BTreeMap::new(), body.to_string().as_bytes()).unwrap()
+}
+
+#[test]
+fn a_sender_that_is_refused_pauses_the_provider_only_if_it_is_the_accounts() {
+    let unverified = "Email address is not verified. These failed: Shop <a@shop.example>";
+    for (name, status, body) in [
+        ("sendgrid", 403, json!({"errors": [{"field": "from", "message": "not verified"}]})),
+        ("postmark", 422, json!({"ErrorCode": 400, "Message": "unknown sender"})),
+        ("postmark", 422, json!({"ErrorCode": 300, "Message": "not a verified sender signature"})),
+        ("resend", 403, json!({"name": "validation_error", "message": "The shop.example domain is not verified."})),
+        ("resend", 403, json!({"message": "This API key is not authorized to send emails from shop.example"})),
+        ("ses", 400, json!({"type": "MessageRejected", "message": unverified})),
+        ("ses", 400, json!({"type": "MailFromDomainNotVerifiedException", "message": "no MX record"})),
+        (
+            "ses",
+            403,
+            json!({"type": "AccessDeniedException", "message": "arn:aws:ses:eu-west-1:1:identity/shop.example"}),
+        ),
+    ] {
+        for (is_default, expected) in [(true, OurFault), (false, Refused)] {
+            let message =
+                json!({"to": "ada@example.org", "from_address": "a@shop.example", "from_is_default": is_default});
+            assert_eq!(meaning(name, status, &body, &message), Some(expected), "{name}: {body}");
+        }
+    }
+    let no_access = json!({"errors": [{"field": null, "message": "access forbidden"}]});
+    assert_eq!(meaning("sendgrid", 403, &no_access, &json!({"from_is_default": false})), Some(OurFault));
+}
+
+#[test]
+fn an_answer_affects_only_what_caused_it() {
+    let device = json!({"error": {"message": "Quota exceeded.", "details": [{"errorCode": "QUOTA_EXCEEDED"}]}});
+    let project =
+        json!({"error": {"message": "Quota exceeded for quota metric", "details": [{"errorCode": "QUOTA_EXCEEDED"}]}});
+    let sandbox = json!({"type": "MessageRejected", "message": "Email address is not verified: ada@shop.example"});
+    let message =
+        json!({"to": "+15550100", "from": "+15550199", "from_address": "a@shop.example", "from_is_default": true});
+    for (name, status, body, expected) in [
+        ("whatsapp", 400, json!({"error": {"code": 100, "error_subcode": 33}}), OurFault),
+        ("whatsapp", 400, json!({"error": {"code": 133_010}}), OurFault),
+        ("whatsapp", 400, json!({"error": {"code": 100}}), Refused),
+        ("twilio", 400, json!({"code": 21_659}), OurFault),
+        ("twilio", 400, json!({"code": 21_660}), OurFault),
+        ("twilio", 400, json!({"code": 21_661}), OurFault),
+        ("twilio", 400, json!({"code": 21_211}), AddressIsBad),
+        ("postmark", 422, json!({"ErrorCode": 1235}), OurFault),
+        ("postmark", 422, json!({"ErrorCode": 412}), Refused),
+        ("vonage", 200, json!({"messages": [{"status": "15"}]}), Refused),
+        ("ses", 400, sandbox, Refused),
+        ("mailgun", 403, json!({"message": "add the address to authorized recipients"}), Refused),
+        ("resend", 403, json!({"message": "You can only send testing emails to yourself"}), Refused),
+        ("fcm", 429, device, Postponed),
+        ("fcm", 429, project, Throttled),
+        ("webpush", 429, json!(""), Postponed),
+        ("webpush", 406, json!(""), Postponed),
+        ("webpush", 503, json!(""), Postponed),
+        ("webpush", 404, json!(""), AddressIsBad),
+        ("telegram", 400, json!({"description": "Bad Request: chat not found"}), Refused),
+        ("slack", 200, json!({"ok": false, "error": "channel_not_found"}), Refused),
+        ("slack", 200, json!({"ok": false, "error": "is_archived"}), Refused),
+    ] {
+        assert_eq!(meaning(name, status, &body, &message), Some(expected), "{name}: {status} {body}");
+    }
+    assert_eq!(meaning("twilio", 400, &json!({"code": 21_659}), &json!({"from": "12345"})), Some(Refused));
+    assert_eq!(meaning("twilio", 400, &json!({"code": 21_211}), &json!({"to": "01511234"})), Some(Refused));
+    assert_eq!(meaning("telegram", 429, &json!({}), &json!({"to": "-100"})), Some(Postponed));
+}
+
+#[test]
+fn a_failure_that_may_pass_is_no_bounce() {
+    let sendgrid = |status| json!({"event": "bounce", "type": "bounce", "status": status, "baton": "r"});
+    let mailgun = |code| {
+        let status = json!({"enhanced-code": code});
+        json!({"event-data": {"event": "failed", "reason": "bounce", "delivery-status": status, "user-variables": {"baton": "r"}}})
+    };
+    for (name, body, expected) in [
+        ("twilio", json!({"MessageStatus": "undelivered", "ErrorCode": "30005"}), Undelivered),
+        ("infobip", json!({"results": [{"status": {"groupId": 2}, "error": {"id": 11}}]}), Undelivered),
+        ("sendgrid", sendgrid("5.2.2"), Undelivered),
+        ("sendgrid", sendgrid("5.7.1"), Undelivered),
+        ("sendgrid", sendgrid("5.1.1"), Bounced),
+        ("mailgun", mailgun("5.2.2"), Undelivered),
+        ("mailgun", mailgun("5.1.1"), Bounced),
+    ] {
+        assert_eq!(news(name, &body).reports[0].status, expected, "{name}: {body}");
+    }
+}
+
+#[test]
+fn mail_recipes_mark_automatic_replies() {
+    for (value, expected) in [("auto-replied", true), ("no", false)] {
+        let pairs = json!([["Auto-Submitted", value]]).to_string();
+        for (name, body) in [
+            (
+                "postmark",
+                json!({"FromFull": {"Email": "a@b"}, "TextBody": "stop", "Headers": [{"Name": "Auto-Submitted", "Value": value}]}),
+            ),
+            ("mailgun", json!({"sender": "a@b", "from": "a@b", "body-plain": "stop", "message-headers": pairs})),
+            (
+                "sendgrid",
+                json!({"envelope": "{}", "from": "a@b", "text": "stop", "headers": format!("Auto-Submitted: {value}\n")}),
+            ),
+        ] {
+            let reply = news(name, &body).replies.remove(0);
+            assert_eq!((reply.is_automatic, reply.keyword), (expected, None), "{name}");
+        }
+    }
+}
+
+#[test]
+fn an_opt_out_is_found_or_counted_as_lost() {
+    let custom = json!({"SmsStatus": "received", "From": "+1555", "Body": "enough", "OptOutType": "STOP"});
+    assert_eq!(news("twilio", &custom).replies[0].keyword, Some(Keyword::Stop));
+    let by_username = |contact| {
+        let contacts = json!([{"user_id": "US.1", "wa_id": "1999"}, contact]);
+        let messages = json!([{"from_user_id": "US.2", "id": "1", "text": {"body": "stop"}}]);
+        news("whatsapp", &json!({"entry": [{"changes": [{"value": {"contacts": contacts, "messages": messages}}]}]}))
+    };
+    assert_eq!(by_username(json!({"user_id": "US.2", "wa_id": "1555"})).replies[0].from.as_str(), "1555");
+    assert_eq!(
+        by_username(json!({"user_id": "US.2"})),
+        WebhookReport { without_sender: 1, ..WebhookReport::default() }
+    );
+}

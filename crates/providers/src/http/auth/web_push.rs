@@ -1,0 +1,143 @@
+//! Web Push: a token by our own key (RFC 8292), and a body that only the browser can read (RFC 8291, RFC 8188).
+
+use std::sync::Arc;
+
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use baton_model::value::{Fields, Value};
+use baton_ports::channel::Outcome;
+use baton_provider_recipe::AccountError;
+use jiff::{SignedDuration, Timestamp};
+use reqwest::Request;
+use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
+use ring::aead::{AES_128_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::agreement::{ECDH_P256, EphemeralPrivateKey, UnparsedPublicKey, agree_ephemeral};
+use ring::hmac;
+use ring::rand::{SystemRandom, generate};
+use serde_json::json;
+
+use super::Keys;
+use super::jwt::{Signer, Tokens};
+use crate::http::for_good;
+
+/// A token may last for a day, and Apple wants no new one within an hour.
+const TOKEN_LASTS: SignedDuration = SignedDuration::from_hours(12);
+const TOKEN_KEPT: SignedDuration = SignedDuration::from_hours(6);
+
+/// What every push service takes, and what is left of it for the message.
+const RECORD_BYTES: u32 = 4_096;
+const PLAIN_BYTES_MAX: usize = 3_993;
+
+pub(in crate::http) struct Vapid {
+    public_key: String,
+    subject: String,
+    tokens: Tokens,
+}
+
+impl Vapid {
+    pub(super) fn new(keys: Keys<'_>, [public_key, private_key, subject]: [&String; 3]) -> Result<Self, AccountError> {
+        let pair = decode(keys.get(private_key)?).zip(decode(keys.get(public_key)?));
+        let signer = pair.and_then(|(private, public)| Some((Signer::of_pair(&private, &public)?, public)));
+        let wrong = || {
+            AccountError::new(private_key, format!("is not the private key of `{public_key}`: write both in base64url"))
+        };
+        let (signer, public) = signer.ok_or_else(wrong)?;
+        let contact = keys.get(subject)?;
+        if !contact.starts_with("mailto:") && !contact.starts_with("https://") {
+            return Err(AccountError::new(
+                subject,
+                format!("is `{contact}`: write `mailto:` and an address, or an `https://` URL"),
+            ));
+        }
+        Ok(Self {
+            public_key: BASE64_URL_SAFE_NO_PAD.encode(public),
+            subject: contact.to_owned(),
+            tokens: Tokens::new(signer, TOKEN_KEPT),
+        })
+    }
+
+    /// Encrypts the body for the message's device, and gives the token with what `authorization` says.
+    pub(super) fn seal(
+        &self,
+        request: &mut Request,
+        message: &Fields,
+        now: Timestamp,
+    ) -> Result<(Arc<str>, String), Outcome> {
+        let plain = request.body().and_then(reqwest::Body::as_bytes).unwrap_or_default();
+        if plain.len() > PLAIN_BYTES_MAX {
+            return Err(for_good(format!(
+                "the message has {} bytes, and Web Push carries {PLAIN_BYTES_MAX}",
+                plain.len()
+            )));
+        }
+        let key = |name| message.get("device")?.at(["keys", name]).and_then(Value::as_str).and_then(decode);
+        let sealed =
+            key("p256dh").zip(key("auth")).and_then(|(public, auth)| encrypt(plain, &Browser { public, auth }));
+        let sealed =
+            sealed.ok_or_else(|| for_good("the device has no valid `keys.p256dh` and `keys.auth`".to_owned()))?;
+        *request.body_mut() = Some(sealed.into());
+        request.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("aes128gcm"));
+        request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+        let audience = request.url().origin().ascii_serialization();
+        let claims = || json!({"aud": audience, "exp": now.as_second() + TOKEN_LASTS.as_secs(), "sub": self.subject});
+        let token = self.tokens.get(&audience, now, claims)?;
+        let text = format!("vapid t={token}, k={}", self.public_key);
+        Ok((token, text))
+    }
+}
+
+/// The keys of a subscription.
+struct Browser {
+    public: Vec<u8>,
+    auth: Vec<u8>,
+}
+
+/// Under a key pair and a salt of its own. `None` if the browser's key is not on the curve.
+fn encrypt(plain: &[u8], browser: &Browser) -> Option<Vec<u8>> {
+    let random = SystemRandom::new();
+    let private = EphemeralPrivateKey::generate(&ECDH_P256, &random).ok()?;
+    let (public, salt) = (private.compute_public_key().ok()?, generate(&random).ok()?.expose());
+    let theirs = UnparsedPublicKey::new(&ECDH_P256, &browser.public);
+    agree_ephemeral(private, &theirs, |shared| record(plain, browser, shared, public.as_ref(), salt)).ok()?
+}
+
+/// The header and the only record (RFC 8291 §3.4).
+fn record(plain: &[u8], browser: &Browser, shared: &[u8], public: &[u8], salt: [u8; 16]) -> Option<Vec<u8>> {
+    let mac = |key: &[u8], parts: &[&[u8]]| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), &parts.concat());
+    let derive = |salt: &[u8], secret: &[u8], info: &[u8]| mac(mac(salt, &[secret]).as_ref(), &[info, &[1]]);
+    let material = derive(&browser.auth, shared, &[b"WebPush: info\0", &*browser.public, public].concat());
+    let key = derive(&salt, material.as_ref(), b"Content-Encoding: aes128gcm\0");
+    let nonce = derive(&salt, material.as_ref(), b"Content-Encoding: nonce\0");
+    let key = LessSafeKey::new(UnboundKey::new(&AES_128_GCM, &key.as_ref()[..AES_128_GCM.key_len()]).ok()?);
+    let nonce = Nonce::try_assume_unique_for_key(&nonce.as_ref()[..NONCE_LEN]).ok()?;
+    // 2 ends the last record.
+    let mut sealed = [plain, &[2]].concat();
+    key.seal_in_place_append_tag(nonce, Aad::empty(), &mut sealed).ok()?;
+    Some([&salt[..], &RECORD_BYTES.to_be_bytes(), &[u8::try_from(public.len()).ok()?], public, &sealed].concat())
+}
+
+/// In either alphabet, with or without padding.
+fn decode(text: &str) -> Option<Vec<u8>> {
+    BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=').replace('+', "-").replace('/', "_")).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_example_of_rfc_8291_comes_out() {
+        let bytes = |text| decode(text).unwrap();
+        let browser = Browser {
+            public: bytes("BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4"),
+            auth: bytes("BTBZMqHH6r4Tts7J_aSIgg"),
+        };
+        let public = bytes("BP4z9KsN6nGRTbVYI_c7VJSPQTBtkgcy27mlmlMoZIIgDll6e3vCYLocInmYWAmS6TlzAC8wEqKK6PBru3jl7A8");
+        let (shared, salt) = (bytes("kyrL1jIIOHEzg3sM2ZWRHDRB62YACZhhSlknJ672kSs"), bytes("DGv6ra1nlYgDCS1FRnbzlw"));
+        let sealed =
+            record(b"When I grow up, I want to be a watermelon", &browser, &shared, &public, salt.try_into().unwrap());
+        let printed = "DGv6ra1nlYgDCS1FRnbzlwAAEABBBP4z9KsN6nGRTbVYI_c7VJSPQTBtkgcy27mlmlMoZIIgDll6e3vCYLocInmYWAmS6TlzAC8wEqKK6PBru3jl7A_\
+            yl95bQpu6cVPTpK4Mqgkf1CXztLVBSt2Ks3oZwbuwXPXLWyouBWLVWGNWQexSgSxsj_Qulcy4a-fN";
+        assert_eq!(sealed, Some(bytes(printed)));
+        assert_eq!(encrypt(&[0; PLAIN_BYTES_MAX], &browser).unwrap().len(), RECORD_BYTES as usize);
+    }
+}

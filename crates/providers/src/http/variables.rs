@@ -1,0 +1,171 @@
+//! A message as the request of a recipe sees it: the values of [`baton_provider_recipe::variables`].
+
+use baton_model::address::{Address, AddressKind};
+use baton_model::ids::SendId;
+use baton_model::profile::Device;
+use baton_model::send::Category;
+use baton_model::taxonomy::ChannelKind;
+use baton_model::value::{Fields, Value};
+use baton_ports::channel::{Delivery, Email, HeldTemplate, Note, Outcome, Rendered};
+use baton_provider_recipe::{Account, AccountError, Recipe};
+use lettre::message::header::{self, Headers};
+use lettre::message::{Mailbox, Mailboxes};
+
+use super::for_good;
+use crate::smtp::is_same;
+
+/// The characters of one of `ref_parts`: what Postmark takes as a value, and nobody is known to take less.
+const PART_CHARS: usize = 80;
+
+/// What an SMS can have in seven bits (3GPP TS 23.038 §6.2.1), beside ASCII that can be seen.
+const GSM_BEYOND_ASCII: &str = "£¥èéùìòÇØøÅåΔΦΓΛΩΠΨΣΘΞÆæßÉ¤¡ÄÖÑÜ§¿äöñüà€ \n\r";
+
+const NO_COUNTRY_CODE: &str = "the phone number has no country code, which this provider needs: store the number with `+`, \
+    or set the trait `address.country` or `delivery.default_country`";
+
+/// How reports find the send.
+pub(super) struct Reference {
+    pub text: String,
+    pub callback: Option<String>,
+}
+
+/// The variables that have a value; the error is how an attempt at such a message ends.
+pub(super) fn of(delivery: &Delivery, account: &Account, reference: Option<Reference>) -> Result<Fields, Outcome> {
+    let id = delivery.send_id.to_string();
+    let category = match delivery.category {
+        Category::Marketing => "marketing",
+        Category::Service => "service",
+        Category::Transactional => "transactional",
+    };
+    let mut all = Variables::default();
+    all.text("id", id).text("uuid", uuid(delivery.send_id)).text("category", category.to_owned());
+    if let Some(Reference { text, callback }) = reference {
+        let parts = text.as_bytes().chunks(PART_CHARS).map(|part| Value::from(&*String::from_utf8_lossy(part)));
+        all.value("ref_parts", Value::List(parts.collect())).text("ref", text).text("callback", callback);
+    }
+    match (&delivery.message, account.recipe.channel) {
+        (Rendered::Email(email), ChannelKind::Email) => all.mail(email, account)?,
+        (Rendered::Note(note), kind) if kind != ChannelKind::Email => {
+            all.note(note, &account.recipe, delivery.device.as_ref())?;
+        }
+        _ => return Err(for_good(format!("its recipe is for another type of channel than `{}`", delivery.channel))),
+    }
+    Ok(all.0)
+}
+
+/// Refuses an account's sender that is none.
+pub(super) fn check_sender(from: &str) -> Result<(), AccountError> {
+    let wrong =
+        |_| AccountError::new("from", format!("is `{from}`: write a mailbox such as `Shop <hello@shop.example>`"));
+    from.parse::<Mailbox>().map(drop).map_err(wrong)
+}
+
+#[derive(Default)]
+struct Variables(Fields);
+
+impl Variables {
+    fn mail(&mut self, email: &Email, account: &Account) -> Result<(), Outcome> {
+        let Email { from, reply_to, to, unsubscribe, subject, text, html } = email.clone();
+        let mailbox = |field: &str, text: &str| {
+            text.parse::<Mailbox>().map_err(|_| for_good(format!("{field} `{text}` is not a mailbox")))
+        };
+        // Parsed, so that a trait with a comma in it does not reach two.
+        self.text("to", mailbox("to", &to)?.email.to_string());
+        if let Some(from) = from.as_deref().or_else(|| account.value("from")) {
+            let from = mailbox("from", from)?;
+            let default = account.value("from").and_then(|default| default.parse::<Mailbox>().ok());
+            self.value("from_is_default", default.is_some_and(|default| is_same(&default.email, &from.email)).into());
+            self.text("from", from.to_string()).text("from_address", from.email.to_string());
+            self.text("from_name", from.name.clone()).text("from_ascii", in_ascii(from));
+        }
+        if let Some(reply_to) = reply_to {
+            let reply_to = mailbox("reply_to", &reply_to)?;
+            self.text("reply_to", reply_to.to_string()).text("reply_to_address", reply_to.email.to_string());
+        }
+        self.text("text_as_html", text.as_deref().map(as_html));
+        self.text("subject", subject).text("text", text).text("html", html).text("unsubscribe_url", unsubscribe);
+        Ok(())
+    }
+
+    fn note(&mut self, note: &Note, recipe: &Recipe, device: Option<&Device>) -> Result<(), Outcome> {
+        let Note { mut to, title, body, data, held } = note.clone();
+        let data: Fields = data.into_iter().filter(|(name, _)| !recipe.reserves(name)).collect();
+        if matches!(recipe.channel, ChannelKind::Sms | ChannelKind::Whatsapp) {
+            let number = Address::new(AddressKind::Phone, &to);
+            let number =
+                number.ok_or_else(|| Outcome::NoAddress { reason: "the phone number has no digits".to_owned() })?;
+            // Nobody knows the country of a number that is written for home.
+            let is_international = to.contains('+') || to.trim_start().starts_with("00");
+            if recipe.needs_country_code && !is_international {
+                return Err(for_good(NO_COUNTRY_CODE.to_owned()));
+            }
+            to = format!("{}{}", if is_international { "+" } else { "" }, number.as_str());
+            self.text("to_digits", number.as_str().to_owned());
+        }
+        if recipe.channel == ChannelKind::Push {
+            self.value("device", Value::Map(device_fields(&to, device)));
+        }
+        if let Some(HeldTemplate { name, language, parameters }) = held {
+            let mut held = Self::default();
+            held.text("name", name).text("language", language);
+            held.value("parameters", Value::List(parameters.into_iter().map(Value::String).collect()));
+            self.value("held", Value::Map(held.0));
+        }
+        if !data.is_empty() {
+            let as_text = |value: &Value| value.as_str().map_or_else(|| Value::String(value.to_string()), Value::from);
+            self.value(
+                "data_texts",
+                Value::Map(data.iter().map(|(name, value)| (name.clone(), as_text(value))).collect()),
+            );
+            self.value("data", Value::Map(data));
+        }
+        let is_gsm = body
+            .chars()
+            .all(|letter| (letter.is_ascii_graphic() && letter != '`') || GSM_BEYOND_ASCII.contains(letter));
+        self.text("body_escaped", escaped(&body));
+        self.value("is_gsm", is_gsm.into()).text("to", to).text("title", title).text("body", body);
+        Ok(())
+    }
+
+    /// An empty text is none.
+    fn text(&mut self, name: &str, text: impl Into<Option<String>>) -> &mut Self {
+        match text.into().filter(|text| !text.is_empty()) {
+            Some(text) => self.value(name, Value::String(text)),
+            None => self,
+        }
+    }
+
+    fn value(&mut self, name: &str, value: Value) -> &mut Self {
+        self.0.insert(name.to_owned(), value);
+        self
+    }
+}
+
+/// The send id with the version and variant bits of a random UUID (RFC 9562 §5.4), which strict providers check.
+fn uuid(send: SendId) -> String {
+    let id = SendId((send.0 & !(0xf << 76) & !(0b11 << 62)) | (4 << 76) | (0b10 << 62)).to_string();
+    [&id[..8], &id[8..12], &id[12..16], &id[16..20], &id[20..]].join("-")
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+}
+
+fn as_html(text: &str) -> String {
+    format!("<html><body>{}</body></html>", escaped(text).lines().collect::<Vec<_>>().join("<br>\n"))
+}
+
+/// `platform` and `seen_ms`; of a browser also `endpoint` and `keys`.
+fn device_fields(token: &str, device: Option<&Device>) -> Fields {
+    let mut fields = Variables(serde_json::from_str(token).unwrap_or_default());
+    fields.text("platform", device.map(|device| device.kind.clone()));
+    fields.value("seen_ms", device.map_or(0, |device| device.seen_at.as_millisecond()).into());
+    fields.0
+}
+
+/// As a header of a mail has it (RFC 2047).
+fn in_ascii(mailbox: Mailbox) -> String {
+    let mut headers = Headers::new();
+    headers.set(header::From::from(Mailboxes::from(mailbox)));
+    headers.to_string().trim_start_matches("From: ").replace("\r\n", "")
+}

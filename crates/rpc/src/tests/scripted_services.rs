@@ -1,0 +1,182 @@
+//! Services that are routed as the real ones are, and answer from a script: the customer `ghost` does not exist.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use baton_model::ids::{NodeId, ReplicaId, ShardId};
+use baton_model::text_id::CustomerId;
+use baton_ports::errors::{AskError, ClusterError, MembershipError};
+use baton_wire::pb::peer::v1 as peer;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
+use futures::stream::BoxStream;
+use tokio::sync::watch;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::scripted::Scripted;
+use super::scripted_cluster::{Echo, REMOVED, SHARDS, TOKEN};
+use crate::deadline::CALL_MAX;
+use crate::forward::Forwarder;
+use crate::method;
+use crate::peer::admission::caller;
+use crate::peer::join::{self, JoinRequest, JoinToken, Joined};
+use crate::peer::transport;
+use crate::status::{Failure, answer};
+
+/// Implements a service with the given methods; the others are unimplemented.
+macro_rules! service {
+    (impl $service:path, $name:ident { $($methods:tt)* } $($other:ident($request:ty) -> $response:ty;)*) => {
+        #[tonic::async_trait]
+        impl $service for $name {
+            $($methods)*
+            $(async fn $other(&self, _: Request<$request>) -> Result<Response<$response>, Status> {
+                Err(Status::unimplemented(""))
+            })*
+        }
+    };
+}
+
+/// `Get` is answered by the customer's owner, `ListSegments` by all leaders, and `Resume` by the leader of the system group.
+pub(super) struct Customers {
+    pub(super) node: Arc<Scripted>,
+    pub(super) forwarder: Forwarder,
+}
+
+service! {
+    impl pb::customer_service_server::CustomerService, Customers {
+        async fn get(&self, request: Request<pb::GetCustomerRequest>) -> Result<Response<pb::Customer>, Status> {
+            let here = |_, customer| self.customer(customer);
+            self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::get)).await
+        }
+
+        async fn list_segments(
+            &self,
+            request: Request<pb::ListSegmentsRequest>,
+        ) -> Result<Response<pb::ListSegmentsResponse>, Status> {
+            answer(self.segments(request)).await
+        }
+
+        async fn resume(
+            &self,
+            request: Request<pb::ResumeCustomerRequest>,
+        ) -> Result<Response<pb::ResumeCustomerResponse>, Status> {
+            let here = async |request: pb::ResumeCustomerRequest| {
+                self.customer(request.customer_id.parse().unwrap()).await?;
+                Ok(pb::ResumeCustomerResponse {})
+            };
+            self.forwarder.decide(request, here, method!(CustomerServiceClient::resume)).await
+        }
+    }
+    timeline(pb::TimelineRequest) -> pb::TimelineResponse;
+    explain(pb::ExplainRequest) -> pb::ExplainResponse;
+    pause(pb::PauseCustomerRequest) -> pb::PauseCustomerResponse;
+    list_members(pb::ListMembersRequest) -> pb::ListMembersResponse;
+    search(pb::SearchCustomersRequest) -> pb::SearchCustomersResponse;
+    find(pb::FindCustomersRequest) -> pb::FindCustomersResponse;
+}
+
+impl Customers {
+    async fn customer(&self, customer: CustomerId) -> Result<pb::Customer, Failure> {
+        self.node.got.fetch_add(1, Ordering::SeqCst);
+        match customer.as_str() {
+            "slow" => std::future::pending().await,
+            "refused" => return Err(ClusterError::refused("customer time is not stepped here").into()),
+            "later" => return Err(ClusterError::unavailable("no quorum").into()),
+            _ => ask(&customer)?,
+        }
+        Ok(pb::Customer { customer_id: customer.to_string(), ..Default::default() })
+    }
+
+    /// One segment for each node that answered, named after it.
+    async fn segments(&self, request: Request<pb::ListSegmentsRequest>) -> Result<pb::ListSegmentsResponse, Failure> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+        let here = async {
+            if self.node.not_ready.load(Ordering::SeqCst) {
+                return Err(ClusterError::unavailable("not ready").into());
+            }
+            let id = self.forwarder.routing.here().node.to_string();
+            Ok(pb::ListSegmentsResponse { segments: vec![pb::SegmentSize { id, ..Default::default() }] })
+        };
+        let merge = |parts: Vec<pb::ListSegmentsResponse>| {
+            Ok(pb::ListSegmentsResponse { segments: parts.into_iter().flat_map(|part| part.segments).collect() })
+        };
+        let there = method!(CustomerServiceClient::list_segments);
+        self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, merge).await
+    }
+}
+
+/// What a customer's name means.
+fn ask(customer: &CustomerId) -> Result<(), AskError> {
+    match customer.as_str() {
+        "ghost" => Err(AskError::NotFound { what: "customer", id: customer.to_string() }),
+        "wrong" => Err(AskError::Invalid { field: "until", message: "has passed: write a later instant".to_owned() }),
+        "elsewhere" => Err(AskError::Unavailable {
+            shard: ShardId(3),
+            reason: "no leader".to_owned(),
+            after: Duration::from_millis(300),
+        }),
+        "busy" => Err(AskError::Exhausted { bound: "mailbox", after: Duration::from_millis(20) }),
+        "lost" => Err(AskError::Unknown),
+        "broken" => Err(AskError::Internal { detail: "secret row 7".to_owned() }),
+        _ => Ok(()),
+    }
+}
+
+pub(super) struct Peers {
+    pub(super) node: Arc<Scripted>,
+    pub(super) inbox: Arc<Echo>,
+    pub(super) forwarder: Forwarder,
+    pub(super) ending: watch::Receiver<bool>,
+}
+
+service! {
+    impl peer::peer_service_server::PeerService, Peers {
+        type RaftStream = BoxStream<'static, Result<peer::RaftFrame, Status>>;
+
+        async fn raft(&self, request: Request<Streaming<peer::RaftFrame>>) -> Result<Response<Self::RaftStream>, Status> {
+            Ok(Response::new(transport::accept(&*self.inbox, request.into_inner(), self.ending.clone())))
+        }
+
+        async fn put_snapshot(&self, request: Request<peer::SnapshotPart>) -> Result<Response<peer::SnapshotAnswer>, Status> {
+            answer(transport::receive_snapshot(&*self.inbox, request)).await
+        }
+
+        async fn join(&self, request: Request<peer::JoinRequest>) -> Result<Response<peer::JoinResponse>, Status> {
+            answer(join::accept(&self.forwarder, request, |request| std::future::ready(self.admit(request)))).await
+        }
+
+        async fn read_clock(&self, request: Request<peer::ReadClockRequest>) -> Result<Response<peer::ReadClockResponse>, Status> {
+            let (removed, node) = (caller(request.metadata()) == Some(REMOVED), self.forwarder.routing.here().node.0);
+            Ok(Response::new(peer::ReadClockResponse { unix_ms: 1_234, removed, node, ..Default::default() }))
+        }
+
+        async fn checksum(&self, request: Request<peer::ChecksumRequest>) -> Result<Response<peer::ChecksumResponse>, Status> {
+            let checksum = if request.get_ref().index == 0 { Vec::new() } else { vec![7; 32] };
+            Ok(Response::new(peer::ChecksumResponse { checksum: checksum.into() }))
+        }
+
+        async fn recall(&self, _: Request<peer::RecallRequest>) -> Result<Response<peer::RecallResponse>, Status> {
+            Ok(Response::new(peer::RecallResponse::default()))
+        }
+    }
+    steer(peer::SteerRequest) -> peer::SteerResponse;
+    held_attempts(peer::HeldAttemptsRequest) -> peer::HeldAttemptsResponse;
+    report_access(peer::ReportAccessRequest) -> peer::AccessReport;
+    confirm(peer::ConfirmRequest) -> peer::ConfirmResponse;
+    change_suppressions(peer::SuppressionChanges) -> peer::SuppressionEffects;
+    send_test(peer::TestMessage) -> pb::SendTestResponse;
+}
+
+impl Peers {
+    fn admit(&self, request: JoinRequest) -> Result<Joined, MembershipError> {
+        let joined = if request.token == JoinToken(TOKEN.to_owned()) {
+            let shard_count = request.shard_count.unwrap_or(SHARDS);
+            Ok(Joined { node: NodeId(9), system_replica: ReplicaId(17), shard_count, is_closed: false })
+        } else {
+            Err(MembershipError::WrongToken)
+        };
+        self.node.joins.lock().unwrap().push(request);
+        joined
+    }
+}

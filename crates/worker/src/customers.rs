@@ -1,0 +1,242 @@
+//! The customers of the shards on this node: reads their committed rows, and has them carry out commands.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_actors::CommandError;
+use baton_consensus::group::leadership::Leadership;
+use baton_control::definitions::DefinitionStore;
+use baton_control::settings::SettingsKeeper;
+use baton_control::system::SystemGroup;
+use baton_customer::{Answer, Command, Customer, Environment, Settings};
+use baton_journey::library::Library;
+use baton_model::ids::{ClusterId, Epoch, ShardId, Slot, WorkspaceId};
+use baton_model::text_id::CustomerId;
+use baton_ports::clock::Clock;
+use baton_ports::errors::AskError;
+use baton_ports::events::RetryReason;
+use baton_ports::record_store::Records;
+use baton_ports::replica::read_rows;
+use baton_ports::routing::RETRY_WITHOUT_LEADER;
+use baton_storage::records::{ReadError, load_customer};
+use jiff::Timestamp;
+
+use crate::health::readiness::NodeReadiness;
+use crate::shards::{ServedShard, Shards};
+
+/// How new an answer has to be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReadLevel {
+    /// Everything that was acknowledged before the question is in it: only who leads can answer.
+    Linearizable,
+    /// Whoever has a replica answers from what it has, and says how old that may be.
+    Stale,
+}
+
+/// How old an answer may be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Staleness {
+    /// Everything that was acknowledged longer ago than this is in it.
+    AtMost(Duration),
+    /// The replica has heard of no leader since it was started: anything may be missing.
+    Unknown,
+}
+
+/// An answer with its age.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Aged<T> {
+    /// The answer.
+    pub answer: T,
+    /// How old it may be. `None` if it was asked to be linearizable, and is.
+    pub staleness: Option<Staleness>,
+}
+
+/// What a decision would see beside its customer, at one moment. It can move to another thread.
+pub struct World {
+    /// The documents.
+    pub library: Arc<Library>,
+    /// The settings of decisions.
+    pub settings: Settings,
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// Customer time.
+    pub at: Timestamp,
+}
+
+impl World {
+    /// For looking at a customer, outside any epoch.
+    pub fn environment(&self) -> Environment<'_> {
+        let Self { library, settings, cluster, at } = self;
+        Environment { library, cluster: *cluster, settings, epoch: Epoch(0), at: *at }
+    }
+}
+
+/// The customers whose shards have a replica on this node.
+pub struct LocalCustomers {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// Shards of the cluster.
+    pub shard_count: u32,
+    /// This node's replica of the system group.
+    pub system: Arc<SystemGroup>,
+    /// The shards that are here.
+    pub shards: Arc<Shards>,
+    /// The documents under which they decide.
+    pub definitions: Arc<DefinitionStore>,
+    /// The settings under which they decide.
+    pub settings: Arc<SettingsKeeper>,
+    /// The clock by which they decide.
+    pub clock: Arc<dyn Clock>,
+    /// Commands are refused while the disk is almost full.
+    pub readiness: Arc<NodeReadiness>,
+}
+
+impl LocalCustomers {
+    /// The settings of decisions.
+    pub fn settings(&self) -> Settings {
+        self.settings.current()
+    }
+
+    /// What a decision would see now.
+    pub fn world(&self) -> World {
+        World {
+            library: self.definitions.newest(),
+            settings: self.settings(),
+            cluster: self.cluster,
+            at: self.clock.now(),
+        }
+    }
+
+    /// The shard that holds a customer.
+    pub fn shard_of(&self, customer: &CustomerId) -> ShardId {
+        Slot::of(WorkspaceId(0), customer).shard(self.shard_count)
+    }
+
+    /// A shard that must have a replica here.
+    pub fn served(&self, shard: ShardId) -> Result<Arc<ServedShard>, AskError> {
+        self.shards.get(shard).ok_or_else(|| AskError::unavailable(shard, "it is not on this node"))
+    }
+
+    /// The shards that this node leads, in order.
+    pub fn led(&self) -> Vec<Arc<ServedShard>> {
+        let leads =
+            |served: &Arc<ServedShard>| matches!(*served.group.leadership().borrow(), Leadership::Leading { .. });
+        self.shards.all().into_iter().filter(leads).collect()
+    }
+
+    /// Reads committed rows of the customer's shard, after a check that this node still leads it.
+    pub async fn read<T: Send + 'static>(
+        &self,
+        customer: &CustomerId,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+    ) -> Result<T, AskError> {
+        self.served(self.shard_of(customer))?.read(read).await
+    }
+
+    /// Reads rows of the customer's shard: what is committed, or what this node has of it and how old that may be.
+    pub async fn read_at<T: Send + 'static>(
+        &self,
+        level: ReadLevel,
+        customer: &CustomerId,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+    ) -> Result<Aged<T>, AskError> {
+        if level == ReadLevel::Linearizable {
+            return Ok(Aged { answer: self.read(customer, read).await?, staleness: None });
+        }
+        let served = self.served(self.shard_of(customer))?;
+        let as_of = served.replica.fresh_as_of().await;
+        let answer = served.read_applied(read).await?;
+        let staleness = as_of.map_or(Staleness::Unknown, |as_of| Staleness::AtMost(as_of.elapsed()));
+        Ok(Aged { answer, staleness: Some(staleness) })
+    }
+
+    /// The customer as the committed rows say.
+    pub async fn customer(&self, customer: &CustomerId) -> Result<Customer, AskError> {
+        self.customer_at(ReadLevel::Linearizable, customer).await.map(|found| found.answer)
+    }
+
+    /// The customer as the rows say that are asked for.
+    pub async fn customer_at(&self, level: ReadLevel, customer: &CustomerId) -> Result<Aged<Customer>, AskError> {
+        let id = customer.clone();
+        let found = self.read_at(level, customer, move |records| load_customer(records, &id)).await?;
+        let Aged { answer, staleness } = found;
+        let answer = answer.ok_or_else(|| no_customer(customer))?;
+        Ok(Aged { answer, staleness })
+    }
+
+    /// Has a customer carry a command out.
+    pub async fn command(&self, customer: CustomerId, command: Command) -> Result<Answer, AskError> {
+        let shard = self.shard_of(&customer);
+        if self.readiness.disk_is_low() {
+            return Err(AskError::unavailable(shard, "the disk is almost full"));
+        }
+        let answer = self.served(shard)?.handle.command(customer, command).await;
+        answer.map(|(answer, _)| answer).map_err(|error| match error {
+            CommandError::Retry(RetryReason::CustomerBusy) => exhausted("customer_queue"),
+            CommandError::Retry(RetryReason::ShardBusy) => exhausted("shard_queue"),
+            CommandError::Retry(RetryReason::CustomerParked) => {
+                AskError::unavailable(shard, "the customer is parked: publish what mends it, or resume the customer")
+            }
+            CommandError::Retry(RetryReason::Predecessor) => AskError::NotYet {
+                reason: "the cluster is catching up after a restore: try again when the catch-up has finished"
+                    .to_owned(),
+            },
+            CommandError::Retry(reason) => AskError::unavailable(shard, reason.as_str()),
+            CommandError::Unknown => AskError::Unknown,
+            CommandError::Failed(detail) => AskError::Internal { detail },
+        })
+    }
+
+    /// Has a command carried out that answers nothing else.
+    pub async fn done(&self, customer: CustomerId, command: Command) -> Result<(), AskError> {
+        match self.command(customer, command).await? {
+            Answer::Done | Answer::Unknown => Ok(()),
+            // Only what is asked about a message.
+            Answer::Refused(message) => Err(AskError::Invalid { field: "message_id", message }),
+            other => Err(AskError::Internal { detail: format!("the command was answered {other:?}") }),
+        }
+    }
+}
+
+impl ServedShard {
+    /// Reads committed rows, after a check that this node still leads the shard.
+    pub async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+    ) -> Result<T, AskError> {
+        self.confirm_leadership().await?;
+        self.read_applied(read).await
+    }
+
+    /// Reads what is applied here.
+    pub async fn read_applied<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+    ) -> Result<T, AskError> {
+        let found = read_rows(Arc::clone(&self.replica), read).await;
+        found.map_err(|error| AskError::unavailable(self.shard, error))?.map_err(AskError::internal)
+    }
+
+    /// Reads many committed rows, at a low priority. When the caller goes away, it reads no further.
+    pub async fn walk<T: Send + 'static>(
+        &self,
+        walk: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+    ) -> Result<T, AskError> {
+        self.confirm_leadership().await?;
+        let found = self.group.walk(|records| Ok(walk(records))).await;
+        found.map_err(|error| AskError::unavailable(self.shard, error))?.map_err(AskError::internal)
+    }
+
+    async fn confirm_leadership(&self) -> Result<(), AskError> {
+        self.replica.confirm_leadership().await.map(drop).map_err(|error| AskError::unavailable(self.shard, error))
+    }
+}
+
+/// The error for a customer who does not exist.
+pub fn no_customer(customer: &CustomerId) -> AskError {
+    AskError::NotFound { what: "customer", id: customer.to_string() }
+}
+
+fn exhausted(bound: &'static str) -> AskError {
+    AskError::Exhausted { bound, after: RETRY_WITHOUT_LEADER }
+}

@@ -1,0 +1,186 @@
+//! Whether this node should get traffic.
+
+mod cluster;
+
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use baton_control::clock::Verdict;
+use baton_ports::readiness::{Obstacle, Readiness};
+use baton_storage::log::RaftLog;
+use baton_storage::log::disk_guard::{DiskGuard, DiskSpace};
+use tokio::sync::watch;
+
+use crate::background::Background;
+use crate::leadership::ShardLeadership;
+
+/// How often the disk is asked for its free space.
+const DISK_LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// What stands in the way of a node.
+pub struct NodeReadiness {
+    log: RaftLog,
+    disk: watch::Receiver<DiskSpace>,
+    /// Set once this node knows the cluster.
+    leadership: OnceLock<ShardLeadership>,
+    stopping: AtomicBool,
+    /// Why this node gives away what it leads.
+    trouble: Mutex<Option<String>>,
+    /// Why others refuse its certificate.
+    certificate_fault: watch::Sender<Option<String>>,
+}
+
+impl NodeReadiness {
+    /// Looks at the disk now, and from then on every second.
+    pub fn new(log: RaftLog, guard: DiskGuard, background: &Background) -> io::Result<Arc<Self>> {
+        let (looked, disk) = watch::channel(guard.check()?);
+        background.spawn(watch_disk(guard, looked));
+        Ok(Arc::new(Self {
+            log,
+            disk,
+            leadership: OnceLock::new(),
+            stopping: AtomicBool::new(false),
+            trouble: Mutex::default(),
+            certificate_fault: watch::Sender::default(),
+        }))
+    }
+
+    /// This node knows the cluster, and starts its shards.
+    pub fn started(&self, leadership: ShardLeadership) {
+        if self.leadership.set(leadership).is_err() {
+            tracing::error!("the node was started twice");
+        }
+    }
+
+    /// The node is about to stop: traffic should go elsewhere.
+    pub fn stopping(&self) {
+        self.stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether it is.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Relaxed)
+    }
+
+    /// This node cannot do its part, for this reason; or it can again.
+    pub(crate) fn set_trouble(&self, trouble: Option<String>) {
+        *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = trouble;
+    }
+
+    /// Others refuse the certificate of this node, for this reason; or they do not.
+    pub fn set_certificate_fault(&self, fault: Option<String>) {
+        self.certificate_fault.send_replace(fault);
+    }
+
+    /// Why it cannot do its part, if it cannot.
+    pub(crate) fn trouble(&self) -> Option<String> {
+        self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Whether leadership should not be transferred to this node: it would have to transfer it again.
+    pub fn declines_leadership(&self) -> bool {
+        let is_kept = |known: &ShardLeadership| {
+            !known.system.topology().may_lead(known.system.node()) || !known.peers.unreachable_from().is_empty()
+        };
+        self.disk_is_low()
+            || self.is_stopping()
+            || self.certificate_fault.borrow().is_some()
+            || self.trouble().is_some()
+            || self.leadership.get().is_some_and(is_kept)
+    }
+
+    /// Whether new work must be refused, because the log may soon find no room.
+    pub fn disk_is_low(&self) -> bool {
+        matches!(*self.disk.borrow(), DiskSpace::Low { .. })
+    }
+}
+
+async fn watch_disk(guard: DiskGuard, looked: watch::Sender<DiskSpace>) {
+    let guard = Arc::new(guard);
+    loop {
+        tokio::time::sleep(DISK_LOOK_EVERY).await;
+        let looking = Arc::clone(&guard);
+        let space = match tokio::task::spawn_blocking(move || looking.check()).await {
+            Ok(Ok(space)) => space,
+            Ok(Err(error)) => {
+                tracing::error!(%error, "the disk's free space cannot be asked");
+                DiskSpace::Low { free_bytes: 0, missing_bytes: 0 }
+            }
+            Err(_) => return,
+        };
+        let was_low = matches!(looked.send_replace(space), DiskSpace::Low { .. });
+        match space {
+            DiskSpace::Low { free_bytes, missing_bytes } if !was_low => {
+                tracing::error!(free_bytes, missing_bytes, "the disk is almost full: writes are refused");
+            }
+            DiskSpace::Enough { free_bytes } if was_low => tracing::info!(free_bytes, "the disk has room again"),
+            _ => {}
+        }
+    }
+}
+
+impl Readiness for NodeReadiness {
+    fn obstacles(&self) -> Vec<Obstacle> {
+        let mut obstacles = Vec::new();
+        if self.is_stopping() {
+            obstacles.push(Obstacle { reason: "stopping", detail: "the node is being stopped".to_owned() });
+        }
+        if let Some(failure) = self.log.failed().borrow().as_ref() {
+            let detail = format!("the Raft log has failed: {failure}; restart the node after freeing space");
+            obstacles.push(Obstacle { reason: "log_failed", detail });
+        }
+        if let DiskSpace::Low { free_bytes, missing_bytes } = *self.disk.borrow() {
+            obstacles.push(Obstacle { reason: "disk_full", detail: low_disk(free_bytes, missing_bytes) });
+        }
+        if let Some(trouble) = self.trouble() {
+            let detail = format!("{trouble}; others lead what this node led, until it has been well for a while");
+            obstacles.push(Obstacle { reason: "sick", detail });
+        }
+        obstacles
+            .extend(self.certificate_fault.borrow().clone().map(|detail| Obstacle { reason: "certificate", detail }));
+        match self.leadership.get() {
+            None => obstacles.push(Obstacle { reason: "starting", detail: "the node is being started".to_owned() }),
+            Some(known) => {
+                obstacles.extend(clock_obstacle(known.clocks.borrow().verdict));
+                obstacles.extend(cluster::obstacles(known));
+            }
+        }
+        obstacles
+    }
+}
+
+/// How much is to be freed, in full MiB.
+fn low_disk(free_bytes: u64, missing_bytes: u64) -> String {
+    if missing_bytes == 0 {
+        return "the disk does not say how much is free, as the log tells; writes are refused meanwhile".to_owned();
+    }
+    let (free, missing) = (free_bytes >> 20, missing_bytes.div_ceil(1 << 20));
+    format!(
+        "the disk has {free} MiB free: free {missing} MiB more, or lower `storage.free_min_mib`; writes are refused meanwhile"
+    )
+}
+
+/// What is wrong with the clock.
+fn clock_obstacle(verdict: Verdict) -> Option<Obstacle> {
+    let detail = match verdict {
+        Verdict::Agrees => return None,
+        Verdict::NotCompared => {
+            "the clock was not compared with those of a majority of the nodes yet: if this stays, see \
+                                 whether this node reaches their peer ports"
+                .to_owned()
+        }
+        Verdict::Differs(by) => {
+            let (by, side) = (by.unsigned_abs().as_millis(), if by.is_positive() { "ahead of" } else { "behind" });
+            format!(
+                "the clock is {by} ms {side} the median of the cluster's clocks, and 500 ms are allowed: check NTP on this \
+                 node; it leads no shard until the clock is right"
+            )
+        }
+    };
+    Some(Obstacle { reason: "clock", detail })
+}
+
+#[cfg(test)]
+mod tests;

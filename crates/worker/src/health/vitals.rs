@@ -1,0 +1,166 @@
+//! How this node is, for metrics and for `baton cluster status`: looked at when somebody asks.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_consensus::group::Group;
+use baton_consensus::group::leadership::Leadership;
+use baton_control::peer_watch::{Peer, PeerWatch};
+use baton_control::system::topology::Topology;
+use baton_model::ids::{NodeId, ReplicaId};
+use baton_placement::operation::State;
+use baton_ports::clock::{Clock, MachineTime};
+use baton_ports::readiness::Readiness;
+use baton_storage::disk_size::DiskSize;
+use baton_telemetry::{DiskState, Metrics, NodeState, PeerState, ShardState};
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::health::readiness::NodeReadiness;
+use crate::leadership::ShardLeadership;
+
+/// How often the size of the disk is looked at.
+const DISK_LOOK_EVERY: Duration = Duration::from_secs(5);
+
+/// Over how many seconds throughput is measured.
+const THROUGHPUT_SECONDS: usize = 10;
+
+/// What a node has done within some time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Throughput {
+    /// Events that it accepted.
+    pub events: u32,
+    /// Messages that providers took.
+    pub messages: u32,
+    /// The time.
+    pub within: Duration,
+}
+
+/// What knows how this node is.
+pub struct Vitals {
+    /// The node's clock.
+    pub clock: Arc<dyn Clock>,
+    /// When the node started.
+    pub started: MachineTime,
+    /// Moves the leadership of this node's shards.
+    pub leadership: ShardLeadership,
+    /// Whether this node is ready.
+    pub readiness: Arc<NodeReadiness>,
+    /// What is known of the other nodes.
+    pub peers: Arc<PeerWatch>,
+    /// The last measurement of the disk.
+    pub disk: watch::Receiver<Option<DiskSize>>,
+    /// The disk space that must stay free.
+    pub free_min_bytes: u64,
+    /// Recent rates of events and sends.
+    pub throughput: watch::Receiver<Throughput>,
+}
+
+impl Vitals {
+    /// For how long the node has run.
+    pub fn uptime(&self) -> Duration {
+        self.clock.machine_now().since(self.started)
+    }
+
+    /// Log entries that each other node has not got yet, of what this one leads.
+    pub fn lags(&self) -> BTreeMap<NodeId, u64> {
+        let mut lags = BTreeMap::new();
+        let shards = self.leadership.shards.all();
+        for group in shards.iter().map(|served| &served.group).chain([self.leadership.system.group()]) {
+            for (node, lag) in lags_of(group) {
+                *lags.entry(node).or_default() += lag;
+            }
+        }
+        lags
+    }
+
+    /// Everything that is a metric.
+    pub fn state(&self) -> NodeState {
+        let ShardLeadership { system, shards, .. } = &self.leadership;
+        let (topology, lags) = (system.topology(), self.lags());
+        let shard = |has_quorum, leads| ShardState { leads, has_quorum };
+        let shards = shards.all().into_iter();
+        let shards = shards.map(|one| (one.shard, shard(one.group.has_quorum(), one.handle.status().leading)));
+        let others = topology.nodes.keys().filter(|node| **node != system.node());
+        let peers = others.filter_map(|node| Some((*node, peer(self.peers.of(*node)?, lags.get(node).copied()))));
+        let (moves, move_age_seconds) = self.moves(&topology);
+        NodeState {
+            obstacles: self.readiness.obstacles().into_iter().map(|obstacle| obstacle.reason).collect(),
+            disk: self.disk.borrow().map(|DiskSize { free_bytes, size_bytes }| DiskState {
+                free_bytes,
+                size_bytes,
+                free_min_bytes: self.free_min_bytes,
+            }),
+            is_controller: matches!(*system.group().leadership().borrow(), Leadership::Leading { .. }),
+            system_has_quorum: system.group().has_quorum(),
+            shards: shards.collect(),
+            peers: peers.collect(),
+            moves,
+            move_age_seconds,
+        }
+    }
+
+    /// Replicas on their way by state, each state there from the start; and for how long the slowest is in its state.
+    fn moves(&self, topology: &Topology) -> (BTreeMap<&'static str, u64>, f64) {
+        let states = State::ALL.into_iter().filter(|state| !state.is_over());
+        let mut moves: BTreeMap<_, _> = states.map(|state| (state.as_str(), 0)).collect();
+        let (mut longest, now) = (0.0_f64, self.leadership.system.now());
+        for operation in topology.operations.values().filter(|operation| !operation.state.is_over()) {
+            *moves.entry(operation.state.as_str()).or_default() += 1;
+            longest = longest.max(now.duration_since(operation.changed_at).as_secs_f64());
+        }
+        (moves, longest)
+    }
+}
+
+fn peer(peer: Peer, lag: Option<u64>) -> PeerState {
+    PeerState {
+        is_reachable: peer.away.is_none(),
+        lag_entries: lag.unwrap_or(0),
+        clock_offset_seconds: peer.clock_offset.map(|offset| offset.as_secs_f64()),
+    }
+}
+
+/// What the other members of a group lack of its log; nothing if this node does not lead it.
+fn lags_of(group: &Group) -> Vec<(NodeId, u64)> {
+    let length = |last: Option<u64>| last.map_or(0, |last| last + 1);
+    let (members, written) = (group.members(), length(group.status().last_log_index));
+    let others = group.matched().into_iter().filter(|(replica, _)| *replica != group.replica_id());
+    let lag = |(replica, matched): (ReplicaId, Option<u64>)| {
+        Some((members.all.get(&replica)?.node, written.saturating_sub(length(matched))))
+    };
+    others.filter_map(lag).collect()
+}
+
+/// Looks at the disk of a folder again and again.
+pub async fn watch_disk(folder: PathBuf, looked: watch::Sender<Option<DiskSize>>) {
+    loop {
+        let folder = folder.clone();
+        match spawn_blocking(move || DiskSize::of(&folder)).await {
+            Ok(size) => looked.send_replace(size.ok()),
+            Err(_) => return,
+        };
+        sleep(DISK_LOOK_EVERY).await;
+    }
+}
+
+/// Looks each second at how much was accepted.
+pub async fn watch_throughput(metrics: Arc<Metrics>, clock: Arc<dyn Clock>, looked: watch::Sender<Throughput>) {
+    let mut looks = VecDeque::new();
+    loop {
+        let (now, events, messages) = (clock.machine_now(), metrics.accepted.0.get(), metrics.accepted.1.get());
+        if let Some(&(then, events_then, messages_then)) = looks.front() {
+            let [events, messages] =
+                [events - events_then, messages - messages_then].map(|more: u64| more.try_into().unwrap_or(u32::MAX));
+            looked.send_replace(Throughput { events, messages, within: now.since(then) });
+        }
+        if looks.len() == THROUGHPUT_SECONDS {
+            looks.pop_front();
+        }
+        looks.push_back((now, events, messages));
+        sleep(Duration::from_secs(1)).await;
+    }
+}

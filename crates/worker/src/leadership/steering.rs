@@ -1,0 +1,86 @@
+//! The steps of a move that the leader of a shard makes, when the controller asks for them.
+
+use baton_consensus::group::leadership::Leadership;
+use baton_control::controller::operations::Steer;
+use baton_control::system::reconcile::{answering, member_of};
+use baton_model::ids::ShardId;
+use baton_placement::operation::{Seen, Sending, Step};
+use baton_ports::errors::ClusterError;
+use baton_rpc::peer::steer::Steered;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+
+use super::ShardLeadership;
+use crate::shards::ServedShard;
+
+impl Steer for ShardLeadership {
+    fn steer(&self, shard: ShardId, step: Step) -> BoxFuture<'_, Result<Steered, ClusterError>> {
+        let steer = async move {
+            let Some(served) = self.shards.get(shard) else { return Ok(Steered::default()) };
+            if step != Step::Look {
+                self.step(&served, step).await?;
+            }
+            let status = served.handle.status();
+            Ok(Steered {
+                replica: Some(served.group.replica_id()),
+                definitions_version: served.group.gate().definitions_version,
+                customers_to_read: status.customers_to_read as u64,
+                standby_customers: status.standby_customers as u64,
+                seen: self.seen(&served),
+            })
+        };
+        steer.boxed()
+    }
+}
+
+impl ShardLeadership {
+    async fn step(&self, served: &ServedShard, step: Step) -> Result<(), ClusterError> {
+        let unavailable = |reason: String| ClusterError::Unavailable { reason };
+        let group = &served.group;
+        let changed = match step {
+            Step::Look => Ok(()),
+            Step::Add(seat) => {
+                let topology = self.system.topology();
+                // The controller may not know yet that the operation has ended, or this node not yet that it has begun.
+                let comes = topology.arrives(served.shard, seat);
+                let member = topology.nodes.get(&seat.node).filter(|_| comes).map(member_of);
+                let member =
+                    member.ok_or_else(|| unavailable(format!("no replica comes to node {} here", seat.node)))?;
+                group.add_learner(seat.replica, member).await
+            }
+            Step::Vote(voters) => group.change_voters(voters).await,
+            Step::Remove(replica) => group.remove_learner(replica).await,
+            Step::TransferLeadership => {
+                let transferred = self.transfer(served).await;
+                let nobody = || unavailable("no follower can take over leadership now".to_owned());
+                return transferred.then_some(()).ok_or_else(nobody);
+            }
+        };
+        changed.map_err(|error| unavailable(error.to_string()))
+    }
+
+    /// Nothing while the members are being written: the next leader might know other ones.
+    fn seen(&self, served: &ServedShard) -> Option<Seen> {
+        let group = &served.group;
+        let members = group.members();
+        let Leadership::Leading { term } = *group.leadership().borrow() else { return None };
+        if !members.committed {
+            return None;
+        }
+
+        Some(Seen {
+            leader: self.system.node(),
+            term,
+            members: members.all.into_keys().collect(),
+            voters: members.voters,
+            joint: members.joint,
+            last_index: group.status().last_log_index.unwrap_or(0),
+            matched: answering(group),
+            sending: group
+                .sending()
+                .into_iter()
+                .map(|(replica, (sent, total))| (replica, Sending { sent, total }))
+                .collect(),
+        })
+    }
+}

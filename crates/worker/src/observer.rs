@@ -1,0 +1,143 @@
+//! What happens in a node, as metrics.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_actors::{Observer, WaitingSends};
+use baton_consensus::group::Group;
+use baton_consensus::observer::{ApplyDone, Observer as GroupObserver};
+use baton_control::rule_health::FailingRules;
+use baton_model::ids::ShardId;
+use baton_model::text_id::{ChannelId, CustomerId};
+use baton_ports::clock::Clock;
+use baton_telemetry::{Bound, EventResult, Metrics};
+
+/// The actors of one shard.
+pub struct ShardObserver {
+    pub(crate) shard: ShardId,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) waiting: Arc<WaitingSends>,
+    pub(crate) rules: Arc<FailingRules>,
+    pub(crate) group: Group,
+}
+
+impl Observer for ShardObserver {
+    fn decided(&self, took: Duration) {
+        self.metrics.decision.observe(took.as_secs_f64());
+    }
+
+    fn read(&self, customers: usize) {
+        self.metrics.customer_reads.inc_by(u64::try_from(customers).unwrap_or(u64::MAX));
+    }
+
+    fn active(&self, customers: usize, bytes: usize) {
+        self.metrics.set_active_customers(self.shard, customers, bytes);
+    }
+
+    fn standby(&self, customers: usize, bytes: usize) {
+        self.metrics.set_standby_customers(self.shard, customers, bytes);
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "a batch has a few thousand decisions at most")]
+    fn proposed(&self, decisions: usize) {
+        self.metrics.batch_decisions.observe(decisions as f64);
+    }
+
+    fn fired(&self, lateness: Duration) {
+        self.metrics.timer_fired(lateness.as_secs_f64());
+    }
+
+    fn timers_due(&self, due: usize) {
+        self.metrics.set_timers_due(self.shard, u64::try_from(due).unwrap_or(u64::MAX));
+    }
+
+    fn outbox(&self, depth: usize, oldest: Duration) {
+        self.metrics.set_outbox(self.shard, u64::try_from(depth).unwrap_or(u64::MAX), oldest.as_secs_f64());
+        self.metrics.set_apply_lag(self.shard, apply_lag(&self.group));
+    }
+
+    fn waiting(&self, waiting: Vec<baton_actors::Waiting>) {
+        self.waiting.set(self.shard, waiting);
+    }
+
+    fn refused(&self, bound: baton_actors::Bound) {
+        self.metrics.refusal(match bound {
+            baton_actors::Bound::CustomerQueue => Bound::CustomerQueue,
+            baton_actors::Bound::ShardQueue => Bound::ShardQueue,
+            baton_actors::Bound::CustomerSize => Bound::CustomerSize,
+            baton_actors::Bound::Enrolments => Bound::Enrolments,
+            baton_actors::Bound::PendingSends => Bound::PendingSends,
+            baton_actors::Bound::DecisionBudget => Bound::DecisionBudget,
+        });
+    }
+
+    fn attempted(&self, channel: &ChannelId, outcome: &'static str, took: Duration) {
+        self.metrics.delivered(channel, outcome);
+        self.metrics.accepted.1.inc_by(u64::from(outcome == "accepted"));
+        self.metrics.delivery.observe(took.as_secs_f64());
+    }
+
+    fn rule_failed(&self, document: &str, customer: &CustomerId) {
+        self.rules.note(document, customer);
+    }
+
+    fn wake_violation(&self) {
+        self.metrics.wake_source_violations.inc();
+    }
+}
+
+impl Drop for ShardObserver {
+    fn drop(&mut self) {
+        self.metrics.forget(self.shard);
+        self.waiting.forget(self.shard);
+    }
+}
+
+/// Entries that are committed and not yet applied.
+pub(crate) fn apply_lag(group: &Group) -> u64 {
+    let status = group.status();
+    let index = |index: Option<u64>| index.map_or(0, |index| index + 1);
+    index(status.committed).saturating_sub(index(status.applied))
+}
+
+/// The events that services send, and all calls.
+pub struct CallsObserver {
+    /// The node's metrics.
+    pub metrics: Arc<Metrics>,
+}
+
+impl baton_rpc::observer::Observer for CallsObserver {
+    fn events(&self, result: &'static str, count: u64) {
+        if let Some(result) = EventResult::ALL.iter().find(|known| known.name() == result) {
+            self.metrics.event(*result, count);
+            self.metrics.accepted.0.inc_by(if *result == EventResult::Accepted { count } else { 0 });
+        }
+    }
+
+    fn call(&self, method: &str, code: &'static str, took: Duration) {
+        self.metrics.call(method, code, took.as_secs_f64());
+    }
+}
+
+/// The groups of the node.
+pub struct GroupsObserver {
+    /// The node's clock.
+    pub clock: Arc<dyn Clock>,
+    /// The node's metrics.
+    pub metrics: Arc<Metrics>,
+}
+
+impl GroupObserver for GroupsObserver {
+    fn machine_time(&self) -> Duration {
+        self.clock.machine_now().0
+    }
+
+    fn applied(&self, done: &ApplyDone) {
+        self.metrics.apply.observe(done.took.as_secs_f64());
+        tracing::trace!(group = %done.group, entries = done.entries, took = ?done.took, "applied");
+    }
+
+    fn checkpointed(&self, took: Duration) {
+        tracing::debug!(?took, "checkpoint");
+    }
+}

@@ -1,0 +1,152 @@
+//! The leader of each shard, as this node's replicas know it.
+
+use std::sync::Arc;
+
+use baton_consensus::group::Group;
+use baton_consensus::group::leadership::Leadership;
+use baton_control::system::SystemGroup;
+use baton_model::ids::{NodeId, ShardId, Slot, WorkspaceId};
+use baton_model::text_id::CustomerId;
+use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route, Routing};
+use baton_storage::records::NodeRecord;
+use futures::future::{BoxFuture, pending};
+use tokio::sync::watch;
+
+use crate::health::clock_agreement::Fitness;
+use crate::leadership::ShardLeadership;
+use crate::shards::Shards;
+
+/// The routes of a node.
+pub struct Routes {
+    here: PeerNode,
+    shard_count: u32,
+    system: Arc<SystemGroup>,
+    shards: Arc<Shards>,
+    /// The leaders of shards that have no replica here.
+    clocks: watch::Receiver<Fitness>,
+}
+
+impl Routing for Routes {
+    fn shard_of(&self, customer: &CustomerId) -> ShardId {
+        Slot::of(WorkspaceId(0), customer).shard(self.shard_count)
+    }
+
+    fn shards(&self) -> Vec<ShardId> {
+        self.system.topology().shards.keys().copied().collect()
+    }
+
+    fn shard(&self, shard: ShardId) -> Route {
+        if self.system.is_removed() {
+            return removed();
+        }
+        let route =
+            self.shards.get(shard).map(|served| self.leader(&served.group, || format!("shard {shard} has no leader")));
+        if let Some(route @ (Route::Here | Route::Peer(_))) = route {
+            return route;
+        }
+        let topology = self.system.topology();
+        // A replica that is moving here, or about to go, may know no leader.
+        if let Some(route) = route.filter(|_| topology.replica_on(shard, self.here.node).is_some()) {
+            return route;
+        }
+        if let Some((_, leader)) = self.clocks.borrow().leaders.get(&shard)
+            && *leader != self.here.node
+        {
+            return self.peer(*leader);
+        }
+        match topology.shards.get(&shard).and_then(|record| record.replicas.first()) {
+            // The preferred leader.
+            Some(placed) if placed.node != self.here.node => self.peer(placed.node),
+            Some(_) => no_leader(format!("shard {shard} is being started")),
+            None => {
+                let (there, wanted) = (topology.nodes.len(), topology.cluster.as_ref().map_or(0, |c| c.nodes_wanted));
+                no_leader(format!("waiting for nodes {there}/{wanted}"))
+            }
+        }
+    }
+
+    fn shard_once_led(&self, shard: ShardId) -> BoxFuture<'_, Route> {
+        Box::pin(async move {
+            // Of a shard that is elsewhere this node hears nothing.
+            let mut leadership = self.shards.get(shard).map(|served| served.group.leadership());
+            loop {
+                let route = self.shard(shard);
+                if !matches!(route, Route::NoLeader { .. }) {
+                    return route;
+                }
+                let changed = match &mut leadership {
+                    Some(leadership) => leadership.changed().await.is_ok(),
+                    None => false,
+                };
+                if !changed {
+                    return pending().await;
+                }
+            }
+        })
+    }
+
+    fn holders(&self, shard: ShardId) -> Vec<PeerNode> {
+        let topology = self.system.topology();
+        if self.shards.get(shard).is_some() && topology.replica_on(shard, self.here.node).is_some() {
+            return vec![self.here.clone()];
+        }
+        let placed = topology.shards.get(&shard).into_iter().flat_map(|record| &record.replicas);
+        let nodes = placed.filter(|placed| placed.node != self.here.node);
+        nodes.filter_map(|placed| topology.nodes.get(&placed.node)).map(peer_node).collect()
+    }
+
+    fn system(&self) -> Route {
+        if self.system.is_removed() {
+            return removed();
+        }
+        self.leader(self.system.group(), || "the system group has no leader".to_owned())
+    }
+
+    fn here(&self) -> PeerNode {
+        self.here.clone()
+    }
+
+    fn peers(&self) -> Vec<PeerNode> {
+        let topology = self.system.topology();
+        topology.current_nodes().filter(|node| node.node != self.here.node).map(peer_node).collect()
+    }
+}
+
+impl Routes {
+    /// The routes of a node.
+    pub fn of(here: PeerNode, shard_count: u32, leadership: &ShardLeadership) -> Self {
+        let ShardLeadership { system, shards, clocks, .. } = leadership.clone();
+        Self { here, shard_count, system, shards, clocks }
+    }
+
+    fn leader(&self, group: &Group, reason: impl FnOnce() -> String) -> Route {
+        match &*group.leadership().borrow() {
+            Leadership::Leading { .. } => Route::Here,
+            Leadership::Following { leader: Some(hint) } => match &hint.member {
+                Some(member) => self.peer(member.node),
+                None => no_leader(reason()),
+            },
+            Leadership::Following { leader: None } => no_leader(reason()),
+            Leadership::Stopped => no_leader("the replica of this node has stopped".to_owned()),
+        }
+    }
+
+    fn peer(&self, node: NodeId) -> Route {
+        let topology = self.system.topology();
+        let record = topology.nodes.get(&node);
+        record.map_or_else(|| no_leader(format!("node {node} is not known yet")), |node| Route::Peer(peer_node(node)))
+    }
+}
+
+fn peer_node(node: &NodeRecord) -> PeerNode {
+    PeerNode { node: node.node, peer_address: node.peer_address.clone(), grpc_address: node.grpc_address.clone() }
+}
+
+/// Where others are, and what they lead, is not told any more to a node that was removed.
+fn removed() -> Route {
+    no_leader("this node was removed from the cluster: ask another one".to_owned())
+}
+
+fn no_leader(reason: String) -> Route {
+    Route::NoLeader { reason, after: RETRY_WITHOUT_LEADER }
+}

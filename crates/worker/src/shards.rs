@@ -1,0 +1,267 @@
+//! The shards that have a replica on this node: started and ended as the topology says, each with the actor that decides while the
+//! replica leads.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+use baton_actors::{ActorsConfig, Arbiters, ShardHandle, ShardPorts, WaitingSends};
+use baton_consensus::group::Group;
+use baton_consensus::group::candidacy::Standing;
+use baton_consensus::group::error::{CreateError, RetireError};
+use baton_consensus::group::groups::{Beginning, GroupSpec, Groups};
+use baton_consensus::group::leadership::Leadership;
+use baton_consensus::state_machine::generations::{GenerationError, GroupId, ReplicaStore};
+use baton_control::rule_health::FailingRules;
+use baton_control::suppression::{LIST_GROUP, LedReplicas};
+use baton_control::system::SystemGroup;
+use baton_control::system::reconcile::member_of;
+use baton_control::system::topology::Topology;
+use baton_model::ids::{NodeId, ReplicaId, ShardId};
+use baton_ports::replica::Replica;
+use baton_storage::records::ShardRecord;
+use baton_telemetry::Metrics;
+use tokio::task::{JoinError, spawn_blocking};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::observer::{ShardObserver, apply_lag};
+
+/// The wait before a replica that did not start or end is tried again.
+const TRY_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// How often a leader looks for learners that have no place in its shard.
+const LOOK_FOR_ORPHANS_EVERY: Duration = Duration::from_secs(10);
+
+/// How long a node that led a shard stays around for attempts at messages that it has begun: somewhat longer than providers may take by
+/// default.
+pub(crate) const ATTEMPTS_END_WITHIN: Duration = Duration::from_secs(15);
+
+/// Within this time the next leader asks again what became of them.
+const HEARD_WITHIN: Duration = Duration::from_millis(500);
+
+/// After a wait for attempts that took a while: gives the leaders of their shards the time to ask how they ended.
+pub(crate) async fn be_heard(began: Instant) {
+    if began.elapsed() > HEARD_WITHIN {
+        sleep(HEARD_WITHIN).await;
+    }
+}
+
+/// The shards of this node.
+pub struct Shards {
+    node: NodeId,
+    groups: Groups,
+    records: Arc<ReplicaStore>,
+    arbiters: Arc<Arbiters>,
+    config: ActorsConfig,
+    /// What every shard needs, but its replica and its observer.
+    world: Box<dyn Fn(ShardReplica) -> ShardPorts + Send + Sync>,
+    metrics: Arc<Metrics>,
+    waiting: Arc<WaitingSends>,
+    rules: Arc<FailingRules>,
+    served: RwLock<BTreeMap<ShardId, Arc<ServedShard>>>,
+}
+
+/// What differs from shard to shard in its ports.
+pub struct ShardReplica {
+    /// Which shard.
+    pub shard: ShardId,
+    /// This node's replica of it.
+    pub replica: Arc<dyn Replica>,
+    /// Counts what its actors do.
+    pub observer: Arc<ShardObserver>,
+}
+
+/// One shard with a replica on this node.
+pub struct ServedShard {
+    /// Which shard.
+    pub shard: ShardId,
+    /// Its actors.
+    pub handle: ShardHandle,
+    /// Its Raft group.
+    pub group: Group,
+    /// The same group, as the actors use it.
+    pub replica: Arc<dyn Replica>,
+}
+
+impl ServedShard {
+    /// Entries that are committed and not applied here.
+    pub fn lag(&self) -> u64 {
+        apply_lag(&self.group)
+    }
+}
+
+/// What a node's shards are started with.
+pub struct ShardsConfig {
+    /// This node.
+    pub node: NodeId,
+    /// The Raft groups of this node.
+    pub groups: Groups,
+    /// The store of customer records.
+    pub records: Arc<ReplicaStore>,
+    /// The threads on which actors run.
+    pub arbiters: Arc<Arbiters>,
+    /// The limits of the actors.
+    pub config: ActorsConfig,
+    /// The node's metrics.
+    pub metrics: Arc<Metrics>,
+    /// The sends that wait for a provider.
+    pub waiting: Arc<WaitingSends>,
+    /// The rules that are too expensive to evaluate.
+    pub rules: Arc<FailingRules>,
+    /// Creates the ports of a shard.
+    pub world: Box<dyn Fn(ShardReplica) -> ShardPorts + Send + Sync>,
+}
+
+impl Shards {
+    /// Starts without shards.
+    pub fn new(config: ShardsConfig) -> Arc<Self> {
+        let ShardsConfig { node, groups, records, arbiters, config, metrics, waiting, rules, world } = config;
+        let served = RwLock::default();
+        Arc::new(Self { node, groups, records, arbiters, config, world, metrics, waiting, rules, served })
+    }
+
+    /// A shard that has a replica here.
+    pub fn get(&self, shard: ShardId) -> Option<Arc<ServedShard>> {
+        self.served.read().unwrap_or_else(PoisonError::into_inner).get(&shard).cloned()
+    }
+
+    /// Every shard that has a replica here, in order.
+    pub fn all(&self) -> Vec<Arc<ServedShard>> {
+        self.served.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+    }
+
+    /// Has here what the topology places here, as it changes, until the system group's replica stops.
+    pub async fn follow(self: Arc<Self>, system: Arc<SystemGroup>) {
+        let mut topology = system.watch_topology();
+        loop {
+            let now = Arc::clone(&topology.borrow_and_update());
+            let matched = self.match_topology(&now).await;
+            if let Err(error) = &matched {
+                tracing::error!(%error, "a shard's replica does not start or end on this node");
+            }
+            let again_after = if matched.is_ok() { Duration::MAX } else { TRY_AGAIN_AFTER };
+            if let Ok(Err(_)) = timeout(again_after, topology.changed()).await {
+                return;
+            }
+        }
+    }
+
+    /// Removes learners that have no place in the shard: they were added by a controller that did not know yet that their operation had
+    /// ended.
+    pub async fn remove_orphans(self: Arc<Self>, system: Arc<SystemGroup>) {
+        loop {
+            sleep(LOOK_FOR_ORPHANS_EVERY).await;
+            let topology = system.topology();
+            for served in self.all() {
+                let group = &served.group;
+                let members = group.members();
+                if !members.committed || !matches!(*group.leadership().borrow(), Leadership::Leading { .. }) {
+                    continue;
+                }
+                let learners = members.all.iter().filter(|(replica, _)| !members.voters.contains(replica));
+                let learners = learners.map(|(replica, member)| (*replica, member.node));
+                for replica in topology.orphans(served.shard, learners) {
+                    let gone = group.remove_learner(replica).await;
+                    tracing::info!(shard = %served.shard, %replica, ?gone, "a learner without a place was removed");
+                }
+            }
+        }
+    }
+
+    /// The replicas of the shards whose actors lead here.
+    pub fn led_replicas(&self) -> LedReplicas {
+        let led = self.all().into_iter().filter(|served| served.handle.status().leading);
+        led.map(|served| (served.shard, Arc::clone(&served.replica))).collect()
+    }
+
+    /// Ends the replicas that have left, and then starts those that are placed here, or on their way, and do not run yet. One that
+    /// fails keeps no other from it; the first error is told.
+    pub async fn match_topology(&self, topology: &Topology) -> Result<(), ReplicaError> {
+        let (records, mut all) = (Arc::clone(&self.records), Ok(()));
+        let taken = spawn_blocking(move || records.taken()).await;
+        for generation in taken?? {
+            if let Some(shard) = shard_of(generation.group)
+                && topology.has_left(shard, self.node, generation.replica)
+            {
+                all = all.and(self.end(shard, generation.replica).await);
+            }
+        }
+        for record in topology.shards.values() {
+            let (shard, node) = (record.shard, self.node);
+            let replica = topology.replica_on(shard, node).or_else(|| topology.joining(shard, node));
+            if let Some(replica) = replica.filter(|_| self.get(shard).is_none()) {
+                let started = match self.start(record, replica, topology).await {
+                    // A crash came while it left: its log goes first, and these rows are older than that. Newer ones say so.
+                    Err(ReplicaError::Create(error @ CreateError::LogLost { .. })) => {
+                        tracing::warn!(%shard, %error, "a replica waits to be deleted");
+                        Ok(())
+                    }
+                    started => started,
+                };
+                all = all.and(started);
+            }
+        }
+        all
+    }
+
+    async fn end(&self, shard: ShardId, replica: ReplicaId) -> Result<(), ReplicaError> {
+        if let Some(served) = self.get(shard) {
+            // The leader may ask about these attempts: so the shard is known here until they have ended.
+            let began = Instant::now();
+            let _at_rest = served.handle.rest(ATTEMPTS_END_WITHIN).await;
+            be_heard(began).await;
+            self.served.write().unwrap_or_else(PoisonError::into_inner).remove(&shard);
+            served.handle.stop().await;
+        }
+        self.groups.retire(group_of(shard), &self.records).await?;
+        tracing::info!(%shard, %replica, "a replica has left this node, and its data is deleted");
+        Ok(())
+    }
+
+    async fn start(&self, record: &ShardRecord, replica: ReplicaId, topology: &Topology) -> Result<(), ReplicaError> {
+        let shard = record.shard;
+        let member = |node| topology.nodes.get(&node).map(member_of);
+        let members =
+            record.replicas.iter().filter_map(|placed| Some((placed.replica, member(placed.node)?))).collect();
+        let first = record.replicas.first().map_or(replica, |placed| placed.replica);
+        let founds = topology.is_as_born(shard) && topology.replica_on(shard, self.node) == Some(replica);
+        let beginning = if founds { Beginning::Founding { members, first } } else { Beginning::Joining };
+        let records = Arc::clone(&self.records);
+        let (group, standing) = (group_of(shard), Standing::WhenAllowed);
+        let group = self.groups.create_group(GroupSpec { group, replica, beginning, standing, records }).await?;
+        let replica: Arc<dyn Replica> = Arc::new(group.clone());
+        let (metrics, waiting) = (Arc::clone(&self.metrics), Arc::clone(&self.waiting));
+        let observer = ShardObserver { shard, metrics, waiting, rules: Arc::clone(&self.rules), group: group.clone() };
+        let ports = (self.world)(ShardReplica { shard, replica: Arc::clone(&replica), observer: Arc::new(observer) });
+        let handle = ShardHandle::start(shard, &self.arbiters.next(), self.config.clone(), ports);
+        let served = Arc::new(ServedShard { shard, handle, group, replica });
+        self.served.write().unwrap_or_else(PoisonError::into_inner).insert(shard, served);
+        Ok(())
+    }
+}
+
+/// Why a replica does not start or end.
+#[derive(Debug, thiserror::Error)]
+pub enum ReplicaError {
+    /// The replicas on the disk cannot be listed.
+    #[error(transparent)]
+    Generations(#[from] GenerationError),
+    /// The task that lists them ended early.
+    #[error("a part of the start ended early: {0}")]
+    Ended(#[from] JoinError),
+    /// Its group does not start.
+    #[error(transparent)]
+    Create(#[from] CreateError),
+    /// It has left this node, and does not end.
+    #[error(transparent)]
+    Retire(#[from] RetireError),
+}
+
+/// The Raft group of a shard: group 0 is the system group.
+fn group_of(shard: ShardId) -> GroupId {
+    GroupId(shard.0 + 1)
+}
+
+fn shard_of(group: GroupId) -> Option<ShardId> {
+    group.0.checked_sub(1).filter(|_| group != LIST_GROUP).map(ShardId)
+}

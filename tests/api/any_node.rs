@@ -1,0 +1,73 @@
+//! Every node gives the same answer, wherever the customer's shard and the system group are led.
+
+use baton_wire::pb::admin::v1::ReadPartRequest;
+use baton_wire::pb::admin::v1::backup_service_client::BackupServiceClient;
+use serde_json::json;
+use tests::caller::Caller;
+
+use crate::harness::{Shop, identify};
+
+const DOCUMENTS: &str = "
+{kind: Channel, id: sms, type: sms}
+---
+{kind: Template, id: hello, text: 'Hello {{ customer.name }}'}
+---
+{kind: Template, id: hole, text: 'Hello {{ customer.nickname }}'}
+";
+
+const CUSTOMERS: usize = 8;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn calls_are_answered_whichever_node_receives_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let sink = folder.path().join("sent.jsonl");
+    let settings = format!(
+        "delivery.providers.out = {{type = 'file', path = '{}'}}\ndelivery.channels.sms.providers = ['out']",
+        sink.display()
+    );
+    let shop = Shop::start(2, &settings).await;
+    Caller::to(shop.cluster.node(1).endpoint()).until_settled().await;
+    shop.operator.applies(DOCUMENTS).await;
+    let named = |number| identify(&format!("c{number}"), "is", &json!({"name": format!("Name {number}")}));
+    shop.operator.client().ingest((0..CUSTOMERS).map(named).collect()).await;
+
+    for node in [1, 2] {
+        let caller = Caller::to(shop.cluster.node(node).endpoint());
+        let call = async |method: &str, request: serde_json::Value| caller.post(method, &request.to_string()).await;
+        for number in 0..CUSTOMERS {
+            let test = |template: &str| {
+                let template = json!({"customer_id": format!("c{number}"), "template": template, "channel": "sms"});
+                json!({"template": template, "to": "+4915112345678", "by": "ada"})
+            };
+            let sent = call("/baton.v1.DefinitionService/SendTest", test("hello")).await;
+            assert_eq!(sent.status, 200, "{sent:?}");
+            let lines = std::fs::read_to_string(&sink).unwrap();
+            assert_eq!(lines.matches(&format!("Hello Name {number}")).count(), node, "{lines}");
+            let refused = call("/baton.v1.DefinitionService/SendTest", test("hole")).await;
+            assert!(refused.body.contains("template: `hole` would not go out"), "{refused:?}");
+            let stale = call("/baton.v1.CustomerService/Get", json!({"customer_id": "c0", "stale": true})).await;
+            assert!(stale.json()["staleness"].is_object(), "{stale:?}");
+        }
+        for shard in [None, Some(0), Some(1)] {
+            let request = ReadPartRequest { shard, ..Default::default() };
+            let mut pieces =
+                BackupServiceClient::new(caller.channel().await).read_part(request).await.unwrap().into_inner();
+            assert!(pieces.message().await.unwrap().unwrap().as_of.is_some(), "{shard:?}");
+            let mut bytes = 0;
+            while let Some(piece) = pieces.message().await.unwrap() {
+                bytes += piece.rows.len();
+            }
+            assert!(bytes > 0, "{shard:?}");
+        }
+        let request = ReadPartRequest { shard: Some(9), ..Default::default() };
+        let refused = BackupServiceClient::new(caller.channel().await).read_part(request).await.unwrap_err();
+        assert_eq!(refused.message(), "shard: is 9: the cluster has shards 0 to 1");
+        let checked = call("/baton.admin.v1.ClusterService/Check", json!({})).await.json();
+        assert_eq!(checked["customers"], CUSTOMERS.to_string(), "{checked}");
+        for other in [1, 2] {
+            let told = call("/baton.admin.v1.ClusterService/GetDiagnostics", json!({"node": other})).await;
+            assert!(told.body.contains(&format!("node-{other}")), "{told:?}");
+            assert!(!told.body.contains(&format!("node-{}", 3 - other)), "{told:?}");
+        }
+    }
+}
