@@ -1,9 +1,11 @@
 //! A rule that is too expensive raises an alert that names its document, and blocks nothing else.
 
 use baton_client::Answer;
+use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
-use crate::harness::{Shop, eventually, track};
+use crate::harness::{FILE_SINK, Node, Shop, accepted, apply, eventually, track};
+use tests::caller::Caller;
 
 fn segment(filter: &str) -> String {
     format!("{{kind: Segment, id: bulk, rule: {{did: {{event: Listed, where: '{filter}'}}}}}}")
@@ -31,4 +33,41 @@ async fn an_expensive_rule_is_reported_until_it_is_fixed() {
     assert!(!shop.metrics().await.contains("baton_rule_failing{"));
     let is_member = async || shop.operator.does("customer get ada").await.contains("bulk").then_some(());
     eventually("ada is in the segment", is_member).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_resend_whose_variable_has_no_value_fails_alone() {
+    let node = Node::start_with(FILE_SINK).await;
+    let journey = "
+{kind: Channel, id: app, type: webhook}
+---
+{kind: Template, id: receipt, text: '{{ vars.is_bulk }}', vars: {is_bulk: {}}}
+---
+kind: Journey
+id: receipt
+category: transactional
+entry: {event: Ordered}
+steps:
+  - {id: tell, message: {channel: app, template: receipt, vars: {is_bulk: \"'bulk' in customer.segments\"}}}
+  - {id: wait, delay: {for: 1d}}
+";
+    let expensive = segment("event.properties.list.all(a, event.properties.list.all(b, b >= 0))");
+    apply(&node, &format!("{expensive}\n---{journey}")).await;
+    let message = async |state: &str| {
+        let request =
+            pb::ListMessagesRequest { customer_id: "ada".to_owned(), state: state.to_owned(), ..Default::default() };
+        let listed =
+            async || node.connection().messages().list(request.clone()).await.unwrap().into_inner().messages.pop();
+        eventually(state, listed).await.id
+    };
+    accepted(node.connection(), vec![track("ada", "order", "Ordered", &json!({}))]).await;
+    let sent = message("accepted").await;
+    let list: Vec<u32> = (0..500).collect();
+    accepted(node.connection(), vec![track("ada", "list", "Listed", &json!({"list": list}))]).await;
+
+    let operator = Caller::to(node.endpoint().to_owned());
+    operator.does(&format!("message resend ada {sent} --reason asked")).await;
+    message("cancelled").await;
+    let stats = node.connection().journeys().get_stats(pb::GetStatsRequest::default()).await.unwrap().into_inner();
+    assert_eq!(stats.steps.iter().map(|step| step.live).sum::<u64>(), 1, "the enrolment continues");
 }

@@ -32,10 +32,7 @@ const YEARS: std::ops::RangeInclusive<i16> = -1..=2;
 impl DueDate {
     /// What the date is computed from; `None` if the document names it.
     pub fn reads(&self) -> Option<&Reads> {
-        match &self.date {
-            Binding::Literal(_) => None,
-            Binding::Expression(expression) => Some(expression.reads()),
-        }
+        self.date.reads()
     }
 
     /// The instant that follows from `date`, for a customer in that zone; of one that comes every year the first not before `from`. `None`

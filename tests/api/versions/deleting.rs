@@ -258,6 +258,81 @@ async fn a_catalog_is_in_use_even_if_only_a_template_has_changed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_channel_is_in_use_until_a_retry_on_it_is_sent() {
+    let node = start().await;
+    let operator = operator(&node);
+    let documents = DOCUMENTS.replace("Hello", "{{ customer.nickname }}");
+    apply(&node, &documents).await;
+    enrol(&node, "ada").await;
+    operator.does("cluster advance-clock 2026-01-02T10:00:00Z").await;
+    let failed = message(&node, "render_error").await;
+    until_live(&node, 0).await;
+    accepted(node.connection(), vec![identify("ada", "is", &json!({"nickname": "Ada"}))]).await;
+    operator.does("cluster kill-switch --channel app --for 1d --reason test").await;
+    operator.does(&format!("message retry ada {failed}")).await;
+    apply(&node, &documents.replace("app", "post")).await;
+    let refused = operator.tries("delete channel app").await.unwrap_err();
+    has(&refused, "Channel/app is used by enrolments or pending messages of Journey/course, version 1");
+    operator.does("cluster kill-switch --channel app --off").await;
+    message(&node, "accepted").await;
+    operator.does("delete channel app").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_is_not_sent_again_without_a_document_that_it_uses() {
+    let node = start().await;
+    let operator = operator(&node);
+    let used = "{kind: Segment, id: blocked, rule: customer.traits.blocked == true}\n---\n{kind: Catalog, id: teas, fallback: {name: tea}}\n---\n";
+    let documents = DOCUMENTS
+        .replace("template: note}", "template: note, guard: {not: {segment: blocked}}}")
+        .replace("id: note,", "id: note, vars: {tea: {catalog: teas, default: green}},")
+        .replace("Hello", "{{ vars.tea.name }}");
+    apply(&node, &format!("{used}{documents}")).await;
+    enrol(&node, "ada").await;
+    sent_by(&node, "2026-01-02T10:00:00Z", 1).await;
+    let resend = format!("message resend ada {} --reason asked", message(&node, "accepted").await);
+    until_live(&node, 0).await;
+    apply(&node, DOCUMENTS).await;
+    for name in ["Segment blocked", "Catalog teas"] {
+        operator.does(&format!("delete {name}")).await;
+        let refused = operator.tries(&resend).await.unwrap_err();
+        has(&refused, &format!("it uses {}, which was deleted", name.replace(' ', "/")));
+        apply(&node, &format!("{used}{DOCUMENTS}")).await;
+    }
+    operator.does(&resend).await;
+    sent_by(&node, "2026-01-02T10:00:01Z", 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pending_resend_is_cancelled_when_its_policy_was_deleted() {
+    let node = start().await;
+    let operator = operator(&node);
+    let policy = "{kind: Policy, id: gap, checks: [{min_gap: {gap: 1h}}]}\n---\n";
+    apply(&node, &format!("{policy}{}", DOCUMENTS.replace("entry:", "policies: [gap]\nentry:"))).await;
+    enrol(&node, "ada").await;
+    sent_by(&node, "2026-01-02T10:00:00Z", 1).await;
+    let resend = format!("message resend ada {} --reason asked", message(&node, "accepted").await);
+    operator.does("cluster kill-switch --channel app --for 1d --reason test").await;
+    // What the deletion has ended does not count as a reference, and neither does a resend of it.
+    operator.does("delete journey course --running exit").await;
+    operator.does(&resend).await;
+    operator.does("delete policy gap").await;
+    operator.does("cluster kill-switch --channel app --off").await;
+    message(&node, "cancelled").await;
+    has(&operator.tries(&resend).await.unwrap_err(), "it uses Policy/gap, which was deleted");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_question_about_a_deleted_journey_says_that_it_was_deleted() {
+    let node = start().await;
+    let operator = operator(&node);
+    apply(&node, DOCUMENTS).await;
+    accepted(node.connection(), vec![identify("ada", "is", &json!({"plan": "pro"}))]).await;
+    operator.does("delete journey course").await;
+    has(&operator.tries("customer explain ada --journey course").await.unwrap_err(), "journey `course` was deleted");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_exit_cancels_a_waiting_retry_and_no_other_is_accepted() {
     let node = start().await;
     let operator = operator(&node);

@@ -20,6 +20,7 @@ use baton_model::tracking::Tracking;
 use baton_model::value::{Fields, Value};
 use jiff::Timestamp;
 
+use super::resend::deleted_document;
 use crate::phases::exits::{self, Ending};
 use crate::phases::{fire, pass, segments};
 use crate::steps::call;
@@ -39,6 +40,14 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Ans
         // These formats do not store which segments have no value, and a guard or a policy may read one.
         segments::update(turn);
     }
+    let requested = turn.state.ledger.get(send).filter(|one| turn.state.ledger.is_requested(send) && !one.is_final());
+    if let Some(name) = requested.and_then(|one| deleted_document(turn, &one)) {
+        // A deletion does not wait for dead letters, nor for what is requested while it runs.
+        let reason = Reason::new(ReasonCode::WorkflowChanged, format!("it uses {name}, which was deleted"));
+        cancel_requested(turn, send, &reason);
+        pass::react(turn, Stimulus::Fact);
+        return Ok(Answer::Permit(PermitAnswer::Refused(reason)));
+    }
     let carried = carried(turn, send);
     let context = carried.as_ref().map(Carried::context);
     let before = Arc::clone(&turn.state.ledger);
@@ -55,12 +64,23 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Ans
         // A variable has no value, so the permit is taken back.
         let (ending, reason) = (Ending::without_value(), Ending::without_value().reason);
         turn.state.ledger = before;
-        exits::exit(turn, enrolment, ending);
-        turn.cancel_sends(enrolment, &reason);
+        if turn.state.ledger.is_requested(send) {
+            cancel_requested(turn, send, &reason);
+        } else {
+            exits::exit(turn, enrolment, ending);
+            turn.cancel_sends(enrolment, &reason);
+        }
         answer = PermitAnswer::Refused(reason);
     }
     pass::react(turn, Stimulus::Fact);
     Ok(Answer::Permit(answer))
+}
+
+/// Cancels a retry or a resend. It does not belong to the enrolment, which continues.
+fn cancel_requested(turn: &mut Turn<'_>, send: SendId, reason: &Reason) {
+    let decided =
+        turn.govern(|ledger, world, _| baton_governance::cancel_where(|one| one.id == send, reason, ledger, world));
+    turn.take_decided(decided);
 }
 
 /// What a message is written from: what its enrolment carries, or what is kept of that for one that somebody asked for.
@@ -97,7 +117,7 @@ pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<Plan> {
 fn providers_and_device(turn: &Turn<'_>, send: &Send) -> (Vec<String>, Option<Device>) {
     let journey =
         turn.environment.library.version(send.kind.version).and_then(|it| it.journeys.get(&send.kind.journey));
-    let channel = turn.current.catalogue.channels.get(&send.kind.channel);
+    let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
     let providers = match journey.and_then(|journey| journey.find(&send.kind.step)).map(|(_, step)| &step.kind) {
         Some(StepKind::Message(message)) if !message.providers.is_empty() => message.providers.clone(),
         _ => channel.map(|channel| channel.providers.clone()).unwrap_or_default(),
@@ -150,7 +170,7 @@ fn given(
         Some(StepKind::Call(call)) => Some(call::request(turn, call, &journey, send.enrolment)),
         _ => None,
     };
-    let channel = turn.current.catalogue.channels.get(&send.kind.channel);
+    let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
     let address = channel.and_then(|channel| channel.address(&turn.state.profile)).unwrap_or_default().into_owned();
     let (providers, device) = providers_and_device(turn, &send);
     let contents = Contents {
@@ -219,7 +239,7 @@ fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents) -> Permitted {
 /// When the customer subscribed to the topic of a send, if they had its address then. A subscription under another address does not
 /// supersede an unsubscribe of this one.
 fn subscribed_at(turn: &Turn<'_>, send: &Send) -> Option<Timestamp> {
-    let (profile, channel) = (&turn.state.profile, turn.current.catalogue.channels.get(&send.kind.channel)?);
+    let (profile, channel) = (&turn.state.profile, turn.current.taxonomy.channels.get(&send.kind.channel)?);
     let stated = profile.subscription(send.kind.topic.as_ref()).filter(|it| it.value == Subscription::Subscribed)?;
     let address_trait = match channel.kind {
         ChannelKind::Email => "email",

@@ -2,12 +2,15 @@
 //! step, written from what the enrolment carried then.
 
 use baton_governance::{Carried, Ledger, Messages, Strategy};
+use baton_journey::binding::Binding;
 use baton_journey::step::StepKind;
 use baton_journey::step::call::CALL;
+use baton_journey::template::Template;
 use baton_model::decision::Cause;
 use baton_model::ids::SendId;
 use baton_model::send::{Send, SendState};
 use baton_model::text_id::Owner;
+use baton_rules::Rule;
 
 use crate::phases::{fire, pass};
 use crate::stimulus::Stimulus;
@@ -112,8 +115,28 @@ fn check_resend(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
     let definitions = turn.environment.library.version(send.kind.version);
     let journey = definitions.and_then(|definitions| definitions.journeys.get(&send.kind.journey));
     match journey.and_then(|journey| journey.find(&send.kind.step)).map(|(_, step)| &step.kind) {
-        Some(StepKind::Message(_)) => Ok(()),
+        Some(StepKind::Message(_)) => deleted_document(turn, send).map_or(Ok(()), |name| {
+            Err(format!("cannot be written again: it uses {name}, which was deleted; publish that again first"))
+        }),
         Some(_) => Err("is the call of a service: only messages are sent again".to_owned()),
         None => Err("cannot be written again: its version of the documents is gone".to_owned()),
     }
+}
+
+/// A document that the version of a message names, and that the current version lacks. Without it a guard or a policy would not hold.
+pub(super) fn deleted_document(turn: &Turn<'_>, send: &Send) -> Option<String> {
+    let (current, earlier) = (&turn.current, turn.environment.library.version(send.kind.version)?);
+    let journey = earlier.journeys.get(&send.kind.journey)?;
+    let StepKind::Message(message) = &journey.find(&send.kind.step)?.1.kind else { return None };
+    let variables = message.vars.values().filter_map(Binding::reads);
+    let mut segments = message.guard.iter().map(Rule::reads).chain(variables).flat_map(|reads| &reads.segments);
+    let segment = segments.find(|id| !current.segments.iter().any(|segment| segment.id == **id));
+    let policy = journey.policies.iter().find(|id| !current.policies.contains_key(*id));
+    let mut lookups = earlier.templates.get(&message.template).into_iter().flat_map(Template::lookups);
+    let catalog = lookups.find(|(_, id)| !current.catalogs.contains_key(*id));
+    let channel = Some(&send.kind.channel).filter(|id| !current.taxonomy.channels.contains_key(*id));
+    (segment.map(|id| format!("Segment/{id}")))
+        .or(policy.map(|id| format!("Policy/{id}")))
+        .or(catalog.map(|(_, id)| format!("Catalog/{id}")))
+        .or(channel.map(|id| format!("Channel/{id}")))
 }

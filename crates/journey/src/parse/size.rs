@@ -47,7 +47,7 @@ impl Size {
         match &node.data {
             Data::Text(text) | Data::Digits(text) => {
                 self.string_bytes += text.len();
-                self.patterns += if may_have_rules { text.matches("matches").count() } else { 0 };
+                self.patterns += if may_have_rules { calls_of_matches(text) } else { 0 };
             }
             Data::List(items) => items.iter().for_each(|item| self.add_value(item, may_have_rules)),
             Data::Map(fields) => {
@@ -59,5 +59,24 @@ impl Size {
             }
             Data::Null | Data::Bool(_) | Data::Int(_) | Data::Float(_) => {}
         }
+    }
+}
+
+/// Counts the word only where an argument list follows, or a comment that may hide one: in a description it is English.
+fn calls_of_matches(text: &str) -> usize {
+    text.split("matches")
+        .skip(1)
+        .filter(|rest| ["(", "//"].iter().any(|next| rest.trim_start().starts_with(next)))
+        .count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::calls_of_matches;
+
+    #[test]
+    fn only_calls_count_as_patterns() {
+        assert_eq!(calls_of_matches("Tickets for all matches of the season, and https://club.example/matches/1"), 0);
+        assert_eq!(calls_of_matches("a.matches('x') || matches (b, 'y') || c.matches // why\n ('z')"), 3);
     }
 }
