@@ -11,6 +11,7 @@ use tokio::process::Command;
 
 use crate::arena::turn;
 use tests::binary::baton;
+use tests::caller::Caller;
 
 /// Where the day is told.
 const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operations.md");
@@ -29,6 +30,7 @@ async fn an_operators_day_goes_as_it_is_told() {
     config.shard_count = 8;
     config.elections = Some(Elections::CALM);
     let mut cluster = LocalCluster::start(config).await.unwrap();
+    Caller::to(cluster.node(1).endpoint()).until_settled().await;
     let written = std::fs::read_to_string(MANUAL).unwrap();
     let happened = carry_out(&written, &cluster.endpoints()[0]).await;
     if std::env::var("BATON_GOLDEN").is_ok_and(|value| value == "write") {
