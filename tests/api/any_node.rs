@@ -63,7 +63,7 @@ async fn calls_are_answered_whichever_node_receives_them() {
         let refused = BackupServiceClient::new(caller.channel().await).read_part(request).await.unwrap_err();
         assert_eq!(refused.message(), "shard: is 9: the cluster has shards 0 to 1");
         let checked = call("/baton.admin.v1.ClusterService/Check", json!({})).await.json();
-        assert_eq!(checked["customers"], CUSTOMERS.to_string(), "{checked}");
+        assert_eq!(checked["customers"], CUSTOMERS, "{checked}");
         for other in [1, 2] {
             let told = call("/baton.admin.v1.ClusterService/GetDiagnostics", json!({"node": other})).await;
             assert!(told.body.contains(&format!("node-{other}")), "{told:?}");
