@@ -50,7 +50,7 @@ async fn a_wrong_token_is_named_with_what_to_write() {
     command.arg("serve").current_dir(&folder).envs(settings.map(|(key, value)| (format!("BATON__{key}"), value)));
     let said = String::from_utf8(command.output().await.unwrap().stderr).unwrap();
     assert!(said.contains("cluster.join_token is not the token of this cluster: write the one that"), "{said}");
-    assert!(said.ends_with("try: mend that, and start the node again\n"), "{said}");
+    assert!(said.ends_with("try: fix that, and start the node again\n"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
