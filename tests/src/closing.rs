@@ -69,7 +69,7 @@ pub async fn close_under_load(cluster: &mut LocalCluster) -> usize {
 
 /// The health report, once any election after a restart is over.
 async fn health(caller: &Caller) -> String {
-    eventually("the cluster is healthy", async || caller.tries("cluster health").await.ok()).await
+    caller.does("cluster health --wait=1m").await
 }
 
 /// Sends with the newest client, until nobody can give it another.

@@ -88,7 +88,7 @@ async fn a_run_of_refusals_shows_in_health_until_a_message_is_accepted() {
     assert!(said.contains("twilio has refused 10 messages in a row"), "{said}");
     stage.measures(r#"baton_provider_refusals_in_a_row{provider="twilio"} 10"#).await;
     assert_eq!(fate(&stage.send("c0", "twilio").await), "accepted");
-    eventually("health is content", async || stage.operator.tries("cluster health").await.ok()).await;
+    stage.operator.does("cluster health --wait=1m").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

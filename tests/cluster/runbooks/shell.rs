@@ -51,7 +51,7 @@ impl Shell {
 
     /// Runs a script that must succeed. Returns its standard output.
     pub(super) fn run(&self, script: &str) -> String {
-        self.try_run(script).unwrap_or_else(|output| panic!("{script}\n{output}"))
+        self.try_run(script).unwrap_or_else(|output| panic!("{output}\nprinted by:\n{script}"))
     }
 
     pub(super) fn json(&self, command: &str) -> Value {
@@ -80,11 +80,13 @@ impl Shell {
 }
 
 impl Drop for Shell {
+    #[expect(clippy::print_stderr, reason = "the logs follow the message of the panic")]
     fn drop(&mut self) {
-        let stopped = self.try_run("for n in 1 2 3 4; do ssh root@node-$n.example.internal systemctl stop baton; done");
         if std::thread::panicking() {
-            println!("{stopped:?} {:?}", self.try_run("tail -n 20 hosts/*/log"));
+            eprintln!("{}", self.try_run("tail -n 20 hosts/*/log").unwrap_or_else(|output| output));
         }
+        // Killed, because a graceful shutdown takes seconds to transfer leadership.
+        let _ = self.try_run("for pid in hosts/*/pid; do kill -s KILL -- -$(cat $pid) || true; done");
     }
 }
 

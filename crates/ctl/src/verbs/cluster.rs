@@ -40,7 +40,7 @@ pub enum ClusterVerb {
     /// Pack what helps somebody to help you: logs, status, metrics and configuration, without secrets and customers
     Diagnose(diagnose::Diagnose),
     /// Whether all is well; if not, what is wrong, and exit code 7
-    Health,
+    Health(health::Health),
     /// Walk all enrolments: does each have something that wakes it, and do rows and counters agree?
     Check,
     /// What is equal on every node; with options, change it
@@ -101,7 +101,7 @@ impl ClusterVerb {
             Self::Close(verb) => verb.run(connection).await,
             Self::Diagnose(verb) => verb.run(connection).await,
             Self::Status => status::run(connection).await,
-            Self::Health => health::run(connection, surroundings.now).await,
+            Self::Health(verb) => verb.run(connection, surroundings.now).await,
             Self::Check => check::run(connection).await,
             Self::Settings(verb) => verb.run(connection).await,
             Self::Plan => plan::run(connection).await,

@@ -4,17 +4,45 @@ use std::time::Duration;
 
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
+use tokio::time::{Instant, sleep};
 
+use super::wait::LOOK_EVERY;
 use crate::reading::when;
+use crate::verbs::length::length;
 use crate::verbs::source;
 use crate::{Answer, Connection, Exit, Failure};
 
 /// How long the statistics may take. Health is reported without them after that.
 const STATS_WAIT_MAX: Duration = Duration::from_secs(5);
 
-pub(super) async fn run(connection: &Connection, now: Timestamp) -> Result<Answer, Failure> {
+#[derive(Debug, clap::Args)]
+pub struct Health {
+    /// Wait until the cluster is healthy, for at most ten minutes or a duration such as `--wait=30s`
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = length)]
+    wait: Option<SignedDuration>,
+}
+
+impl Health {
+    /// With `--wait`, the last report is returned when the time is up.
+    pub(super) async fn run(self, connection: &Connection, now: Timestamp) -> Result<Answer, Failure> {
+        let (began, wait) = (Instant::now(), self.wait.unwrap_or_default().unsigned_abs());
+        loop {
+            let report = report(connection, now).await;
+            let is_pending = match &report {
+                Ok(answer) => answer.exit != Exit::Done,
+                Err(failure) => failure.exit == Exit::Unavailable,
+            };
+            if !is_pending || began.elapsed() >= wait {
+                return report;
+            }
+            sleep(LOOK_EVERY).await;
+        }
+    }
+}
+
+async fn report(connection: &Connection, now: Timestamp) -> Result<Answer, Failure> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
     let mut findings: Vec<_> = baton_wire::health::findings(&cluster).into_iter().map(|finding| finding.text).collect();

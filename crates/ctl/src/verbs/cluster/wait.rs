@@ -11,7 +11,7 @@ use crate::verbs::length::length;
 use crate::{Answer, Connection, Exit, Failure};
 
 /// How often the cluster is looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(300);
+pub(super) const LOOK_EVERY: Duration = Duration::from_millis(300);
 
 /// Whether to wait, and for how long.
 #[derive(Debug, Clone, Copy, clap::Args)]
