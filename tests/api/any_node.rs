@@ -1,9 +1,13 @@
 //! Every node gives the same answer, wherever the customer's shard and the system group are led.
 
+use baton_model::ids::{Slot, WorkspaceId};
+use baton_model::text_id::CustomerId;
+use baton_testkit::seeded::Seeded;
 use baton_wire::pb::admin::v1::ReadPartRequest;
 use baton_wire::pb::admin::v1::backup_service_client::BackupServiceClient;
 use serde_json::json;
 use tests::caller::Caller;
+use tests::events::track;
 
 use crate::harness::{Shop, identify};
 
@@ -69,5 +73,32 @@ async fn calls_are_answered_whichever_node_receives_them() {
             assert!(told.body.contains(&format!("node-{other}")), "{told:?}");
             assert!(!told.body.contains(&format!("node-{}", 3 - other)), "{told:?}");
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forwarded_backup_stream_fails_when_its_source_dies() {
+    let mut shop = Shop::start(2, "").await;
+    let operator = Caller::to(shop.cluster.node(1).endpoint());
+    operator.until_settled().await;
+    // 17 MB that hardly compress, which is more than the flow control windows of both hops hold.
+    let mut random = Seeded::new(1);
+    let mut noise =
+        || -> String { (0..3_000).map(|_| format!("{:08x}", random.below(1 << 32))).collect::<Vec<_>>().concat() };
+    let is_in_shard = |id: &String| Slot::of(WorkspaceId(0), &CustomerId::new(id).unwrap()).shard(2).0 == 0;
+    let customers = (0..).map(|number| format!("c{number}")).filter(is_in_shard).take(700);
+    let events = customers.map(|customer| track(&customer, "large", "Large", &json!({"text": noise()})));
+    operator.client().ingest(events.collect()).await;
+
+    let status: serde_json::Value = operator.does("cluster status -o json").await.parse().unwrap();
+    let leader = if status["shards"][0]["leader"] == 1 { 1 } else { 2 };
+    let forwarder = Caller::to(shop.cluster.node(3 - leader).endpoint());
+    let request = ReadPartRequest { shard: Some(0), ..Default::default() };
+    let mut pieces = BackupServiceClient::new(forwarder.channel().await).read_part(request).await.unwrap().into_inner();
+    assert!(pieces.message().await.unwrap().unwrap().as_of.is_some());
+    assert!(!pieces.message().await.unwrap().unwrap().rows.is_empty());
+    shop.cluster.node_mut(leader).kill().await.unwrap();
+    while let Ok(piece) = pieces.message().await {
+        assert!(piece.is_some(), "the stream ended as if it were complete");
     }
 }
