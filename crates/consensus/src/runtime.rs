@@ -7,6 +7,7 @@ use std::future::Future;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use futures::FutureExt;
 use openraft::async_runtime::Instant;
 use openraft::impls::TokioRuntime;
 use openraft::{AsyncRuntime, OptionalSend, TokioInstant};
@@ -39,7 +40,8 @@ impl AsyncRuntime for SharedTicks {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        TokioRuntime::spawn(future)
+        // Boxed, so that tokio's task code is compiled for each type of result and not for each task.
+        TokioRuntime::spawn(future.boxed())
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {

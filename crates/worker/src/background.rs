@@ -1,5 +1,6 @@
 //! What a node does beside answering: tasks that end with it.
 
+use futures::future::BoxFuture;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tokio_util::task::TaskTracker;
 
@@ -13,6 +14,11 @@ pub struct Background {
 impl Background {
     /// Works on it until it is done or the node stops.
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed(Box::pin(work));
+    }
+
+    /// Not generic, so that tokio's task code is compiled once and not for each task.
+    fn spawn_boxed(&self, work: BoxFuture<'static, ()>) {
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(work));
     }
 
