@@ -24,6 +24,7 @@ pub mod inbox;
 pub mod kill_switch;
 pub mod language;
 pub mod opt_out;
+pub mod plural;
 pub mod printable;
 pub mod profile;
 pub mod queue;

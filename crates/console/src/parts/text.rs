@@ -29,7 +29,7 @@ pub(crate) fn number(number: u64) -> String {
 
 /// `1 shard`, `12 shards`
 pub(crate) fn counted(count: u64, noun: &str) -> String {
-    format!("{} {noun}{}", number(count), if count == 1 { "" } else { "s" })
+    baton_model::plural::counted(number(count), noun)
 }
 
 /// `13.1 %`; a dash of nothing.
