@@ -12,7 +12,7 @@ impl<'de> Deserialize<'de> for ClockTime {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
         let wrong =
-            || D::Error::custom(format!("`{text}` is not a time of day: write \"00:00\" to \"23:59\", in quotes"));
+            || D::Error::custom(format!("invalid time of day `{text}`: expected \"00:00\" to \"23:59\", in quotes"));
         let (hour, minute) = text.split_once(':').ok_or_else(wrong)?;
         let number = |digits: &str| {
             let two = digits.len() == 2 && digits.bytes().all(|digit| digit.is_ascii_digit());

@@ -9,25 +9,26 @@ use std::ops::Range;
 
 use jiff::Timestamp;
 
+use crate::plural::counted;
 use crate::time::from_millis;
 
 /// Bytes that do not follow their layout.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     /// The bytes end before the value does.
-    #[error("the bytes end too soon")]
+    #[error("unexpected end of data")]
     EndsTooSoon,
     /// There is more than the value.
-    #[error("{bytes} bytes too many")]
+    #[error("{} after the end of the value", counted(.bytes, "unexpected byte"))]
     TooMany {
         /// How many.
         bytes: usize,
     },
     /// A number is longer than it can be.
-    #[error("a number is too long")]
+    #[error("an encoded number is too long")]
     NumberTooLong,
     /// A tag that no variant has.
-    #[error("{kind} has no variant {tag}")]
+    #[error("unknown tag {tag} for {kind}")]
     UnknownTag {
         /// The type.
         kind: &'static str,
@@ -41,7 +42,7 @@ pub enum Malformed {
         reason: String,
     },
     /// An instant that no calendar has.
-    #[error("{millis} milliseconds from 1970 is an instant that no calendar has")]
+    #[error("timestamp out of range: {millis} ms since the Unix epoch")]
     InstantOutOfRange {
         /// The milliseconds read.
         millis: i64,
@@ -50,7 +51,7 @@ pub enum Malformed {
     #[error("values are nested deeper than {} levels", Input::NESTING_MAX)]
     NestedTooDeep,
     /// A layout this version does not know.
-    #[error("layout version {version} is unknown; this node reads up to {newest}")]
+    #[error("unknown layout version {version}: this node supports versions up to {newest}")]
     UnknownVersion {
         /// The version found.
         version: u8,

@@ -67,13 +67,13 @@ impl Operand {
         Self { name: name.into(), value: value.into(), misfit: None }
     }
 
-    /// What it is instead of what would do, to be read behind its name: `is the text "90000", not a number`.
+    /// What it is instead of what would do, to be read behind its name: `is the string "90000", not a number`.
     pub fn misfit_text(&self) -> Option<String> {
         let Misfit::Kind { is, meant } = self.misfit? else {
             return Some("is missing".to_owned());
         };
         Some(match (is, &self.value) {
-            (Kind::Text, Value::String(_)) => format!("is the text {}, not {meant}", self.value),
+            (Kind::Text, Value::String(_)) => format!("is the string {}, not {meant}", self.value),
             (Kind::Number, Value::Int(_) | Value::Double(_)) => format!("is the number {}, not {meant}", self.value),
             (Kind::Bool, Value::Bool(value)) => format!("is {value}, not {meant}"),
             _ => format!("is {is}, not {meant}"),
@@ -88,15 +88,16 @@ impl Misfit {
             return Some(Self::Missing);
         }
         let (is, meant) = text.split_once(", not ")?;
-        Some(Self::Kind { is: Kind::named(is)?, meant: Kind::named(meant)? })
+        Some(Self::Kind { is: Kind::from_stored_name(is)?, meant: Kind::from_stored_name(meant)? })
     }
 }
 
+/// The form that decision records store. It must not change; users read [`Operand::misfit_text`] instead.
 impl fmt::Display for Misfit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Missing => f.write_str("missing"),
-            Self::Kind { is, meant } => write!(f, "{is}, not {meant}"),
+            Self::Kind { is, meant } => write!(f, "{}, not {}", is.stored_name(), meant.stored_name()),
         }
     }
 }

@@ -125,7 +125,7 @@ macro_rules! hash_id {
 
 /// A text that should be a derived id and is not.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is not an id: write its 32 hexadecimal digits")]
+#[error("invalid id `{text}`: expected 32 hexadecimal digits")]
 pub struct HashIdError {
     /// The text as it was given.
     pub text: String,

@@ -1,9 +1,11 @@
-//! The words of Baton as types: identifiers, values, events, spans of time, what is known of a customer, and the records
-//! of what was decided.
+//! The domain types that Baton's crates share: identifiers, values, events, durations, customer profiles and decision
+//! records.
 //!
-//! Everything here is plain data. The crate knows nothing of rules, storage, networks or clocks; text from outside
-//! becomes one of these types at the edge and is valid from then on. Instants are [`jiff::Timestamp`]s cut to whole
-//! milliseconds ([`time::to_millis`]), the resolution of timers and rows.
+//! Everything here is plain data. External input is parsed into these types at the boundary, and is known to be valid
+//! from then on. Instants are [`jiff::Timestamp`]s truncated to whole milliseconds ([`time::to_millis`]), which is the
+//! resolution of timers and stored rows.
+//!
+//! The crate must not depend on any other Baton crate, perform I/O or read a clock.
 
 pub mod access;
 pub mod address;

@@ -85,7 +85,7 @@ macro_rules! reason_codes {
 
 /// A text that is none of the words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is not a reason this version knows")]
+#[error("reason `{text}` is unknown to this release")]
 pub struct UnknownReasonCode {
     /// The text as it was given.
     pub text: String,

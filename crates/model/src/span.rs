@@ -22,7 +22,7 @@ pub struct Span {
 /// A text that is no span.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{text}` is not a duration: write ISO 8601 such as `PT48H` or `P1D`, or the short form such as `48h` or `1d 12h`"
+    "invalid duration `{text}`: expected ISO 8601 such as `PT48H` or `P1D`, or the short form such as `48h` or `1d 12h`"
 )]
 pub struct ParseSpanError {
     /// The text as it was given.

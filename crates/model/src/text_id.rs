@@ -11,7 +11,7 @@ use crate::redaction::{Masked, Pseudonym};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TextIdError {
     /// The text has no bytes.
-    #[error("{kind} is empty: write 1 to {bytes_max} bytes of UTF-8")]
+    #[error("{kind} is empty: expected 1 to {bytes_max} bytes of UTF-8")]
     Empty {
         /// What the text names.
         kind: &'static str,
@@ -19,7 +19,7 @@ pub enum TextIdError {
         bytes_max: usize,
     },
     /// The text is longer than the bound of its kind.
-    #[error("{kind} has {bytes} bytes: write at most {bytes_max}")]
+    #[error("{kind} is {bytes} bytes long, but the limit is {bytes_max}")]
     TooLong {
         /// What the text names.
         kind: &'static str,
@@ -29,7 +29,7 @@ pub enum TextIdError {
         bytes_max: usize,
     },
     /// The text holds a control character, which logs and keys cannot carry.
-    #[error("{kind} holds a control character at byte {at}: remove it")]
+    #[error("{kind} contains a control character at byte {at}: remove it")]
     ControlCharacter {
         /// What the text names.
         kind: &'static str,

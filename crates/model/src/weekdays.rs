@@ -21,7 +21,9 @@ pub struct Weekdays(u8);
 
 /// A text that is no day and no range of days.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is no day: write `mon`, `tue`, `wed`, `thu`, `fri`, `sat`, `sun`, or a range such as `mon..fri`")]
+#[error(
+    "invalid day `{text}`: expected `mon`, `tue`, `wed`, `thu`, `fri`, `sat`, `sun`, or a range such as `mon..fri`"
+)]
 pub struct ParseWeekdaysError {
     /// The text as it was given.
     pub text: String,
@@ -96,7 +98,7 @@ mod tests {
         check(&["sun", "wed"], "wed, sun");
         check(&["mon..mon"], "mon");
         check(&["mon..sun"], "mon, tue, wed, thu, fri, sat, sun");
-        check(&["Monday"], "`Monday` is no day");
-        check(&["mon..freitag"], "`mon..freitag` is no day");
+        check(&["Monday"], "invalid day `Monday`");
+        check(&["mon..freitag"], "invalid day `mon..freitag`");
     }
 }

@@ -57,25 +57,25 @@ pub enum Principal {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Without TLS.
-    #[error("this cluster is closed and takes no plain text: call it by TLS, as `https://HOST:PORT`, with a key")]
+    #[error("this cluster is secured and requires TLS: connect to `https://HOST:PORT` with an API key")]
     Plaintext,
     /// Without a key.
     #[error(
-        "this call needs a key, as `authorization: Bearer baton_…`. On the machine of a node its socket needs none: \
-         --endpoint unix:DATA_FOLDER/admin.sock"
+        "this call requires an API key: send it as `authorization: Bearer baton_…`. On a node's own machine, the admin \
+         socket works without one: --endpoint unix:DATA_DIR/admin.sock"
     )]
     NoKey,
     /// With a secret of no key.
-    #[error("this key is not known: it was revoked, rotated or mistyped, or is another cluster's")]
+    #[error("unknown API key: it was revoked, rotated or mistyped, or belongs to another cluster")]
     UnknownKey,
     /// The same, from where many come.
-    #[error("this key is not known, like many from this address: answers to them are delayed")]
+    #[error("unknown API key: this address has sent many unknown API keys, so responses to them are delayed")]
     ManyFailures,
     /// With a secret that has ended.
-    #[error("this secret of the key `{0}` ended at {1}: use its new one, which `baton key rotate` makes")]
+    #[error("this secret of API key `{0}` expired at {1}: use the new secret from `baton key rotate`")]
     Expired(KeyName, Timestamp),
     /// With a key for something else.
-    #[error("the key `{key}` may not do this: it takes the role {}", Role::join(.needed, " or "))]
+    #[error("API key `{key}` cannot make this call, which requires the role {}", Role::join(.needed, " or "))]
     Role {
         /// Which.
         key: KeyName,
@@ -83,23 +83,27 @@ pub enum Refusal {
         needed: &'static [Role],
     },
     /// With a browser key, for something else than events.
-    #[error("`{0}` is a browser key, which everybody has: it sends events to the Segment API, and may do nothing else")]
+    #[error("`{0}` is a browser key, which is public: it can only send events to the Segment API")]
     BrowserKey(KeyName),
     /// From a page that the key is not for.
-    #[error("the key `{0}` is not for pages of this origin: `baton key list` shows those that it is for")]
+    #[error("API key `{0}` is not allowed for this origin: `baton key list` shows its allowed origins")]
     Origin(KeyName),
     /// From a page, with a key that should be in none.
     #[error(
-        "the key `{0}` is a secret, and a page has sent it: revoke it, and make one with `baton key create --browser`"
+        "API key `{0}` is secret, but was sent from a web page: revoke it, and create a browser key with \
+         `baton key create --browser`"
     )]
     SecretInPage(KeyName),
     /// At a node that may not know the keys of now.
     #[error(
-        "this node is out of touch with the cluster and cannot check this key: ask another node, or use the socket of this one"
+        "this node has lost contact with the cluster and cannot verify the API key: try another node, or use this \
+         node's admin socket"
     )]
     OutOfTouch,
     /// Too fast.
-    #[error("the key `{key}` may make {rate} requests a second at one node: send fewer and larger ones")]
+    #[error(
+        "API key `{key}` exceeded its request rate limit of {rate} per second per node: send fewer, larger requests"
+    )]
     Rate {
         /// Which.
         key: KeyName,
@@ -110,11 +114,11 @@ pub enum Refusal {
     },
     /// On a connection beyond the bound.
     #[error(
-        "this node holds as many connections as limits.connections_max allows: share connections, or ask another node"
+        "this node has reached its connection limit (limits.connections_max): reuse connections, or try another node"
     )]
     Connections,
     /// A stream beyond the bound.
-    #[error("this node holds as many streams as limits.streams_max allows: share streams, or ask another node")]
+    #[error("this node has reached its stream limit (limits.streams_max): reuse streams, or try another node")]
     Streams,
     /// Too slowly.
     #[error("the request did not arrive within limits.request_seconds")]

@@ -25,7 +25,7 @@ pub struct WebOrigin(String);
 
 /// A text that is no origin.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is no origin: {advice}")]
+#[error("invalid origin `{text}`: {advice}")]
 pub struct NoOrigin {
     text: String,
     advice: &'static str,
@@ -61,24 +61,24 @@ impl FromStr for WebOrigin {
         let refuse = |advice| Err(NoOrigin { text: text.to_owned(), advice });
         let lower = text.trim().to_ascii_lowercase();
         let Some((scheme, authority)) = lower.split_once("://").filter(|(scheme, _)| is_name(scheme)) else {
-            return refuse("write it with its scheme, such as `https://shop.example`");
+            return refuse("include the scheme, as in `https://shop.example`");
         };
         let authority = authority.trim_end_matches('/');
         if authority.contains(['/', '?', '#']) {
-            return refuse("leave the path out, as in `https://shop.example`");
+            return refuse("omit the path, as in `https://shop.example`");
         }
         let (host, port) = authority.rsplit_once(':').filter(|_| !authority.ends_with(']')).unzip();
         let host = host.unwrap_or(authority);
         let is_host = host == "[::1]" || is_name(host.strip_prefix("*.").unwrap_or(host));
         if !is_host || lower.len() > Self::BYTES_MAX {
             return refuse(
-                "write the host in ASCII, such as `shop.example`, `xn--mnchen-3ya.example` or `*.shop.example`",
+                "expected an ASCII host name such as `shop.example`, `xn--mnchen-3ya.example` or `*.shop.example`",
             );
         }
         match (scheme, port.map(str::parse::<u16>)) {
             (_, None) | ("http", Some(Ok(80))) | ("https", Some(Ok(443))) => Ok(Self(format!("{scheme}://{host}"))),
             (_, Some(Ok(port))) => Ok(Self(format!("{scheme}://{host}:{port}"))),
-            (_, Some(Err(_))) => refuse("write the port as a number, such as `http://localhost:3000`"),
+            (_, Some(Err(_))) => refuse("expected a port number, as in `http://localhost:3000`"),
         }
     }
 }
@@ -113,13 +113,13 @@ mod tests {
             ("http://[::1]:3000", Ok("http://[::1]:3000")),
             ("capacitor://localhost", Ok("capacitor://localhost")),
             ("https://*.shop.example", Ok("https://*.shop.example")),
-            ("shop.example", Err("with its scheme")),
-            ("*", Err("with its scheme")),
-            ("https://*", Err("write the host")),
-            ("https://*shop.example", Err("write the host")),
-            ("https://münchen.example", Err("in ASCII")),
-            ("https://shop.example/cart", Err("leave the path out")),
-            ("https://shop.example:web", Err("as a number")),
+            ("shop.example", Err("include the scheme")),
+            ("*", Err("include the scheme")),
+            ("https://*", Err("host name")),
+            ("https://*shop.example", Err("host name")),
+            ("https://münchen.example", Err("an ASCII host")),
+            ("https://shop.example/cart", Err("omit the path")),
+            ("https://shop.example:web", Err("a port number")),
         ] {
             match (typed.parse::<WebOrigin>(), expected) {
                 (Ok(origin), Ok(expected)) => assert_eq!(origin.as_str(), expected),

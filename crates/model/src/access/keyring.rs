@@ -60,13 +60,13 @@ pub struct Keyring {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     /// The name is taken.
-    #[error("there is a key `{0}` already: choose another name, or give it a new secret with `baton key rotate`")]
+    #[error("API key `{0}` already exists: choose another name, or give it a new secret with `baton key rotate`")]
     Exists(KeyName),
     /// No key has that name.
-    #[error("there is no key `{0}`: `baton key list` shows them")]
+    #[error("API key `{0}` does not exist: `baton key list` shows all API keys")]
     Unknown(KeyName),
     /// There is no room.
-    #[error("a cluster has {KEYS_MAX} keys at most: revoke those that nobody uses")]
+    #[error("a cluster can have at most {KEYS_MAX} API keys: revoke unused ones")]
     TooMany,
 }
 

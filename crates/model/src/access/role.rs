@@ -22,7 +22,7 @@ pub enum Role {
 
 /// A word that names no role.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is no role: write ingest, read, author, approver, operator or admin")]
+#[error("unknown role `{0}`: expected ingest, read, author, approver, operator or admin")]
 pub struct UnknownRole(String);
 
 impl Role {

@@ -244,7 +244,7 @@ impl<'a> Ended<'a> {
         let mut input = Input::new(self.rest);
         let kind = input.u64()?;
         let known = usize::try_from(kind).ok().and_then(|kind| kinds.get(kind));
-        let known = known.ok_or_else(|| Malformed::InvalidText { reason: format!("there is no kind {kind} of sends") });
+        let known = known.ok_or_else(|| Malformed::InvalidText { reason: format!("unknown send kind {kind}") });
         let kind = Arc::clone(known?);
         let visit = u32::try_from(input.u64()?).map_err(|_| Malformed::NumberTooLong)?;
         let at = instant(self.at)?;

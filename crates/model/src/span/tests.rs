@@ -48,7 +48,7 @@ fn the_zone_without_calendar_gives_what_the_calendar_gives() {
 fn a_bad_span_says_what_to_write() {
     for text in ["", "soon", "10", "1x"] {
         let error = text.parse::<Span>().unwrap_err().to_string();
-        assert!(error.contains("write ISO 8601"), "{text}: {error}");
+        assert!(error.contains("expected ISO 8601"), "{text}: {error}");
     }
 }
 

@@ -32,6 +32,11 @@ impl Kind {
 
     /// Its name, with an article where it has one.
     pub fn name(self) -> &'static str {
+        if self == Self::Text { "a string" } else { self.stored_name() }
+    }
+
+    /// Its name in stored decision records, which every release must be able to parse.
+    pub(crate) fn stored_name(self) -> &'static str {
         match self {
             Self::Null => "null",
             Self::Bool => "true or false",
@@ -44,9 +49,9 @@ impl Kind {
         }
     }
 
-    /// The kind of that name.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.name() == name)
+    /// The inverse of [`Kind::stored_name`].
+    pub(crate) fn from_stored_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.stored_name() == name)
     }
 }
 
