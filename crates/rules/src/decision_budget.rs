@@ -77,7 +77,7 @@ impl DecisionBudget {
         if let Some(lack) = self.settle(document, &budget) {
             let why = match lack {
                 Lack::Steps => "it is too expensive",
-                Lack::State => "it has not read the whole history yet",
+                Lack::State => "it has not processed the customer's whole history yet",
                 Lack::Segment => "it reads a segment that has no value",
             };
             // What was seen until then is incomplete, and would read as facts.

@@ -116,7 +116,7 @@ impl Expression {
         match expression.node.kind() {
             None | Some(Kind::Bool) => Some(expression),
             Some(kind) => {
-                faults.add(format!("`{source}` is {}, not true or false: compare it with something", kind.name()));
+                faults.add(format!("`{source}` is {}, not true or false: add a comparison", kind.name()));
                 None
             }
         }

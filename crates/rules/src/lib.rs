@@ -1,18 +1,23 @@
-//! Rules: what must hold of a customer for something to happen, and when that can change by itself.
+//! Rules: conditions on a customer, and the time at which their result can next change.
 //!
-//! A rule is written as a tree ([`RuleDocument`]), checked and compiled once at publish ([`Rule::compile`]), and evaluated
-//! against what is known of one customer ([`Facts`]) in the light of one input ([`Scope`]):
+//! A rule is written as a tree ([`RuleDocument`]), validated and compiled once when it is published
+//! ([`Rule::compile`]), and evaluated against one customer's data ([`Facts`]) and the current input ([`Scope`]):
 //!
 //! ```text
 //! RuleDocument ──compile──▶ Rule ──evaluate──▶ Outcome { value, next_flip }
-//!                                └──explain───▶ Explain: the same value, with every operand that was seen
+//!                                └──explain───▶ Explain: the same value, with every operand that was read
 //! ```
 //!
-//! * Total: a missing field or a type that does not fit makes an `expr` false; nothing here fails or panics.
-//! * Exact about time: `next_flip` is never later than the first instant at which the value can change without new input.
-//! * Bounded: every step is charged to a [`Budget`] before it is made.
-//! * Incremental: with a [`RuleState`], each filter is evaluated once per event, and rules do not read the history.
-//! * Deterministic: no clock, no randomness, no machine's zone files.
+//! Evaluation is:
+//!
+//! * Total. A missing field or a type mismatch makes an `expr` false. Evaluation never fails or panics.
+//! * Exact about time. `next_flip` is never later than the first instant at which the result can change without new
+//!   input.
+//! * Bounded. Every step is charged to a [`Budget`] before it runs.
+//! * Incremental. With a [`RuleState`], each filter is evaluated once per event, and rules do not read the history.
+//! * Deterministic. It uses no clock, no randomness and none of the host's time zone files.
+//!
+//! The crate performs no I/O. Of Baton's crates, it may depend only on `baton-model`.
 
 mod budget;
 mod decision_budget;

@@ -21,7 +21,7 @@ pub enum Moment {
 
 /// A text that is no moment.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is no date: write one such as `2026-01-31`, or an instant such as `2026-01-31T09:00:00Z`")]
+#[error("invalid date `{text}`: expected a date such as `2026-01-31`, or a timestamp such as `2026-01-31T09:00:00Z`")]
 pub struct ParseMomentError {
     /// The text as it was given.
     pub text: String,

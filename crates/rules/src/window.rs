@@ -54,20 +54,20 @@ impl Window {
             (None, None, None) => Self::Ever,
             (Some(within), None, None) if within.is_positive() => Self::Within(*within),
             (Some(within), None, None) => {
-                faults.add(format!("`within: {within}` is empty: write a duration longer than nothing"));
+                faults.add(format!("invalid `within: {within}`: expected a positive duration"));
                 return None;
             }
             (None, Some(since), None) => Self::Since(*since),
             (None, None, Some([first, second])) => Self::Between(*first, *second),
             _ => {
-                faults.add("write only one of `within`, `since` and `between`");
+                faults.add("only one of `within`, `since` and `between` can be set");
                 return None;
             }
         };
         if let Self::Between(first, second) = &window
             && first.instant(&TimeZone::UTC) >= second.instant(&TimeZone::UTC)
         {
-            faults.add(format!("`between` is empty: {first} is not before {second}"));
+            faults.add(format!("invalid `between`: the start {first} must be before the end {second}"));
             return None;
         }
         Some(window)

@@ -29,7 +29,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrManyVisitor<T> {
     type Value = OneOrMany<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("one name or a list of names")
+        f.write_str("a name or a list of names")
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {

@@ -23,7 +23,7 @@ impl<'de> Visitor<'de> for RuleVisitor {
     type Value = RuleDocument;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a rule: an expression, or an object with one of {WORDS}")
+        write!(f, "a rule (an expression, or an object with one of the keys {WORDS})")
     }
 
     fn visit_bool<E: Error>(self, value: bool) -> Result<RuleDocument, E> {
@@ -36,13 +36,14 @@ impl<'de> Visitor<'de> for RuleVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<RuleDocument, A::Error> {
         let Some(word) = map.next_key::<String>()? else {
-            return Err(A::Error::custom(format!("a rule is empty: write one of {WORDS}")));
+            return Err(A::Error::custom(format!("empty rule: expected one of {WORDS}")));
         };
         let rule = node(&word, &mut map)?;
         match map.next_key::<String>()? {
             None => Ok(rule),
             Some(second) => Err(A::Error::custom(format!(
-                "a rule has both `{word}` and `{second}`: write `all: [{{{word}: ..}}, {{{second}: ..}}]`, or `any`"
+                "a rule cannot have both `{word}` and `{second}`: combine them with `all: [{{{word}: ..}}, \
+                 {{{second}: ..}}]` or with `any`"
             ))),
         }
     }
@@ -66,6 +67,6 @@ fn node<'de, A: MapAccess<'de>>(word: &str, map: &mut A) -> Result<RuleDocument,
         "in_journey" => map.next_value().map(RuleDocument::InJourney),
         "sequence" => map.next_value().map(RuleDocument::Sequence),
         "random" => map.next_value().map(RuleDocument::Random),
-        _ => Err(A::Error::custom(format!("`{word}` is no rule: write one of {WORDS}"))),
+        _ => Err(A::Error::custom(format!("unknown rule `{word}`: expected one of {WORDS}"))),
     }
 }

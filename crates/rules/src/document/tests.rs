@@ -29,15 +29,15 @@ fn an_error_says_what_to_write() {
     let cases = [
         (r#"{"sequence": {}}"#, "missing field `steps`"),
         (r#"{"random": {"seed": "a"}}"#, "missing field `below`"),
-        (r#"{"dit": {}}"#, "`dit` is no rule: write one of all, any"),
-        ("{}", "a rule is empty"),
-        (r#"{"segment": "a", "consent": "b"}"#, "write `all: [{segment: ..}, {consent: ..}]`, or `any`"),
+        (r#"{"dit": {}}"#, "unknown rule `dit`: expected one of all, any"),
+        ("{}", "empty rule"),
+        (r#"{"segment": "a", "consent": "b"}"#, "with `all: [{segment: ..}, {consent: ..}]` or with `any`"),
         (r#"{"did": {"event": "E", "withn": "1d"}}"#, "unknown field `withn`"),
-        (r#"{"did": {"event": "E", "within": "soon"}}"#, "`soon` is not a duration"),
-        (r#"{"did": {"event": "E", "since": "soon"}}"#, "`soon` is no date"),
+        (r#"{"did": {"event": "E", "within": "soon"}}"#, "invalid duration `soon`"),
+        (r#"{"did": {"event": "E", "since": "soon"}}"#, "invalid date `soon`"),
         (r#"{"aggregate": {"event": "E", "fn": "median", "is": {}}}"#, "unknown variant `median`"),
         (r#"{"message": {"status": ["seen"]}}"#, "unknown variant `seen`"),
-        ("3", "a rule: an expression, or an object"),
+        ("3", "a rule (an expression, or an object"),
     ];
     for (json, expected) in cases {
         let error = parse(json).unwrap_err();

@@ -1,5 +1,6 @@
 //! Calls in CEL's syntax tree: functions with their arguments, loops, and patterns.
 
+use baton_model::plural::counted;
 use baton_model::value::Value;
 use cel::common::ast::{CallExpr, Expr, IdedExpr};
 use regex::RegexBuilder;
@@ -39,7 +40,7 @@ impl Lowering<'_> {
         let fits = if call.target.is_some() { signature.method } else { signature.global };
         if !fits {
             let form = if signature.method { format!("x.{name}(..)") } else { format!("{name}(x)") };
-            return self.fault(format!("`{name}` is written `{form}`"));
+            return self.fault(format!("`{name}` must be called as `{form}`"));
         }
         let arguments: Vec<_> = call.target.iter().map(AsRef::as_ref).chain(&call.args).cloned().collect();
         let arguments = self.nodes(&arguments)?;
@@ -51,7 +52,7 @@ impl Lowering<'_> {
         let known: Vec<_> = SIGNATURES.iter().map(|signature| signature.name).collect();
         let known = known.join(", ");
         self.fault(format!(
-            "`{name}` is no function: there are has, all, exists, exists_one, map, filter, matches, {known}"
+            "unknown function `{name}`: expected one of has, all, exists, exists_one, map, filter, matches, {known}"
         ))
     }
 
@@ -59,15 +60,16 @@ impl Lowering<'_> {
     fn check(&mut self, signature: &Signature, arguments: &[Node]) -> Option<()> {
         let Signature { name, takes, further: (least, most), .. } = signature;
         let Some((first, rest)) = arguments.split_first() else {
-            return self.fault(format!("`{name}` is called without a value"));
+            return self.fault(format!("`{name}` requires an argument"));
         };
         if rest.len() < *least || rest.len() > *most {
-            return self.fault(format!("`{name}` is called with {} arguments beside its first", rest.len()));
+            let found = counted(rest.len(), "argument");
+            return self.fault(format!("`{name}` cannot be called with {found} besides the value it applies to"));
         }
         let unfit = first.kind().filter(|kind| !takes.is_empty() && !takes.contains(kind));
         let unfit = unfit.or(rest.iter().filter_map(Node::kind).find(|kind| *kind != Kind::Text));
         match unfit {
-            Some(kind) => self.fault(format!("`{name}` does not take {}", kind.name())),
+            Some(kind) => self.fault(format!("`{name}` cannot be applied to {}", kind.name())),
             None => Some(()),
         }
     }
@@ -82,17 +84,18 @@ impl Lowering<'_> {
                     Some(Node::Call { function, arguments })
                 }
                 None => self.fault(format!(
-                    "timestamp({value}): write RFC 3339 such as `2026-01-31T09:00:00Z`, or a date such as `2026-01-31`"
+                    "invalid timestamp {value}: expected an RFC 3339 timestamp such as `2026-01-31T09:00:00Z`, or a \
+                     date such as `2026-01-31`"
                 )),
             },
             (Function::Duration, [Node::Literal(value)]) => match value.as_str().and_then(duration) {
                 Some(duration) => Some(Node::Duration(duration)),
-                None => {
-                    self.fault(format!("duration({value}): write hours, minutes and seconds such as `36h` or `1h30m`"))
-                }
+                None => self.fault(format!(
+                    "invalid duration {value}: expected hours, minutes and seconds, such as `36h` or `1h30m`"
+                )),
             },
             (Function::Get(_), [_, Node::Literal(Value::String(zone))]) if baton_model::time::zone(zone).is_none() => {
-                self.fault(format!("`{zone}` is no time zone: write an IANA name such as `Europe/Berlin`"))
+                self.fault(format!("unknown time zone `{zone}`: expected an IANA name such as `Europe/Berlin`"))
             }
             _ => {
                 self.reads.zone |= function == Function::Timestamp;
@@ -106,11 +109,12 @@ impl Lowering<'_> {
         let (item, filter, body) = match arguments {
             [item, body] => (item, None, body),
             [item, filter, body] if kind == LoopKind::Map => (item, Some(filter), body),
-            _ => return self.fault(format!("`{name}` is written `list.{name}(item, expression of item)`")),
+            _ => return self.fault(format!("`{name}` must be called as `list.{name}(item, expression)`")),
         };
         let Expr::Ident(item) = &item.expr else {
-            return self
-                .fault(format!("the first argument of `{name}` names its variable: write `list.{name}(x, ..)`"));
+            return self.fault(format!(
+                "the first argument of `{name}` must be a variable name, as in `list.{name}(x, ..)`"
+            ));
         };
         let range = self.node(range);
         self.items.push(item.clone());
@@ -126,17 +130,17 @@ impl Lowering<'_> {
             None | Some(Kind::List | Kind::Map) => {
                 Some(Node::Each(Box::new(Loop { kind, range, filter, body: body? })))
             }
-            Some(other) => self.fault(format!("`{name}` goes over a list or an object, not over {}", other.name())),
+            Some(other) => self.fault(format!("`{name}` requires a list or an object, not {}", other.name())),
         }
     }
 
     fn matches(&mut self, text: &IdedExpr, arguments: &[IdedExpr]) -> Option<Node> {
         let text = self.node(text);
         let [IdedExpr { expr: Expr::Literal(literal), .. }] = arguments else {
-            return self.fault("`matches` takes a constant pattern: write `x.matches('^[a-z]+$')`");
+            return self.fault("`matches` requires a constant pattern, as in `x.matches('^[a-z]+$')`");
         };
         let cel::common::ast::LiteralValue::String(pattern) = literal else {
-            return self.fault("`matches` takes a pattern in quotes: write `x.matches('^[a-z]+$')`");
+            return self.fault("`matches` requires a pattern in quotes, as in `x.matches('^[a-z]+$')`");
         };
         let compile = |size| {
             let regex = RegexBuilder::new(pattern).size_limit(size).dfa_size_limit(PATTERN_BYTES_MAX * 8).build();
@@ -147,7 +151,7 @@ impl Lowering<'_> {
             .or_else(|_| compile(PATTERN_BYTES_MAX))
         {
             Ok(pattern) => Some(Node::Matches { text: Box::new(text?), pattern }),
-            Err(error) => self.fault(format!("`{}` is no pattern (RE2 syntax): {error}", &**pattern)),
+            Err(error) => self.fault(format!("invalid pattern `{}` (RE2 syntax): {error}", &**pattern)),
         }
     }
 }

@@ -142,7 +142,7 @@ impl std::fmt::Display for Fault<'_> {
         match self {
             Self::Missing(path) => write!(f, "{path} is missing"),
             Self::Unfit(message) => f.write_str(message),
-            Self::Exhausted => f.write_str("the budget of the decision is exhausted"),
+            Self::Exhausted => f.write_str("the evaluation budget is exhausted"),
         }
     }
 }

@@ -98,7 +98,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
             Some(Value::Int(number)) if *number != i64::MIN => Ok(Datum::owned(-number)),
             _ => {
                 self.note_misfit(operand, &datum, Kind::Number);
-                Err(Fault::Unfit(format!("- does not take {}", datum.kind())))
+                Err(Fault::Unfit(format!("`-` cannot be applied to {}", datum.kind())))
             }
         }
     }
@@ -124,7 +124,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
         let operand = self.node(operand)?;
         let index = self.node(index)?;
         self.charge(index.steps())?;
-        let outside = || Fault::Unfit(format!("there is no such item in {}", operand.kind()));
+        let outside = || Fault::Unfit(format!("the index or key does not exist in {}", operand.kind()));
         match (&operand, index.value()) {
             (Datum::Value(Cow::Borrowed(Value::List(items))), Some(Value::Int(place))) => {
                 let item = usize::try_from(*place).ok().and_then(|place| items.get(place));
@@ -147,7 +147,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
         let datum = self.node(text)?;
         self.note_misfit(text, &datum, Kind::Text);
         let Some(text) = datum.text() else {
-            return Err(Fault::Unfit(format!("matches does not take {}", datum.kind())));
+            return Err(Fault::Unfit(format!("`matches` cannot be applied to {}", datum.kind())));
         };
         self.charge(text.len() as u64 * pattern.size as u64 / PATTERN_BYTES_PER_STEP)?;
         Ok(Datum::owned(pattern.regex.is_match(text)))
@@ -169,7 +169,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
             let value = self.node(value)?;
             self.charge(name.steps() + value.copy_steps())?;
             let Some(name) = name.text() else {
-                return Err(Fault::Unfit(format!("the name of a field is {}, not a text", name.kind())));
+                return Err(Fault::Unfit(format!("a field name must be a string, not {}", name.kind())));
             };
             fields.insert(name.to_owned(), value.into_value());
         }
@@ -190,7 +190,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
             Datum::Value(Cow::Owned(Value::Map(fields))) => {
                 self.turns(each, fields.into_iter().map(|(name, _)| Datum::owned(Value::String(name))))
             }
-            other => Err(Fault::Unfit(format!("a loop goes over a list or an object, not over {}", other.kind()))),
+            other => Err(Fault::Unfit(format!("a loop requires a list or an object, not {}", other.kind()))),
         }
     }
 

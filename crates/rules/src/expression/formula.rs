@@ -87,7 +87,7 @@ impl fmt::Display for NoValue<'_> {
         match self {
             Self::Missing(path) => write!(f, "{path} is missing"),
             Self::Unfit(reason) => f.write_str(reason),
-            Self::Exhausted => f.write_str("it takes too much work"),
+            Self::Exhausted => f.write_str("the expression is too expensive to evaluate"),
         }
     }
 }

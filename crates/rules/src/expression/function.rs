@@ -105,7 +105,7 @@ pub(super) const SIGNATURES: &[Signature] = &[
 impl Function {
     /// Its value of these arguments, for a customer in that zone. Their sizes have been charged.
     pub(super) fn call<'a>(self, arguments: &[Datum<'a>], zone: &TimeZone) -> Evaluated<'a> {
-        let unfit = || Fault::Unfit(format!("{self:?} does not take {}", describe(arguments)));
+        let unfit = || Fault::Unfit(format!("{self:?} cannot be applied to {}", describe(arguments)));
         match (self, arguments) {
             (Self::Size, [of]) => size(of).ok_or_else(unfit),
             (Self::Contains | Self::StartsWith | Self::EndsWith, [text, part]) => {

@@ -98,7 +98,7 @@ impl Operator {
         if takes {
             return Ok(());
         }
-        Err(format!("`{}` does not take {} and {}", self.sign(), left, right))
+        Err(format!("`{}` cannot be applied to {} and {}", self.sign(), left, right))
     }
 }
 

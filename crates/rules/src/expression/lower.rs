@@ -49,9 +49,11 @@ impl Lowering<'_> {
             Expr::Map(map) => self.map(map),
             Expr::Struct(message) => {
                 let name = &message.type_name;
-                self.fault(format!("`{name}{{..}}`: there are no message types: write an object such as `{{'a': 1}}`"))
+                self.fault(format!(
+                    "message types such as `{name}{{..}}` are not supported: use an object such as `{{'a': 1}}`"
+                ))
             }
-            Expr::Comprehension(_) | Expr::Unspecified => self.fault("the expression cannot be read"),
+            Expr::Comprehension(_) | Expr::Unspecified => self.fault("unsupported expression"),
         };
         self.depth -= 1;
         node
@@ -78,9 +80,9 @@ impl Lowering<'_> {
             LiteralValue::Null => Some(Value::Null),
             LiteralValue::UInt(number) => {
                 let number = **number;
-                self.fault(format!("`{number}u`: numbers have no sign mark here: write `{number}`"))
+                self.fault(format!("unsigned integers such as `{number}u` are not supported: use `{number}`"))
             }
-            LiteralValue::Bytes(_) => self.fault("bytes such as `b'..'` do not occur in events: write a text"),
+            LiteralValue::Bytes(_) => self.fault("bytes such as `b'..'` are not supported: use a string"),
         }
     }
 
@@ -92,7 +94,11 @@ impl Lowering<'_> {
         }
         let resolved = match &self.items[..self.given] {
             [] => Path::resolve(names, self.place),
-            given => Err(format!("`{}` is no variable: write `{}`, or quote a text", names[0], given.join("`, `"))),
+            given => Err(format!(
+                "unknown variable `{}`: expected `{}`, or a string in quotes",
+                names[0],
+                given.join("`, `")
+            )),
         };
         match resolved {
             Err(message) => {
@@ -100,8 +106,9 @@ impl Lowering<'_> {
                 self.fault(message)
             }
             Ok(path) if path.root == Root::Now && self.place.now == NowUse::Restricted => self.fault(
-                "`now` can only be compared here, because somebody waits for it: write `now < t` or \
-                 `now - t > duration('24h')` with `t` free of `now`, or use `within`, `time_window` or `delay.until`",
+                "`now` can only be compared here, because Baton must know when the result will change: use \
+                 `now < t` or `now - t > duration('24h')`, where `t` does not contain `now`, or use `within`, \
+                 `time_window` or `delay.until`",
             ),
             Ok(path) => {
                 path.root.note(self.reads);
@@ -119,7 +126,7 @@ impl Lowering<'_> {
         let mut paths = bracketed(self.source).into_iter();
         let path = paths.find(|path| path.found.split('-').skip(1).any(|part| part == subtracted))?;
         Some(format!(
-            "`{}` subtracts `{subtracted}`, which is no variable: if that is one name, write `{}`",
+            "`{}` subtracts the unknown variable `{subtracted}`: if you meant a single name, write `{}`",
             path.found, path.written
         ))
     }
@@ -136,7 +143,7 @@ impl Lowering<'_> {
         let mut entries = Vec::with_capacity(map.entries.len());
         for entry in &map.entries {
             let EntryExpr::MapEntry(entry) = &entry.expr else {
-                return self.fault("an object is written `{'name': value}`");
+                return self.fault("invalid object: expected the form `{'name': value}`");
             };
             entries.push((self.node(&entry.key)?, self.node(&entry.value)?));
         }
@@ -153,13 +160,13 @@ impl Lowering<'_> {
         }
         if let Some(operator) = Operator::named(&call.func_name) {
             let [left, right] = call.args.as_slice() else {
-                return self.fault("an operator stands between two values");
+                return self.fault("a binary operator requires two operands");
             };
             return self.binary(operator, left, right);
         }
         match (call.func_name.as_str(), call.args.as_slice()) {
-            ("_&&_", [left, right]) => self.logical(left, right, Node::And),
-            ("_||_", [left, right]) => self.logical(left, right, Node::Or),
+            ("_&&_", [left, right]) => self.logical("&&", left, right, Node::And),
+            ("_||_", [left, right]) => self.logical("||", left, right, Node::Or),
             ("!_", [operand]) => {
                 let operand = self.truth("!", operand)?;
                 Some(Node::Not(Box::new(operand)))
@@ -191,9 +198,15 @@ impl Lowering<'_> {
         (self.source.contains(&date) && date.parse::<Date>().is_ok()).then_some(date)
     }
 
-    fn logical(&mut self, left: &IdedExpr, right: &IdedExpr, node: fn(Box<Node>, Box<Node>) -> Node) -> Option<Node> {
-        let left = self.truth("&& and ||", left);
-        let right = self.truth("&& and ||", right)?;
+    fn logical(
+        &mut self,
+        sign: &str,
+        left: &IdedExpr,
+        right: &IdedExpr,
+        node: fn(Box<Node>, Box<Node>) -> Node,
+    ) -> Option<Node> {
+        let left = self.truth(sign, left);
+        let right = self.truth(sign, right)?;
         Some(node(Box::new(left?), Box::new(right)))
     }
 
@@ -202,7 +215,7 @@ impl Lowering<'_> {
         let node = self.node(tree)?;
         match node.kind() {
             None | Some(Kind::Bool) => Some(node),
-            Some(kind) => self.fault(format!("`{whose}` takes true or false, not {}", kind.name())),
+            Some(kind) => self.fault(format!("`{whose}` requires true or false, not {}", kind.name())),
         }
     }
 
@@ -219,7 +232,7 @@ impl Lowering<'_> {
         match self.node(argument)? {
             Node::Path(path) if !path.fields.is_empty() => Some(Node::Has(path)),
             Node::Field { operand, field } => Some(Node::HasField { operand, field }),
-            _ => self.fault("`has` asks for a field: write `has(customer.traits.plan)`"),
+            _ => self.fault("`has` requires a field, as in `has(customer.traits.plan)`"),
         }
     }
 
@@ -272,7 +285,7 @@ impl Lowering<'_> {
         let bound = bound?;
         let fits = offset.kind().is_none_or(|kind| matches!(kind, Kind::Duration | Kind::Instant));
         if !fits || Operator::Add.check(bound.kind(), offset.kind()).is_err() {
-            return self.fault("`now - t` is compared with a duration: write `now - t > duration('24h')`");
+            return self.fault("`now - t` must be compared with a duration, as in `now - t > duration('24h')`");
         }
         Some(Node::Now(Box::new(NowComparison { operator, bound, offset: Some(offset) })))
     }

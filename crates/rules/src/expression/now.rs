@@ -57,7 +57,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
             bound = add(&bound, &offset)?;
         }
         let Some(instant) = bound.instant() else {
-            return Err(Fault::Unfit(format!("now is compared with {}, not with a timestamp", bound.kind())));
+            return Err(Fault::Unfit(format!("`now` must be compared with a timestamp, not {}", bound.kind())));
         };
         let (value, change) = comparison.at(self.scope.at, instant);
         self.flip = earlier(self.flip, change);

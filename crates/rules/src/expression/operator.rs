@@ -248,16 +248,16 @@ fn compute<'a>(operator: Operator, left: &Datum<'a>, right: &Datum<'a>) -> Evalu
         Operator::Subtract => Ok(Datum::owned(one - other)),
         Operator::Multiply => Ok(Datum::owned(one * other)),
         Operator::Divide => Ok(Datum::owned(one / other)),
-        _ => Err(Fault::Unfit("% takes whole numbers".to_owned())),
+        _ => Err(Fault::Unfit("`%` requires whole numbers".to_owned())),
     }
 }
 
 /// The fault of operands that the operator does not take.
 fn unfit<'a>(operator: Operator, left: &Datum<'_>, right: &Datum<'_>) -> Fault<'a> {
-    Fault::Unfit(format!("{} does not take {} and {}", operator.sign(), left.kind(), right.kind()))
+    Fault::Unfit(format!("`{}` cannot be applied to {} and {}", operator.sign(), left.kind(), right.kind()))
 }
 
 /// The fault of a result that there is no value for.
 fn too_large<'a>(operator: Operator) -> Fault<'a> {
-    Fault::Unfit(format!("{} divides by zero or leaves the range of its type", operator.sign()))
+    Fault::Unfit(format!("`{}` divides by zero or overflows", operator.sign()))
 }

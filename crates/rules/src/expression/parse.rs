@@ -18,7 +18,7 @@ pub(super) const DEPTH_MAX: u16 = 32;
 pub(super) fn parse(source: &str, faults: &mut Faults) -> Option<IdedExpr> {
     if source.len() > SOURCE_BYTES_MAX {
         faults.add(format!(
-            "the expression has {} bytes: write at most {SOURCE_BYTES_MAX}, or split it with `all` and `any`",
+            "the expression is {} bytes long, but the limit is {SOURCE_BYTES_MAX}: split it with `all` and `any`",
             source.len()
         ));
         return None;
@@ -35,13 +35,14 @@ pub(super) fn parse(source: &str, faults: &mut Faults) -> Option<IdedExpr> {
                 for error in errors.errors {
                     let (line, column) = error.pos;
                     let message = &error.msg;
-                    faults
-                        .add(format!("`{source}` is no CEL expression: line {line}, column {column}: {message}{hint}"));
+                    faults.add(format!(
+                        "invalid CEL expression `{source}`: line {line}, column {column}: {message}{hint}"
+                    ));
                 }
             }
             for path in names {
-                let sure = if path.has_words() { " if that is one name" } else { "" };
-                faults.add(format!("`{}`: write `{}`{sure}", path.found, path.written));
+                let sure = if path.has_words() { " if you meant a single name" } else { "" };
+                faults.add(format!("invalid field path `{}`: write `{}`{sure}", path.found, path.written));
             }
             None
         }

@@ -86,34 +86,35 @@ impl Path {
         let (root, taken) = match *names {
             ["now", ..] => (Root::Now, 1),
             ["context", ..] if place.context => (Root::Context, 1),
-            ["context", ..] => return Err(format!("`{text}`: there is no `context` here: no enrolment is at hand")),
+            ["context", ..] => return Err(format!("cannot use `{text}` here: `context` only exists in an enrolment")),
             ["customer", "id", ..] => (Root::Id, 2),
             ["customer", "traits", ..] => (Root::Traits, 2),
             ["customer", "consents", ..] => (Root::Consents, 2),
             ["customer", "segments", ..] => (Root::Segments, 2),
             ["customer", "timezone", ..] => (Root::Timezone, 2),
-            ["customer", name, ..] => return Err(format!("`{text}`: write `customer.traits.{name}`")),
+            ["customer", name, ..] => return Err(format!("unknown field `{text}`: use `customer.traits.{name}`")),
             ["event", ..] if !place.event => {
                 return Err(format!(
-                    "`{text}`: there is no `event` here: use `did`, or `context` for the entry's values"
+                    "cannot use `{text}` here: there is no current event; use `did`, or `context` for the values \
+                     saved on entry"
                 ));
             }
             ["event", "name", ..] => (Root::EventName, 2),
             ["event", "timestamp", ..] => (Root::EventTimestamp, 2),
             ["event", "properties", ..] => (Root::EventProperties, 2),
             ["event", "context", ..] => (Root::EventContext, 2),
-            ["event", name, ..] => return Err(format!("`{text}`: write `event.properties.{name}`")),
-            ["customer"] => return Err("`customer` alone: write `customer.traits.<name>`".to_owned()),
+            ["event", name, ..] => return Err(format!("unknown field `{text}`: use `event.properties.{name}`")),
+            ["customer"] => return Err("`customer` needs a field, such as `customer.traits.<name>`".to_owned()),
             _ => {
                 return Err(format!(
-                    "`{text}` is no variable: write `customer`, `event`, `context` or `now`, or quote a text"
+                    "unknown variable `{text}`: expected `customer`, `event`, `context`, `now`, or a string in quotes"
                 ));
             }
         };
         let fields: Vec<String> = names[taken..].iter().map(|&field| field.to_owned()).collect();
         if !fields.is_empty() && !root.has_fields() || root == Root::Consents && fields.len() > 1 {
             return Err(format!(
-                "`{text}`: `{}` has no field `{}`",
+                "invalid field path `{text}`: `{}` has no field `{}`",
                 names[..taken].join("."),
                 fields[fields.len() - 1]
             ));

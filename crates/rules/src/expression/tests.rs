@@ -143,46 +143,46 @@ fn an_error_says_what_to_write() {
     let chain = vec!["1"; 300].join("+");
     let long = format!("'{}'", "x".repeat(5000));
     let cases = [
-        ("1 +", "`1 +` is no CEL expression: line 1, column 4"),
-        ("customer.plan", "`customer.plan`: write `customer.traits.plan`"),
-        ("event.total", "`event.total`: write `event.properties.total`"),
-        ("plan == 'pro'", "`plan` is no variable"),
+        ("1 +", "invalid CEL expression `1 +`: line 1, column 4"),
+        ("customer.plan", "`customer.plan`: use `customer.traits.plan`"),
+        ("event.total", "`event.total`: use `event.properties.total`"),
+        ("plan == 'pro'", "unknown variable `plan`"),
         ("customer.timezone.x", "`customer.timezone` has no field `x`"),
         ("customer.traits.imported-segment == '4'", "write `customer.traits['imported-segment']`"),
         ("event.properties.a-b-c > 4", "write `event.properties['a-b-c']`"),
         ("context.cart-id.x == 4", "write `context['cart-id'].x`"),
-        ("event.properties.total - discount > 4", "`discount` is no variable"),
+        ("event.properties.total - discount > 4", "unknown variable `discount`: expected"),
         ("customer.traits.first name == 'Ada'", "write `customer.traits['first name']`"),
-        ("customer.traits.first name == 'Ada'", "is no CEL expression"),
+        ("customer.traits.first name == 'Ada'", "invalid CEL expression"),
         ("customer.traits.größe == 'XL'", "`customer.traits.größe`: write `customer.traits['größe']`"),
-        ("customer.traits.a-b == 3 &&", "`customer.traits.a-b == 3 &&` is no CEL expression"),
+        ("customer.traits.a-b == 3 &&", "invalid CEL expression `customer.traits.a-b == 3 &&`"),
         ("has(customer.traits.first-name)", "write `customer.traits['first-name']`"),
-        ("clock()", "`clock` is no function: there are has, all"),
-        ("size()", "`size` is called without a value"),
-        ("contains('a', 'b')", "`contains` is written `x.contains(..)`"),
-        ("'a'.int()", "`int` is written `int(x)`"),
-        ("'a'.contains(1)", "`contains` does not take a number"),
-        ("'a'.contains()", "`contains` is called with 0 arguments beside its first"),
-        ("1u", "write `1`"),
-        ("b'a'", "write a text"),
-        ("a.B{c: 1}", "there are no message types"),
-        ("now > 3", "`>` does not take a timestamp and a number"),
-        ("1 == 'a'", "`==` does not take a number and a text"),
-        ("1 && true", "`&& and ||` takes true or false, not a number"),
-        ("[1].exists(1, true)", "names its variable"),
-        ("[1].exists(x, 1)", "`exists` takes true or false, not a number"),
-        ("'a'.exists(x, true)", "goes over a list or an object, not over a text"),
+        ("clock()", "unknown function `clock`: expected one of has, all"),
+        ("size()", "`size` requires an argument"),
+        ("contains('a', 'b')", "`contains` must be called as `x.contains(..)`"),
+        ("'a'.int()", "`int` must be called as `int(x)`"),
+        ("'a'.contains(1)", "`contains` cannot be applied to a number"),
+        ("'a'.contains()", "`contains` cannot be called with 0 arguments besides the value it applies to"),
+        ("1u", "use `1`"),
+        ("b'a'", "use a string"),
+        ("a.B{c: 1}", "message types such as `a.B{..}` are not supported"),
+        ("now > 3", "`>` cannot be applied to a timestamp and a number"),
+        ("1 == 'a'", "`==` cannot be applied to a number and a string"),
+        ("1 && true", "`&&` requires true or false, not a number"),
+        ("[1].exists(1, true)", "must be a variable name"),
+        ("[1].exists(x, 1)", "`exists` requires true or false, not a number"),
+        ("'a'.exists(x, true)", "requires a list or an object, not a string"),
         ("'a'.matches(customer.traits.plan)", "a constant pattern"),
-        ("'a'.matches('(')", "`(` is no pattern"),
-        ("'a'.matches('[a-z]{1000}{1000}')", "is no pattern"),
-        ("timestamp('soon')", "write RFC 3339"),
-        ("duration('1d')", "write hours, minutes and seconds"),
-        ("now.getHours('Berln')", "`Berln` is no time zone"),
+        ("'a'.matches('(')", "invalid pattern `(`"),
+        ("'a'.matches('[a-z]{1000}{1000}')", "invalid pattern"),
+        ("timestamp('soon')", "expected an RFC 3339 timestamp"),
+        ("duration('1d')", "expected hours, minutes and seconds"),
+        ("now.getHours('Berln')", "unknown time zone `Berln`"),
         ("now > 2026-01-31T09:00", "write `timestamp('2026-01-31T09:00')`"),
-        ("has(1)", "`has` asks for a field"),
-        (&deep, "is no CEL expression"),
+        ("has(1)", "`has` requires a field"),
+        (&deep, "invalid CEL expression"),
         (&chain, "nested too deeply"),
-        (&long, "write at most 4096"),
+        (&long, "the limit is 4096"),
     ];
     for (source, expected) in cases {
         let error = evaluate(source).unwrap_err();
@@ -226,9 +226,9 @@ fn absence_of_an_event_or_context_is_refused_where_there_is_none() {
         let errors = Expression::compile(source, place).unwrap_err();
         assert!(errors[0].message.contains(expected), "{source}: {errors:?}");
     };
-    check("event.name == 'a'", RulePlace::SEGMENT, "there is no `event` here");
-    check("context.a == 1", RulePlace::SEGMENT, "there is no `context` here");
-    check("context.a == 1", RulePlace::ENTRY, "there is no `context` here");
+    check("event.name == 'a'", RulePlace::SEGMENT, "there is no current event");
+    check("context.a == 1", RulePlace::SEGMENT, "`context` only exists in an enrolment");
+    check("context.a == 1", RulePlace::ENTRY, "`context` only exists in an enrolment");
 }
 
 #[test]
@@ -252,8 +252,8 @@ fn now_is_kept_where_it_can_be_told_when_it_changes() {
     check("now.getHours() > 8", Some("`now` can only be compared here"));
     check("now - customer.traits.a > now - customer.traits.b", Some("`now` can only be compared here"));
     check("string(now) == 'x'", Some("`now` can only be compared here"));
-    check("now > 3", Some("`>` does not take a timestamp and a number"));
-    check("now - customer.traits.a > 3", Some("is compared with a duration"));
+    check("now > 3", Some("`>` cannot be applied to a timestamp and a number"));
+    check("now - customer.traits.a > 3", Some("must be compared with a duration"));
 }
 
 #[test]

@@ -49,7 +49,10 @@ impl<'c, 'n> Compiler<'c, 'n> {
     /// The condition of a node; `None` after a fault was noted.
     pub(super) fn condition(&mut self, document: &RuleDocument) -> Option<Condition> {
         if self.depth == Self::DEPTH_MAX {
-            return self.fault(format!("the rule is nested deeper than {}: make a segment of a part", Self::DEPTH_MAX));
+            return self.fault(format!(
+                "the rule is nested deeper than {} levels: move part of it into a segment",
+                Self::DEPTH_MAX
+            ));
         }
         self.depth += 1;
         let condition = match document {
@@ -60,7 +63,8 @@ impl<'c, 'n> Compiler<'c, 'n> {
             }
             RuleDocument::Expr(source) => self.expression(source),
             _ if self.in_filter => self.fault(
-                "`where` looks at one event: it takes `expr`, `all`, `any` and `not`; put this beside it, with `all`",
+                "`where` filters a single event and only supports `expr`, `all`, `any` and `not`: move this rule out \
+                 of `where` and combine the two with `all`",
             ),
             document => self.fact(document),
         };
@@ -112,7 +116,9 @@ impl<'c, 'n> Compiler<'c, 'n> {
             }
             RuleDocument::Random(RandomDocument { seed, below }) => {
                 if !(*below > 0.0 && *below < 1.0) {
-                    return self.fault(format!("`below: {below}` is no share: write more than 0 and less than 1"));
+                    return self.fault(format!(
+                        "invalid `below: {below}`: expected a fraction greater than 0 and less than 1"
+                    ));
                 }
                 Some(Condition::Random(Share { seed: seed.clone(), below: *below }))
             }
@@ -151,9 +157,9 @@ impl<'c, 'n> Compiler<'c, 'n> {
         let SequenceDocument { steps, within, strict } = sequence;
         if !(2..=Sequence::STEPS_MAX).contains(&steps.len()) {
             return self.fault(format!(
-                "`steps` has {}: write 2 to {}, or `did` for one",
-                steps.len(),
-                Sequence::STEPS_MAX
+                "a sequence must have 2 to {} `steps`, found {}: use `did` for a single event",
+                Sequence::STEPS_MAX,
+                steps.len()
             ));
         }
         let window = Window::compile(within.as_ref(), None, None, self.faults);
@@ -173,19 +179,21 @@ impl<'c, 'n> Compiler<'c, 'n> {
     fn times(&mut self, times: Option<Times>) -> Option<std::ops::RangeInclusive<usize>> {
         let range = match times.unwrap_or(Times { at_least: Some(1), ..Times::default() }) {
             Times { exactly: Some(times), at_least: None, at_most: None } => times as usize..=times as usize,
-            Times { exactly: Some(_), .. } => return self.fault("write `exactly` alone"),
+            Times { exactly: Some(_), .. } => {
+                return self.fault("`exactly` cannot be combined with `at_least` or `at_most`");
+            }
             Times { at_least: None, at_most: None, .. } => {
-                return self.fault("`times` is empty: write `at_least`, `at_most` or `exactly`");
+                return self.fault("`times` is empty: expected `at_least`, `at_most` or `exactly`");
             }
             Times { at_least: Some(0), at_most: None, .. } => {
-                return self.fault("`at_least: 0` always holds: write `at_least: 1`, or leave the rule out");
+                return self.fault("`at_least: 0` is always true: use `at_least: 1`, or remove the rule");
             }
             Times { at_least, at_most, .. } => {
                 let most = at_most.map_or(usize::MAX, |most| most as usize);
                 at_least.unwrap_or(0) as usize..=most
             }
         };
-        if range.is_empty() { self.fault("`at_least` is more than `at_most`: no number is both") } else { Some(range) }
+        if range.is_empty() { self.fault("`at_least` must not be greater than `at_most`") } else { Some(range) }
     }
 
     fn aggregate(&mut self, aggregate: &AggregateDocument) -> Option<Aggregate> {
@@ -196,11 +204,10 @@ impl<'c, 'n> Compiler<'c, 'n> {
             aggregate.property.iter().flat_map(|path| path.split('.')).map(str::to_owned).collect();
         if property.is_empty() && aggregate.function != Function::Count {
             let name = aggregate.function.name();
-            return self.fault(format!("`fn: {name}` needs a `property`: write `property: total`"));
+            return self.fault(format!("`fn: {name}` requires a `property`, such as `property: total`"));
         }
         if property.iter().any(String::is_empty) {
-            return self
-                .fault("`property` is the name of a field of `event.properties`, such as `total` or `cart.total`");
+            return self.fault("`property` must name a field of `event.properties`, such as `total` or `cart.total`");
         }
         let selection = self.selection(Some(&aggregate.event), filter?, property, window?, usize::MAX);
         Some(Aggregate { selection, function: aggregate.function, bounds: bounds? })
@@ -209,14 +216,14 @@ impl<'c, 'n> Compiler<'c, 'n> {
     fn bounds(&mut self, function: Function, bounds: &Bounds) -> Option<Bounds> {
         let numbers = [bounds.gt, bounds.gte, bounds.lt, bounds.lte];
         if bounds.eq.is_none() && numbers.iter().all(Option::is_none) {
-            return self.fault("`is` is empty: write `gt`, `gte`, `lt`, `lte` or `eq`");
+            return self.fault("`is` is empty: expected `gt`, `gte`, `lt`, `lte` or `eq`");
         }
         if numbers.iter().flatten().any(|number| !number.is_finite()) {
-            return self.fault("a bound is a finite number");
+            return self.fault("`gt`, `gte`, `lt` and `lte` must be finite numbers");
         }
         let number = bounds.eq.as_ref().is_none_or(|eq| eq.as_number().is_some());
         if !number && !matches!(function, Function::First | Function::Last) {
-            return self.fault(format!("`fn: {}` gives a number: write a number as `eq`", function.name()));
+            return self.fault(format!("`fn: {}` returns a number, so `eq` must be a number", function.name()));
         }
         Some(bounds.clone())
     }
@@ -290,9 +297,12 @@ impl<'c, 'n> Compiler<'c, 'n> {
         }
         let named: Vec<_> = all.by_ref().take(Self::NAMES_MAX).map(ToString::to_string).collect();
         let rest = if all.next().is_some() { ", …" } else { "" };
-        let there =
-            if named.is_empty() { format!("there is no {what}") } else { format!("there are {}", named.join(", ")) };
-        self.fault(format!("no {what} is called `{id}`: {there}{rest}"))
+        let there = if named.is_empty() {
+            format!("no {what}s are defined")
+        } else {
+            format!("expected one of {}", named.join(", "))
+        };
+        self.fault(format!("unknown {what} `{id}`: {there}{rest}"))
     }
 
     fn at<T>(&mut self, step: impl Into<String>, compile: impl FnOnce(&mut Compiler<'_, 'n>) -> T) -> T {

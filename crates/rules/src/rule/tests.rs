@@ -219,7 +219,7 @@ fn events_are_looked_for_in_their_order() {
     // It ends when the newest beginning leaves the window.
     check(r#""steps": [{"event": "Viewed"}, {"event": "Bought"}], "within": "2h""#, true, Some("2026-03-02T12:10:00Z"));
     let one = compile(r#"{"sequence": {"steps": [{"event": "Viewed"}]}}"#, &customer).unwrap_err();
-    assert!(one[0].contains("sequence: `steps` has 1: write 2 to 16, or `did` for one"), "{one:?}");
+    assert!(one[0].contains("sequence: a sequence must have 2 to 16 `steps`, found 1: use `did`"), "{one:?}");
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn a_share_of_customers_is_drawn_by_a_seed() {
     let drawn = drawn.count();
     assert!((450..550).contains(&drawn), "{drawn} of 2,000");
     let all = compile(r#"{"random": {"seed": "spring", "below": 1}}"#, &customer).unwrap_err();
-    assert!(all[0].contains("`below: 1` is no share"), "{all:?}");
+    assert!(all[0].contains("invalid `below: 1`"), "{all:?}");
 }
 
 #[test]
@@ -297,29 +297,29 @@ fn an_error_names_its_place_and_what_to_write() {
         let errors = compile(json, &customer()).unwrap_err();
         assert!(errors[0].contains(expected), "{json}: {errors:?}");
     };
-    check(r#"{"segment": "gone"}"#, "no segment is called `gone`: there are churned, new");
-    check(r#"{"any": ["true", {"in_journey": "gone"}]}"#, "any[1]: no journey is called `gone`");
-    check(r#"{"subscribed": "gone"}"#, "no topic is called `gone`");
-    check(r#"{"consent": "gone"}"#, "no purpose is called `gone`");
-    check(r#"{"reachable": "fax"}"#, "no channel is called `fax`: there are email, push, sms");
-    check(r#"{"message": {"journey": "cart", "step": "gone"}}"#, "message: no step is called `gone`: there are email");
+    check(r#"{"segment": "gone"}"#, "unknown segment `gone`: expected one of churned, new");
+    check(r#"{"any": ["true", {"in_journey": "gone"}]}"#, "any[1]: unknown journey `gone`");
+    check(r#"{"subscribed": "gone"}"#, "unknown topic `gone`");
+    check(r#"{"consent": "gone"}"#, "unknown purpose `gone`");
+    check(r#"{"reachable": "fax"}"#, "unknown channel `fax`: expected one of email, push, sms");
+    check(r#"{"message": {"journey": "cart", "step": "gone"}}"#, "message: unknown step `gone`: expected one of email");
     check(r#"{"did": {"event": "E", "times": {}}}"#, "did.times: `times` is empty");
-    check(r#"{"did": {"event": "E", "times": {"at_least": 0}}}"#, "always holds");
-    check(r#"{"did": {"event": "E", "times": {"exactly": 1, "at_most": 1}}}"#, "write `exactly` alone");
-    check(r#"{"did": {"event": "E", "times": {"at_least": 3, "at_most": 2}}}"#, "no number is both");
-    check(r#"{"did": {"event": "E", "within": "1d", "since": "2026-01-01"}}"#, "write only one of");
-    check(r#"{"did": {"event": "E", "within": "0s"}}"#, "is empty: write a duration longer than nothing");
-    check(r#"{"did": {"event": "E", "between": ["2026-01-02", "2026-01-01"]}}"#, "is not before");
-    check(r#"{"did": {"event": "E", "where": {"segment": "new"}}}"#, "did.where: `where` looks at one event");
+    check(r#"{"did": {"event": "E", "times": {"at_least": 0}}}"#, "is always true");
+    check(r#"{"did": {"event": "E", "times": {"exactly": 1, "at_most": 1}}}"#, "`exactly` cannot be combined");
+    check(r#"{"did": {"event": "E", "times": {"at_least": 3, "at_most": 2}}}"#, "must not be greater than");
+    check(r#"{"did": {"event": "E", "within": "1d", "since": "2026-01-01"}}"#, "only one of `within`");
+    check(r#"{"did": {"event": "E", "within": "0s"}}"#, "expected a positive duration");
+    check(r#"{"did": {"event": "E", "between": ["2026-01-02", "2026-01-01"]}}"#, "must be before");
+    check(r#"{"did": {"event": "E", "where": {"segment": "new"}}}"#, "did.where: `where` filters a single event");
     check(
         r#"{"did": {"event": "E", "where": {"all": ["event.total > 1"]}}}"#,
-        "did.where.all[0]: `event.total`: write",
+        "did.where.all[0]: unknown field `event.total`: use",
     );
     check(r#"{"did": {"event": "E", "where": "now.getHours() > 8"}}"#, "`now` can only be compared here");
-    check(r#"{"aggregate": {"event": "E", "fn": "sum", "is": {"gt": 1}}}"#, "`fn: sum` needs a `property`");
-    check(r#"{"aggregate": {"event": "E", "fn": "sum", "property": "a..b", "is": {"gt": 1}}}"#, "name of a field");
+    check(r#"{"aggregate": {"event": "E", "fn": "sum", "is": {"gt": 1}}}"#, "`fn: sum` requires a `property`");
+    check(r#"{"aggregate": {"event": "E", "fn": "sum", "property": "a..b", "is": {"gt": 1}}}"#, "must name a field");
     check(r#"{"aggregate": {"event": "E", "fn": "count", "is": {}}}"#, "aggregate.is: `is` is empty");
-    check(r#"{"aggregate": {"event": "E", "fn": "count", "is": {"eq": "a"}}}"#, "gives a number");
+    check(r#"{"aggregate": {"event": "E", "fn": "count", "is": {"eq": "a"}}}"#, "returns a number");
     check(r#""1 + 1""#, "`1 + 1` is a number, not true or false");
     check(&format!("{}\"true\"{}", r#"{"not": "#.repeat(20), "}".repeat(20)), "nested deeper than 16");
     let both = compile(r#"{"all": [{"segment": "gone"}, {"consent": "gone"}]}"#, &customer()).unwrap_err();

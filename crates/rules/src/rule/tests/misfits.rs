@@ -37,7 +37,7 @@ fn each_is_named_with_what_it_is_and_what_would_do() {
         assert_eq!(explain.value, value, "{json}");
         assert_eq!(told(&explain), expected, "{json}");
     };
-    let amount = "customer.traits.amount is the text \"90000\", not a number";
+    let amount = "customer.traits.amount is the string \"90000\", not a number";
     check(r#""customer.traits.amount > 58000""#, false, &[amount]);
     check(r#""58000 < customer.traits.amount""#, false, &[amount]);
     check(r#""customer.traits.amount == 90000""#, false, &[amount]);
@@ -45,20 +45,20 @@ fn each_is_named_with_what_it_is_and_what_would_do() {
     check(r#""customer.traits.amount * 2 > 3 || customer.traits.n > 4""#, true, &[amount]);
     check(r#""customer.traits.country != 'FR'""#, false, &["customer.traits.country is missing"]);
     check(r#""has(customer.traits.country)""#, false, &["customer.traits.country is missing"]);
-    check(r#""customer.traits.n == '5'""#, false, &["customer.traits.n is the number 5, not a text"]);
+    check(r#""customer.traits.n == '5'""#, false, &["customer.traits.n is the number 5, not a string"]);
     check(r#""customer.traits.nothing > 5""#, false, &["customer.traits.nothing is null, not a number"]);
     check(r#""customer.traits.nothing == null""#, true, &[]);
     check(r#""customer.traits.n != null""#, true, &[]);
-    check(r#""customer.traits.address == 'Ulm'""#, false, &["customer.traits.address is an object, not a text"]);
-    check(r#""customer.traits.vip && true""#, false, &["customer.traits.vip is the text \"yes\", not true or false"]);
-    check(r#""customer.traits.vip""#, false, &["customer.traits.vip is the text \"yes\", not true or false"]);
-    check(r#""'a' in customer.traits.tags""#, false, &["customer.traits.tags is the text \"a,b\", not a list"]);
-    check(r#""customer.traits.n in ['5']""#, false, &["customer.traits.n is the number 5, not a text"]);
+    check(r#""customer.traits.address == 'Ulm'""#, false, &["customer.traits.address is an object, not a string"]);
+    check(r#""customer.traits.vip && true""#, false, &["customer.traits.vip is the string \"yes\", not true or false"]);
+    check(r#""customer.traits.vip""#, false, &["customer.traits.vip is the string \"yes\", not true or false"]);
+    check(r#""'a' in customer.traits.tags""#, false, &["customer.traits.tags is the string \"a,b\", not a list"]);
+    check(r#""customer.traits.n in ['5']""#, false, &["customer.traits.n is the number 5, not a string"]);
     check(r#""customer.traits.n in customer.traits.codes""#, false, &[]);
-    check(r#""now > customer.traits.when""#, false, &["customer.traits.when is the text \"soon\", not a timestamp"]);
-    check(r#""customer.traits.n.contains('x')""#, false, &["customer.traits.n is the number 5, not a text"]);
-    check(r#""int(customer.traits.when) > 3""#, false, &["customer.traits.when is the text \"soon\", not a number"]);
-    check(r#""customer.traits.offers.exists(o, o.price > 3)""#, false, &["o.price is the text \"7\", not a number"]);
+    check(r#""now > customer.traits.when""#, false, &["customer.traits.when is the string \"soon\", not a timestamp"]);
+    check(r#""customer.traits.n.contains('x')""#, false, &["customer.traits.n is the number 5, not a string"]);
+    check(r#""int(customer.traits.when) > 3""#, false, &["customer.traits.when is the string \"soon\", not a number"]);
+    check(r#""customer.traits.offers.exists(o, o.price > 3)""#, false, &["o.price is the string \"7\", not a number"]);
     check(
         r#""customer.traits.utm.source == 'ads'""#,
         false,
@@ -67,11 +67,11 @@ fn each_is_named_with_what_it_is_and_what_would_do() {
     check(r#""customer.traits.address.zip == '1'""#, false, &["customer.traits.address.zip is missing"]);
     let plan = ["customer.traits.plan is missing", "customer.traits['plan-2'] = \"pro\""];
     check(r#""customer.traits.plan-2 == 'pro'""#, false, &plan);
-    let total = "event.properties.total is the text \"130\", not a number";
+    let total = "event.properties.total is the string \"130\", not a number";
     check(r#"{"did": {"event": "Paid", "where": "event.properties.total > 100"}}"#, false, &[total]);
     check(r#"{"aggregate": {"event": "Paid", "property": "total", "fn": "sum", "is": {"gt": 1}}}"#, false, &[total]);
     let sum = r#"{"aggregate": {"event": "Paid", "property": "value", "fn": "sum", "is": {"gt": 1}}}"#;
     check(sum, false, &["event.properties.value is missing"]);
     let last = r#"{"aggregate": {"event": "Paid", "property": "by", "fn": "last", "is": {"gt": 1}}}"#;
-    check(last, false, &["last is the text \"card\", not a number"]);
+    check(last, false, &["last is the string \"card\", not a number"]);
 }
