@@ -1,18 +1,25 @@
-//! Governance: whether a message goes out now, later, elsewhere or never, and the life of a send afterwards.
+//! Governance: decides whether a message is sent now, later, on another channel or never, and tracks its state
+//! afterwards.
 //!
-//! One customer's actor decides everything about that customer, so caps and conflicts are exact. Twelve rows in one order:
+//! A single actor makes all decisions about a customer, so frequency caps and conflicts between messages are exact.
+//! Each [`Intent`] to send a message passes through twelve stages in a fixed order:
 //!
 //! ```text
-//! Intent ─▶ 1 holds ─▶ 2 ended ─▶ 3 reachability ─▶ 4 permission ─▶ 5 suppression ─▶ 6 spacing ─▶ 7 send time ─▶ 8 quiet hours
-//!           ─▶ 9 caps ⇄ 10 arbitration ─▶ 11 release ─▶ (outbox) ─▶ 12 permit ─▶ settle
+//! Intent ─▶ 1 holds ─▶ 2 ended ─▶ 3 reachability ─▶ 4 permission ─▶ 5 suppression ─▶ 6 spacing ─▶ 7 send time
+//!        ─▶ 8 quiet hours ─▶ 9 caps ⇄ 10 arbitration ─▶ 11 release ─▶ (outbox) ─▶ 12 permit ─▶ settle
 //! ```
 //!
-//! * Pure and total: a "no" is a [`Decided`] with its reason and its checks; nothing here fails, waits or reads a clock.
-//! * [`decide`] runs the rows for new intents and again for every deferred send, highest priority first. Asked again at
-//!   the same instant it moves no send. Call it at the end of every input.
-//! * [`permit`], [`settle`], [`report`], [`resend`] and [`cancel`] change one send's state; what follows for others is [`decide`]'s.
-//! * A reservation is not a thing of its own: a send that is released or attempting *is* one, so it cannot leak.
-//! * The ledger is copied only when something in it changes; unchanged, the `Arc` stays the same allocation.
+//! * The crate is pure and total. A refusal is a [`Decided`] with a reason and the checks that led to it. Nothing here
+//!   fails, blocks or reads a clock.
+//! * [`decide`] runs the stages for new intents and for every deferred send, highest priority first. Call it after
+//!   every input. A second call at the same instant changes no send.
+//! * [`permit`], [`settle`], [`report`], [`resend`] and [`cancel`] change the state of one send. [`decide`] works out
+//!   the consequences for the others.
+//! * Reservations under a frequency cap are not stored separately. A send that is released or being attempted *is*
+//!   the reservation, so reservations cannot leak.
+//! * The [`Ledger`] of a customer's sends is copied on write. If nothing changes, its `Arc` keeps the same allocation.
+//!
+//! Of Baton's crates, it may depend only on `baton-model` and `baton-rules`.
 
 mod carried;
 mod country;

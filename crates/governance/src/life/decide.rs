@@ -91,7 +91,8 @@ impl Round<'_, '_> {
         }
         let messages = self.world.messages;
         let Some(message) = messages.message(intent.version, &intent.journey, &intent.step) else {
-            self.no_send(intent, Reason::new(ReasonCode::Internal, "its step is in no version in use"), Vec::new());
+            let reason = Reason::new(ReasonCode::Internal, "its step is not in any version in use");
+            self.no_send(intent, reason, Vec::new());
             return;
         };
         let counts = |category: &Category| *category >= message.category;
@@ -105,7 +106,7 @@ impl Round<'_, '_> {
             }
         };
         if waiting + channels.len() > Ledger::PENDING_MAX {
-            let detail = format!("{waiting} of {} are pending", Ledger::PENDING_MAX);
+            let detail = format!("{waiting} of at most {} messages are pending", Ledger::PENDING_MAX);
             self.no_send(intent, Reason::new(ReasonCode::PendingSends, detail), Vec::new());
             return;
         }

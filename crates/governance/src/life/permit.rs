@@ -183,13 +183,13 @@ fn refuse(send: &Send, attempts: Option<Attempts>, no: No, world: &World<'_>) ->
         No::Expired => (end(send, SendState::Expired { at }, world), Reason::new(ReasonCode::MaxDefer, "")),
         No::Guard => (end(send, SendState::GuardFalse { at }, world), Reason::new(ReasonCode::Guard, "")),
         No::Repeat => {
-            let reason = Reason::new(ReasonCode::Provider, "the attempt is never repeated on this channel");
+            let reason = Reason::new(ReasonCode::Provider, "attempts on this channel are never retried");
             let in_doubt = attempts.is_some_and(|attempts| attempts.in_doubt());
             let failed = SendState::Failed { at, reason: reason.clone() };
             (if in_doubt { SendState::Unknown { at, given_up: false } } else { failed }, reason)
         }
         No::Gone => {
-            let reason = Reason::new(ReasonCode::Internal, "its step is in no version in use");
+            let reason = Reason::new(ReasonCode::Internal, "its step is not in any version in use");
             (end(send, SendState::Dropped { at, reason: reason.clone() }, world), reason)
         }
     }

@@ -37,14 +37,14 @@ pub(super) fn contest(subject: &Subject<'_>, standings: &[Standing<'_>], checks:
             }
         }
         if !enough(standing, &displaced) {
-            checks.push(refused(NAME, "no message of lower priority is waiting to be sent"));
+            checks.push(refused(NAME, "no lower-priority message is waiting to be sent"));
             return Contest::Lost;
         }
     }
     keep_needed(&mut displaced, standings);
     let names: Vec<_> =
         displaced.iter().map(|other| format!("{} (priority {})", other.id, other.kind.priority)).collect();
-    checks.push(passed(NAME, format!("takes the place of {}", names.join(", "))));
+    checks.push(passed(NAME, format!("displaces {}", names.join(", "))));
     Contest::Won { displaced: displaced.iter().map(|other| other.id).collect() }
 }
 

@@ -63,10 +63,11 @@ impl Standing<'_> {
         let used = self.holders.len() + self.accepted.len();
         let kept = match self.kept.len() {
             0 => String::new(),
-            kept => format!(", {kept} kept for a higher priority"),
+            kept => format!(", {kept} reserved for higher-priority messages"),
         };
         let taken = if self.missing() == 0 { String::new() } else { self.taken_by() };
-        [&used.to_string(), " of ", &self.cap.limit.to_string(), " messages", &self.of_what, &kept, &taken].concat()
+        let noun = if self.cap.limit == 1 { " message" } else { " messages" };
+        [&used.to_string(), " of ", &self.cap.limit.to_string(), noun, &self.of_what, &kept, &taken].concat()
     }
 
     /// The messages that have the places.

@@ -15,7 +15,7 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
         checks.push(passed(NAME, ""));
         return None;
     }
-    checks.push(refused(NAME, "it was decided before"));
-    let reason = Reason::new(ReasonCode::Internal, "the send has ended");
+    checks.push(refused(NAME, "the message already has a final state"));
+    let reason = Reason::new(ReasonCode::Internal, "the message already has a final state");
     Some(Refusal { reason, action: OnRefusal::Drop, wake: None })
 }

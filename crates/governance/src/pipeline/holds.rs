@@ -23,7 +23,7 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
         let Some(hold) = hold.filter(|hold| holds_at(hold, subject)) else {
             continue;
         };
-        let detail = format!("{what} held by {}: {}", hold.by, hold.reason);
+        let detail = format!("{what} paused by {}: {}", hold.by, hold.reason);
         checks.push(refused(NAME, &detail));
         Refusal::join(
             &mut refusal,

@@ -28,10 +28,10 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
     let zone = world.zone_of(message);
     let more_zones = country.as_deref().filter(|_| world.zone_assumed).map_or(&[][..], country::zones);
     let zones: Vec<_> = std::iter::once(zone).chain(more_zones).collect();
-    let seen = if world.zone_assumed {
-        format!("zone_assumed: {} and {} of the country", zone_name(zone), more_zones.len())
-    } else {
-        format!("zone {}", zone_name(zone))
+    let seen = match more_zones.len() {
+        _ if !world.zone_assumed => format!("time zone {}", zone_name(zone)),
+        0 => format!("assumed time zone {}", zone_name(zone)),
+        more => format!("assumed time zone {} and {more} from the customer's country", zone_name(zone)),
     };
 
     let mut refusal = None;

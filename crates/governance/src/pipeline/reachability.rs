@@ -70,17 +70,17 @@ fn reaches<'w>(
     };
     let carried = known.roles.is_empty() || role.is_some_and(|role| known.roles.iter().any(|known| known == role));
     if !carried {
-        let role = role.map_or("without a role".to_owned(), |role| format!("of role `{role}`"));
-        return no(ReasonCode::ChannelRole, format!("`{channel}` carries no messages {role}"));
+        let role = role.map_or("without a role".to_owned(), |role| format!("with role `{role}`"));
+        return no(ReasonCode::ChannelRole, format!("`{channel}` does not allow messages {role}"));
     }
     if let Some(policy) = channel_role::forbids(applicable(world.policies, message), channel, role) {
-        let role = role.map_or("without a role".to_owned(), |role| format!("of role `{role}`"));
-        let detail = format!("`{}` keeps messages {role} off `{channel}`", policy.id);
+        let role = role.map_or("without a role".to_owned(), |role| format!("with role `{role}`"));
+        let detail = format!("policy `{}` does not allow messages {role} on `{channel}`", policy.id);
         return Err((Some(policy), Reason::new(ReasonCode::ChannelRole, detail)));
     }
     let topic = topic.and_then(|topic| world.taxonomy.topics.get(topic));
     if let Some(topic) = topic.filter(|topic| !topic.channels.is_empty() && !topic.channels.contains(channel)) {
-        return no(ReasonCode::ChannelRole, format!("topic `{}` is not sent on `{channel}`", topic.id));
+        return no(ReasonCode::ChannelRole, format!("topic `{}` is not allowed on `{channel}`", topic.id));
     }
     match known.address(world.profile) {
         Some(_) => Ok(()),

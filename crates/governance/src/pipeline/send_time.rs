@@ -26,7 +26,7 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
     let reactions = reactions(subject, zone);
     let known: u32 = reactions.iter().sum();
     if known < REACTIONS_MIN {
-        checks.push(passed(NAME, format!("{known} reactions are too few to tell an hour")));
+        checks.push(passed(NAME, format!("too few past interactions ({known}) to choose an hour")));
         return None;
     }
     let latest = within.after(send.decided_at, zone).min(expires(send, message, world));
@@ -38,7 +38,7 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
         }
     }
     let (wake, count) = best;
-    let detail = format!("{count} of {known} reactions came at {:02}:00", hour(wake, zone));
+    let detail = format!("{count} of {known} past interactions were at {:02}:00", hour(wake, zone));
     if wake == world.at {
         checks.push(passed(NAME, detail));
         return None;

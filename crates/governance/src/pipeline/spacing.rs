@@ -28,12 +28,12 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
                     continue;
                 }
                 Nearest::Pending(other) => {
-                    let seen = format!("{} {}, which is on its way", spacing.gap.words(), told(other));
-                    (seen, format!("`{}`: another is pending", policy.id), None)
+                    let seen = format!("{} {}, which is still being sent", spacing.gap.words(), told(other));
+                    (seen, format!("`{}`: another message is pending", policy.id), None)
                 }
                 Nearest::Sent { other, until } => {
                     let seen = format!("{} {}, so not before {until}", spacing.gap.words(), told(&other));
-                    (seen, format!("`{}`: {} after the last one", policy.id, spacing.gap), Some(until))
+                    (seen, format!("`{}`: {} after the previous message", policy.id, spacing.gap), Some(until))
                 }
             };
             checks.push(refused(name, seen));

@@ -55,7 +55,8 @@ fn ask(
         (true, _) => (format!("`{id}`"), format!("`{id}`"), next_flip.map(cooled)),
         (false, Some(until)) => {
             let resume = policy.resume.map(|resume| format!("{} ", resume.words())).unwrap_or_default();
-            (format!("`{id}` resumes"), format!("silent until {resume}after its rule held last"), Some(until))
+            let seen = format!("silent until {resume}after its rule was last true");
+            (format!("`{id}` is waiting to resume"), seen, Some(until))
         }
         (false, None) => {
             checks.push(ruled(named(name, id), true, String::new(), explain));

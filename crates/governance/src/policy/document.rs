@@ -86,7 +86,7 @@ impl PolicyDocument {
         if self.checks.is_empty() {
             errors.push(fault(
                 "checks",
-                "is empty: write at least one check, such as `- quiet_hours: {from: ..., to: ...}`",
+                "must contain at least one check, such as `- quiet_hours: {from: ..., to: ...}`",
             ));
         }
         let mut checks = Vec::new();
@@ -100,7 +100,8 @@ impl PolicyDocument {
         let cooled =
             |check: &&PolicyCheck| matches!(check, PolicyCheck::SuppressWhile(policy) if policy.resume.is_some());
         if checks.iter().filter(cooled).count() > 1 {
-            errors.push(fault("checks", "holds two `suppress_while` with `resume`: write each as a policy of its own"));
+            let message = "only one `suppress_while` can have `resume`: move the others to separate policies";
+            errors.push(fault("checks", message));
         }
         if errors.is_empty() {
             Ok(Policy { id: self.id.clone(), applies_to_all: self.applies_to == AppliesTo::All, checks })
@@ -146,26 +147,26 @@ impl CheckDocument {
             Self::ChannelRole(policy) => {
                 check_channels("channel_role.channel", [&policy.channel], names.taxonomy, errors);
                 if policy.roles.is_empty() {
-                    errors.push(fault("channel_role.roles", "is empty, and nothing would be sent: write a role"));
+                    errors.push(fault("channel_role.roles", "must list at least one role, or nothing would be sent"));
                 }
                 Some(PolicyCheck::ChannelRole(policy.clone()))
             }
             Self::ExclusiveGroup(group) => {
                 check_journeys("exclusive_group.journeys", &group.journeys, names, errors);
                 if group.journeys.len() < 2 {
-                    errors.push(fault("exclusive_group.journeys", "has no two: write those that exclude each other"));
+                    errors.push(fault("exclusive_group.journeys", "must list at least two journeys"));
                 }
                 Some(PolicyCheck::ExclusiveGroup(group.clone()))
             }
             Self::JourneyConcurrency(concurrency) => {
                 if concurrency.limit == 0 {
-                    errors.push(fault("journey_concurrency.limit", "is 0, and nobody would enter: write 1 or more"));
+                    errors.push(fault("journey_concurrency.limit", "must be at least 1, or no customer could enter"));
                 }
                 Some(PolicyCheck::JourneyConcurrency(concurrency.clone()))
             }
             Self::Charter(charter) => {
                 if charter.banned_terms.iter().any(|term| term.trim().is_empty()) {
-                    errors.push(fault("charter.banned_terms", "has an empty term, which every text has: leave it out"));
+                    errors.push(fault("charter.banned_terms", "an empty term would match every message: remove it"));
                 }
                 charter.cap().map(PolicyCheck::FrequencyCap)
             }
@@ -187,8 +188,7 @@ fn compile_suppression(
     let name = silence.name();
     check_exempt(&format!("{name}.exempt"), &document.exempt, names, errors);
     if document.resume.is_some_and(|span| !span.is_positive()) {
-        errors
-            .push(fault("suppress_while.resume", "is no time at all: write a duration such as `24h`, or leave it out"));
+        errors.push(fault("suppress_while.resume", "must be a positive duration such as `24h`, or be omitted"));
     }
     let when = Rule::compile(&document.when, RulePlace::SUPPRESS, names);
     let within = |error: RuleError| {
@@ -207,14 +207,14 @@ fn check_quiet_hours(document: &QuietHours, names: &Names<'_>, errors: &mut Vec<
     if document.days.is_empty() {
         errors.push(fault(
             "quiet_hours.days",
-            "is empty: write days such as `[mon..fri]`, or leave it out for every day",
+            "must not be empty: list days such as `[mon..fri]`, or omit it to apply on every day",
         ));
     }
     for country in &document.countries {
         if !crate::country::is_known(country) {
             errors.push(fault(
                 "quiet_hours.countries",
-                format!("`{country}` is no country: write its ISO 3166-1 code of two letters, such as `DE`"),
+                format!("unknown country `{country}`: expected a two-letter ISO 3166-1 code such as `DE`"),
             ));
         }
     }
@@ -236,14 +236,15 @@ fn check_exempt(path: &str, exempt: &Exempt, names: &Names<'_>, errors: &mut Vec
 
 fn check_journeys(path: &str, journeys: &[JourneyId], names: &Names<'_>, errors: &mut Vec<RuleError>) {
     for journey in journeys.iter().filter(|id| !names.journeys.contains_key(*id)) {
-        let message = format!("there is no journey `{journey}`: publish it in the same set, or correct the name");
+        let message = format!("unknown journey `{journey}`: publish it in the same set, or correct the name");
         errors.push(fault(path, message));
     }
 }
 
 fn check_count(path: &str, count: &[Category], errors: &mut Vec<RuleError>) {
     if count.iter().any(|category| *category != Category::Service) {
-        let message = "marketing always counts and transactional never does: write `[service]`, or leave it out";
+        let message =
+            "must be `[service]` or be omitted: marketing messages always count, and transactional ones never do";
         errors.push(fault(format!("{path}.count"), message));
     }
 }
@@ -255,7 +256,7 @@ fn check_channels<'a>(
     errors: &mut Vec<RuleError>,
 ) {
     for channel in channels.into_iter().filter(|id| !taxonomy.channels.contains_key(*id)) {
-        let message = format!("there is no channel `{channel}`: publish it in the same set, or correct the name");
+        let message = format!("unknown channel `{channel}`: publish it in the same set, or correct the name");
         errors.push(fault(path, message));
     }
 }
@@ -267,7 +268,7 @@ fn check_topics<'a>(
     errors: &mut Vec<RuleError>,
 ) {
     for topic in topics.into_iter().filter(|id| !taxonomy.topics.contains_key(*id)) {
-        let message = format!("there is no topic `{topic}`: publish it in the same set, or correct the name");
+        let message = format!("unknown topic `{topic}`: publish it in the same set, or correct the name");
         errors.push(fault(path, message));
     }
 }

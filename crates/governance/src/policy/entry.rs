@@ -43,7 +43,8 @@ pub fn entry_refusal(
         PolicyCheck::JourneyConcurrency(concurrency) if applies(policy, journey) => {
             let count = others().filter(|other| applies(policy, other)).count();
             let full = count >= concurrency.limit;
-            let detail = || format!("{}: {count} of {} are live", policy.id, concurrency.limit);
+            let detail =
+                || format!("{}: already in {count} of {} concurrent journeys allowed", policy.id, concurrency.limit);
             full.then(|| Reason::new(ReasonCode::JourneyConcurrency, detail()))
         }
         _ => None,

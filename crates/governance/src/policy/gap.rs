@@ -15,7 +15,7 @@ pub(crate) struct Gap(Window);
 
 /// A text that is no gap.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is no gap: write a duration longer than nothing, such as `4h` or `1d`, or `local day`")]
+#[error("invalid gap `{text}`: expected a positive duration such as `4h` or `1d`, or `local day`")]
 pub struct ParseGapError {
     /// The text as it was given.
     pub text: String,

@@ -8,7 +8,7 @@ use serde::Deserialize;
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(
     untagged,
-    expecting = "a scope: write `global`, `channel`, `category`, `topic`, `{channel: <id>}` or `{topic: <id>}`"
+    expecting = "invalid scope: expected `global`, `channel`, `category`, `topic`, `{channel: <id>}` or `{topic: <id>}`"
 )]
 pub(crate) enum Scope {
     /// Messages that have something in common.

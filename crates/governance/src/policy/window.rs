@@ -29,7 +29,7 @@ pub(crate) enum Unit {
 /// A text that is no window.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{text}` is no window: write `rolling` and a duration longer than nothing, such as `rolling 7d` or `rolling 24h`, or \
+    "invalid window `{text}`: expected `rolling` and a positive duration, such as `rolling 7d` or `rolling 24h`, or \
      `calendar day`, `calendar week` or `calendar month`"
 )]
 pub struct ParseWindowError {

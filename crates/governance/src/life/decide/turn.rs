@@ -20,7 +20,7 @@ impl Round<'_, '_> {
     /// Runs the pipeline for one send that waits.
     pub(super) fn take_turn(&mut self, mut send: Send) {
         let Some(message) = self.world.message(&send) else {
-            let reason = Reason::new(ReasonCode::Internal, "its step is in no version in use");
+            let reason = Reason::new(ReasonCode::Internal, "its step is not in any version in use");
             send.state = end(&send, SendState::Dropped { at: self.world.at, reason }, self.world);
             self.conclude(send, Vec::new());
             return;

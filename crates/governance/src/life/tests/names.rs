@@ -33,14 +33,14 @@ fn a_refusal_is_named_after_its_policy_and_has_its_facts() {
     let cap = |scope: &str, window: &str| {
         format!(r#"{{"frequency_cap": {{"scope": {scope}, "limit": 1, "window": "{window}"}}}}"#)
     };
-    check(&cap(r#""global""#, "calendar month"), "frequency_cap p: 1 of 1 messages in March: a/tell");
-    check(&cap(r#""global""#, "calendar week"), "frequency_cap p: 1 of 1 messages in the week of 26 February: a/tell");
-    check(&cap(r#""channel""#, "rolling 24h"), "frequency_cap p: 1 of 1 messages by email in 24 hours: a/tell");
+    check(&cap(r#""global""#, "calendar month"), "frequency_cap p: 1 of 1 message in March: a/tell");
+    check(&cap(r#""global""#, "calendar week"), "frequency_cap p: 1 of 1 message in the week of 26 February: a/tell");
+    check(&cap(r#""channel""#, "rolling 24h"), "frequency_cap p: 1 of 1 message by email in 24 hours: a/tell");
     check(
         &cap(r#"{"topic": "offers"}"#, "calendar day"),
-        "frequency_cap p: 1 of 1 messages about offers on 1 March: a/tell",
+        "frequency_cap p: 1 of 1 message about offers on 1 March: a/tell",
     );
-    check(r#"{"charter": {"max_per_week": 1}}"#, "charter p: 1 of 1 messages in 7 days: a/tell");
+    check(r#"{"charter": {"max_per_week": 1}}"#, "charter p: 1 of 1 message in 7 days: a/tell");
     check(
         r#"{"min_gap": {"gap": "4h"}}"#,
         "min_gap p: less than 4 hours after a/tell by email, so not before 2024-03-01T14:00:00Z",
@@ -53,10 +53,10 @@ fn a_refusal_is_named_after_its_policy_and_has_its_facts() {
     check(r#"{"suppress_while": {"when": {"not": {"did": {"event": "Bought"}}}}}"#, "suppress_while p: `p`");
     check(
         r#"{"suppress_while": {"when": {"ticket": {"open": true}}, "resume": "24h"}}"#,
-        "suppress_while p: silent until 24 hours after its rule held last",
+        "suppress_while p: silent until 24 hours after its rule was last true",
     );
     check(
         r#"{"channel_role": {"channel": "email", "roles": ["urgent"]}}"#,
-        "channel_role p: `p` keeps messages without a role off `email`",
+        "channel_role p: policy `p` does not allow messages without a role on `email`",
     );
 }

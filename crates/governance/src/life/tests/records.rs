@@ -52,17 +52,17 @@ fn every_check_is_recorded_in_the_order_of_the_rows() {
         "✓ subscription: `offers` subscribed by default",
         "✓ suppress_while care (rule)",
         "✓ spacing gap",
-        "✓ quiet_hours night: zone Europe/Berlin",
+        "✓ quiet_hours night: time zone Europe/Berlin",
     ];
-    let free = [&before_caps[..], &["✓ frequency_cap caps: 0 of 1 messages in 7 days", "✓ arbitration"]].concat();
+    let free = [&before_caps[..], &["✓ frequency_cap caps: 0 of 1 message in 7 days", "✓ arbitration"]].concat();
     check(&setup, "a", &free);
 
     setup.extend(["message b", "2024-03-01T10:01Z ask a"]);
     let full = [
         &before_caps[..],
         &[
-            "✗ frequency_cap caps: 1 of 1 messages in 7 days: a/tell",
-            "✗ arbitration: no message of lower priority is waiting to be sent",
+            "✗ frequency_cap caps: 1 of 1 message in 7 days: a/tell",
+            "✗ arbitration: no lower-priority message is waiting to be sent",
         ],
     ]
     .concat();
@@ -85,7 +85,7 @@ fn a_refusal_is_the_last_check_and_names_its_rule() {
     ];
     check(&setup, "a", &refused);
     setup.push("2024-03-01T10:00Z pause cluster");
-    check(&setup, "a", &["✗ holds: cluster held by eve: incident"]);
+    check(&setup, "a", &["✗ holds: cluster paused by eve: incident"]);
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn an_assumed_zone_is_on_record() {
         "✓ suppression_list",
         "✓ consent: `marketing` granted (test)",
         "✓ subscription: `offers` subscribed by default",
-        "✗ quiet_hours night: `night` 21:00–08:00, zone_assumed: UTC and 2 of the country",
+        "✗ quiet_hours night: `night` 21:00–08:00, assumed time zone UTC and 2 from the customer's country",
     ];
     check(&setup, "a", &refused);
 }

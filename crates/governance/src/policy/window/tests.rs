@@ -15,10 +15,10 @@ fn windows_are_read_and_printed() {
     check("calendar day", "calendar day");
     check("calendar  week", "calendar week");
     check("calendar month", "calendar month");
-    check("calendar year", "`calendar year` is no window: write `rolling` and a duration");
-    check("rolling 0h", "`rolling 0h` is no window");
-    check("rolling -1d", "`rolling -1d` is no window");
-    check("7d", "`7d` is no window");
+    check("calendar year", "invalid window `calendar year`: expected `rolling` and a positive duration");
+    check("rolling 0h", "invalid window `rolling 0h`");
+    check("rolling -1d", "invalid window `rolling -1d`");
+    check("7d", "invalid window `7d`");
 }
 
 #[test]
