@@ -1,15 +1,18 @@
-//! One customer: everything that is known of them, and what each input makes of it.
+//! The state of one customer, and the state machine that applies inputs to it and runs the customer's journeys.
 //!
-//! [`Customer::apply`] takes a [`Command`] and gives a [`Decision`]. It is pure (no clock, no randomness, no I/O), total (a
-//! refusal is part of the decision) and all or nothing (a decision that fails leaves the customer as it was).
+//! [`Customer::apply`] takes a [`Command`] and returns a [`Decision`]. It is pure (no clock, randomness or I/O), total
+//! (a refusal is part of the decision) and atomic (a failed decision leaves the customer unchanged).
 //!
 //! ```text
 //!  Command ──▶ timers due ─▶ repeats ─▶ profile, history, segments ─▶ enrolments ─▶ entries ─▶ steps ⇄ governance ──▶ Decision
-//!                 └───────────── each its own input, in this order, all at one instant ─────────────┘
+//!                 └───────────── separate inputs, in this order, all at the same instant ───────────┘
 //! ```
 //!
-//! The state lives in sections ([`Sections`]), so that a decision writes only what it changed; inputs
-//! ([`HistoryRow`]) and decision records are rows that are only added and, when they are too old, removed from the front.
+//! The state is divided into [`Sections`], so that a decision writes only the sections that it changed. Inputs
+//! ([`HistoryRow`]) and decision records are append-only rows. The oldest are deleted when their retention ends.
+//!
+//! The crate must not depend on storage, networking or an async runtime. It returns effects as data, and
+//! `baton-actors` performs them.
 
 mod answer;
 mod calendar;

@@ -113,7 +113,7 @@ pub(crate) fn zone_differs(before: &Profile, after: &Profile) -> bool {
 /// A property that must be text.
 fn text<'a>(properties: &'a Packed, name: &str, write: &str) -> Result<&'a str, Rejection> {
     let text = properties.text(name);
-    text.ok_or_else(|| invalid(name, format!("is missing or no text: write {write}")))
+    text.ok_or_else(|| invalid(name, format!("missing or not a string: expected {write}")))
 }
 
 /// A property that must be an id, which may be written as a number, and lose the spaces around it.

@@ -32,7 +32,10 @@ const DECISIONS_MAX: usize = 100_000;
 
 /// A life in which more happens than can be gone through again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("more than {DECISIONS_MAX} things happen, or one takes too long: write an earlier `until`, or fewer events")]
+#[error(
+    "the replay needs more than {DECISIONS_MAX} decisions, or one decision takes too long: use an earlier `until`, or \
+     fewer events"
+)]
 pub struct TooMuch;
 
 /// What happened to a customer.

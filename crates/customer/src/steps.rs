@@ -66,10 +66,10 @@ pub(crate) fn run(turn: &mut Turn<'_>, id: EnrolmentId) {
     };
     let position = enrolment.position.clone();
     let Some(journey) = turn.journey_of(enrolment) else {
-        return park(turn, id, "its version of the documents is gone");
+        return park(turn, id, "the enrolment's version is no longer available");
     };
     let Some((_, step)) = journey.find(&position.step) else {
-        return park(turn, id, "its step is not in its version of the documents");
+        return park(turn, id, "the step does not exist in the enrolment's version");
     };
     let visiting = Visiting { id, journey: &journey, step, position: &position };
     let failures = turn.budget.failures();

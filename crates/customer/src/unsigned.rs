@@ -60,8 +60,8 @@ static BUILT_IN: LazyLock<[Channel; 3]> = LazyLock::new(|| {
 pub fn restrict_unsigned(event: &mut Event, taxonomy: &Taxonomy) -> Result<Vec<String>, Rejection> {
     let refuse = |field: &str, detail| Rejection { reason: ReasonCode::InvalidEvent, field: field.to_owned(), detail };
     if event.kind == EventKind::Alias || RESERVED.contains(&event.name.as_str()) || profile::reserved(event).is_some() {
-        let advice = "write the signature of the user id as `context.userHash`, or send it from a server";
-        return Err(refuse("name", format!("`{}` is not taken with a browser key alone: {advice}", event.name)));
+        let advice = "set `context.userHash` to the signature of the user id, or send the event from a server";
+        return Err(refuse("name", format!("`{}` is not accepted unsigned from a browser: {advice}", event.name)));
     }
     event.message_id = MessageId::new(&format!("{ID_PREFIX}{}", event.message_id.as_str()))
         .map_err(|error| refuse("message_id", error.to_string()))?;

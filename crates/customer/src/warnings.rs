@@ -48,7 +48,8 @@ pub fn warnings(event: &Event, taxonomy: &Taxonomy) -> Vec<EventWarning> {
 /// A removal that names no token. It is accepted, because a sender may use the name for devices of another kind.
 fn no_token(event: &Event) -> Option<EventWarning> {
     device::removed_token(event).is_none().then(|| {
-        let message = format!("`{}` removes no device: set `properties.token` or `context.device.token`", event.name);
+        let message =
+            format!("`{}` did not remove a device: set `properties.token` or `context.device.token`", event.name);
         EventWarning::new("near_special_event", "properties.token", message)
     })
 }
@@ -60,7 +61,7 @@ fn name(name: &str) -> Option<EventWarning> {
     }
     let folded: String = name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect();
     let meant = other_name(&folded).or_else(|| misspelt(&folded))?;
-    let message = format!("`{name}` is a name of your own and states nothing: Baton understands `{meant}`");
+    let message = format!("`{name}` is treated as a custom event with no built-in effect: did you mean `{meant}`?");
     Some(EventWarning::new("near_special_event", "name", message))
 }
 
@@ -109,10 +110,10 @@ fn unpublished<'a, Id: Display + 'a>(
     }
     let advice = match nearest(&id, &known) {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None if known.is_empty() => "none is published".to_owned(),
-        None => format!("there are {}", known.join(", ")),
+        None if known.is_empty() => format!("no {what}s are published"),
+        None => format!("expected one of {}", known.join(", ")),
     };
-    let message = format!("there is no {what} `{id}`: {advice}");
+    let message = format!("unknown {what} `{id}`: {advice}");
     Some(EventWarning::new("not_published", &format!("properties.{what}"), message))
 }
 
@@ -121,7 +122,7 @@ fn unknown_zone(object: &str, zone: &Value) -> Option<EventWarning> {
     if *zone == Value::Null || name.trim().is_empty() || baton_model::time::zone(&name).is_some() {
         return None;
     }
-    let message = format!("`{name}` is no time zone that is known: write its IANA name, such as `Europe/Berlin`");
+    let message = format!("unknown time zone `{name}`: expected an IANA name such as `Europe/Berlin`");
     Some(EventWarning::new("unknown_time_zone", &format!("{object}.timezone"), message))
 }
 

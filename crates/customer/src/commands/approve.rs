@@ -48,7 +48,7 @@ fn answer(turn: &mut Turn<'_>, id: EnrolmentId, said: &Said) {
     let (position, journey) = (enrolment.position.clone(), turn.journey_of(enrolment));
     let found = journey.as_ref().and_then(|journey| Some((journey, journey.find(&position.step)?.1)));
     let Some((journey, step)) = found else {
-        return steps::park(turn, id, "its step is not in its version of the documents");
+        return steps::park(turn, id, "the step does not exist in the enrolment's version");
     };
     let visiting = Visiting { id, journey, step, position: &position };
     let Said { approved, by, reason, .. } = said;

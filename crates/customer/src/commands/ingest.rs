@@ -82,8 +82,8 @@ fn check_started(turn: &Turn<'_>, event: &Event) -> Result<(), GivenUp> {
         return Ok(());
     }
     let detail = match journey {
-        Some(id) => format!("there is no journey `{id}` with `entry: {{api: true}}`"),
-        None => "is missing or no text: write the id of a journey".to_owned(),
+        Some(id) => format!("there is no published journey `{id}` with `entry: {{api: true}}`"),
+        None => "missing or not a string: expected a journey id".to_owned(),
     };
     let field = format!("properties.{STARTED_JOURNEY}");
     Err(GivenUp::Rejected(Rejection { reason: ReasonCode::InvalidEvent, field, detail }))
@@ -115,7 +115,7 @@ fn learn(turn: &mut Turn<'_>, event: &mut Event, placed: Placed) -> Result<(), G
         return Err(GivenUp::Rejected(Rejection {
             reason: ReasonCode::CustomerTooLarge,
             field: "traits".to_owned(),
-            detail: format!("the profile would have more than {} bytes: remove traits first", Profile::WEIGHT_MAX),
+            detail: format!("the profile would exceed {} bytes: remove traits first", Profile::WEIGHT_MAX),
         }));
     }
     profile::take(turn, profile);

@@ -12,7 +12,7 @@ use crate::turn::{GivenUp, Turn};
 use crate::{Answer, Enrolment, Position, Waiting};
 
 /// What is said of an enrolment that waits for somebody to have it tried again.
-const SET_ASIDE: &str = "its message has ended, and the decision about what follows failed";
+const SET_ASIDE: &str = "the message reached a final state, but deciding the next step failed";
 
 /// Takes the end of an attempt into the ledger.
 pub(super) fn run(

@@ -36,7 +36,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, said: &Said) -> Result<Answ
         return Err(GivenUp::Unknown);
     };
     if !said.attempted && !baton_governance::was_attempted(&known.state) {
-        let why = format!("is {}: it was never sent, so nothing can have become of it", known.state);
+        let why = format!("cannot report an outcome for a message that was never sent: its state is {}", known.state);
         return Err(GivenUp::Refused(why));
     }
     let decides = !turn.is_parked();

@@ -40,15 +40,15 @@ pub(super) fn run(
     let is_retry = again == send.retry();
     if is_retry { check_retry(turn, &known) } else { check_resend(turn, &known) }.map_err(GivenUp::Refused)?;
     if turn.state.ledger.pending().len() >= Ledger::PENDING_MAX {
-        let why = format!("has to wait: {} messages of the customer are pending", Ledger::PENDING_MAX);
+        let why = format!("the customer already has {} pending messages: try again later", Ledger::PENDING_MAX);
         return Err(GivenUp::Refused(why));
     }
     let Some(carried) = carried else {
-        let why = "cannot be written again: its enrolment is over, and what it carried is no longer known";
+        let why = "cannot render the message again: its enrolment has ended and its context is no longer stored";
         return Err(GivenUp::Refused(why.to_owned()));
     };
     if carried.weight() > turn.state.room() {
-        let why = "cannot be written again: there is no room left for what is kept of the customer";
+        let why = "cannot render the message again: the customer's stored state has reached its size limit";
         return Err(GivenUp::Refused(why.to_owned()));
     }
     fire::due(turn);
@@ -78,48 +78,50 @@ fn check_retry(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
     // A retry that a check has refused can be retried too: its cause may have been fixed since.
     let is_retry = ledger.is_requested(send.id) && !ledger.is_resend(send.id);
     if may_arrive(send) || !(send.state.is_failure() || is_retry) {
-        return Err("may have been delivered, so it is not retried".to_owned());
+        return Err("cannot retry the message: it may have been delivered".to_owned());
     }
     if !turn.current.journeys.contains_key(&kind.journey) {
-        return Err(format!("cannot be retried: journey `{}` was deleted; publish it again first", kind.journey));
+        let journey = &kind.journey;
+        return Err(format!("cannot retry the message: journey `{journey}` was deleted; publish it again first"));
     }
     let message = turn.messages.message(turn.current.version, &kind.journey, &kind.step);
     let Some(message) = message.filter(|message| message.channels.contains(&kind.channel)) else {
-        return Err(format!("cannot be retried: step `{}` no longer sends on channel `{}`", kind.step, kind.channel));
+        let (step, channel) = (&kind.step, &kind.channel);
+        return Err(format!("cannot retry the message: step `{step}` no longer sends on channel `{channel}`"));
     };
     if kind.channel.as_str() == CALL {
-        return Err("is the call of a service: only messages are retried".to_owned());
+        return Err("cannot retry a call to a service: only messages can be retried".to_owned());
     }
     let replaces = |other: &Send| other.kind.channel == kind.channel || message.strategy != Strategy::All;
     let mut others = ledger.visit_and_resends(send.enrolment, &kind.step, send.visit).filter(replaces);
     others.find(may_arrive).map_or(Ok(()), |Send { id, kind, state, .. }| {
-        Err(format!("is not retried: the same message is {} on channel `{}`, as {id}", state.name(), kind.channel))
+        Err(format!("cannot retry the message: its copy {id} on channel `{}` is {}", kind.channel, state.name()))
     })
 }
 
 /// Why the message is not sent again, if it is not.
 fn check_resend(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
     if let SendState::Dead { .. } = send.state {
-        return Err("is dead: have it tried again, under its own id".to_owned());
+        return Err("the message is dead: retry it instead, which keeps its id".to_owned());
     }
     if send.state.is_failure() {
-        return Err(format!("is {}: fix the cause, then use `baton message retry`", send.state));
+        return Err(format!("the message's state is {}: fix the cause, then use `baton message retry`", send.state));
     }
     if !matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. }) {
-        return Err(format!("is {}: only what was accepted is sent again", send.state));
+        return Err(format!("the message's state is {}: only accepted messages can be resent", send.state));
     }
     let ledger = &turn.state.ledger;
     if let Some(other) = ledger.pending().find(|other| ledger.original(other.id) == ledger.original(send.id)) {
-        return Err(format!("is being sent again already, as {}", other.id));
+        return Err(format!("the message is already being resent as {}", other.id));
     }
     let definitions = turn.environment.library.version(send.kind.version);
     let journey = definitions.and_then(|definitions| definitions.journeys.get(&send.kind.journey));
     match journey.and_then(|journey| journey.find(&send.kind.step)).map(|(_, step)| &step.kind) {
         Some(StepKind::Message(_)) => deleted_document(turn, send).map_or(Ok(()), |name| {
-            Err(format!("cannot be written again: it uses {name}, which was deleted; publish that again first"))
+            Err(format!("cannot resend the message: it uses {name}, which was deleted; publish that again first"))
         }),
-        Some(_) => Err("is the call of a service: only messages are sent again".to_owned()),
-        None => Err("cannot be written again: its version of the documents is gone".to_owned()),
+        Some(_) => Err("cannot resend a call to a service: only messages can be resent".to_owned()),
+        None => Err("cannot resend the message: its version is no longer available".to_owned()),
     }
 }
 

@@ -76,7 +76,7 @@ impl EventAtRest {
 
 /// An event is not where the customer's rows should have it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("input {} should be an event, and there is none", number.0)]
+#[error("the event of input {} is missing from storage", number.0)]
 pub struct MissingEvent {
     /// Its place among the inputs.
     pub number: InputNumber,

@@ -6,6 +6,7 @@ use baton_journey::journey::Journey;
 use baton_journey::step::Target;
 use baton_model::decision::{Check, Verdict};
 use baton_model::ids::{EnrolmentId, Visit};
+use baton_model::plural::counted;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::StepId;
 use jiff::Timestamp;
@@ -114,7 +115,7 @@ pub(crate) fn arrive(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, st
     *visits = Visit(visits.0.saturating_add(1));
     let visit = *visits;
     if journey.limits.max_visits.is_some_and(|max| visit.0 > max) {
-        let detail = format!("step {step} more than {} times", visit.0 - 1);
+        let detail = format!("step {step} was visited more than {}", counted(visit.0 - 1, "time"));
         exit(turn, id, Ending::of(ReasonCode::MaxVisits, detail));
         return;
     }

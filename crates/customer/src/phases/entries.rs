@@ -112,7 +112,8 @@ fn update(turn: &mut Turn<'_>, journey: &Journey, event: &Arc<StoredEvent>, live
         }
     }
     turn.touched.context = true;
-    refuse(turn, journey, Reason::new(ReasonCode::AlreadyLive, format!("{live} took the new context")), checks);
+    let detail = format!("enrolment {live} was updated with the new context");
+    refuse(turn, journey, Reason::new(ReasonCode::AlreadyLive, detail), checks);
 }
 
 fn begin(turn: &mut Turn<'_>, journey: &Journey, event: &Arc<StoredEvent>, admitted: Admitted, checks: Vec<Check>) {

@@ -84,7 +84,7 @@ fn fire(turn: &mut Turn<'_>, timer: TimerKey) {
 fn end_pause(turn: &mut Turn<'_>) {
     let ended = |pause: &Pause| pause.until.is_some_and(|until| until <= turn.due);
     if let Some(pause) = turn.state.profile.pause.as_ref().filter(|pause| ended(pause)) {
-        let reason = format!("the end that {} set", pause.by);
+        let reason = format!("the pause set by {} expired", pause.by);
         let mut profile = Profile::clone(&turn.state.profile);
         profile.pause = None;
         turn.state.set_profile(profile);

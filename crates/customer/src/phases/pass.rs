@@ -73,7 +73,8 @@ fn follow(turn: &mut Turn<'_>) {
     segments::update(turn);
     if !turn.inner.is_empty() || !turn.touched.is_empty() {
         turn.inner.clear();
-        turn.record_bound(Reason::new(ReasonCode::InnerBudget, format!("more than {INNER_INPUTS_MAX}")));
+        let detail = format!("more than {INNER_INPUTS_MAX} internal inputs in one decision");
+        turn.record_bound(Reason::new(ReasonCode::InnerBudget, detail));
     }
 }
 

@@ -108,7 +108,7 @@ fn go_on(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool {
     let to = match way(enrolment, known, journey) {
         Continuation::AsBefore => return false,
         Continuation::Nowhere => {
-            exit(turn, id, Ending::of(ReasonCode::WorkflowChanged, format!("step {step} is gone")));
+            exit(turn, id, Ending::of(ReasonCode::WorkflowChanged, format!("step {step} was removed")));
             return true;
         }
         Continuation::Here => {
@@ -116,7 +116,7 @@ fn go_on(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool {
             step.clone()
         }
         Continuation::To(to) => {
-            let reason = Reason::new(ReasonCode::WorkflowChanged, format!("step {step} is {to} now"));
+            let reason = Reason::new(ReasonCode::WorkflowChanged, format!("step {step} was replaced by {to}"));
             if held.is_none() {
                 turn.cancel_visit(id, &step, visit, &reason);
             }

@@ -21,10 +21,10 @@ pub(crate) fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, t
     }
     let (position, journey) = (enrolment.position.clone(), turn.journey_of(enrolment));
     let Some(journey) = journey else {
-        return steps::park(turn, id, "its version of the documents is gone");
+        return steps::park(turn, id, "the enrolment's version is no longer available");
     };
     let Some((_, step)) = journey.find(&position.step) else {
-        return steps::park(turn, id, "its step is not in its version of the documents");
+        return steps::park(turn, id, "the step does not exist in the enrolment's version");
     };
     let visiting = Visiting { id, journey: &journey, step, position: &position };
     let (due, clocks) = (stimulus.is_timer(TimerKey::Step(id)), touched.concerns_clocks());

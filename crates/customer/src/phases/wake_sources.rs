@@ -21,10 +21,10 @@ fn missing(turn: &Turn<'_>, enrolment: &Enrolment) -> Option<&'static str> {
     let paused = turn.is_held(enrolment);
     let timer = turn.state.timers.armed.contains_key(&TimerKey::Step(enrolment.id));
     if enrolment.held.is_some() {
-        return (!paused).then_some("its way on is held and nothing holds it");
+        return (!paused).then_some("its next transition is paused, but no pause is active");
     }
     match &enrolment.position.waiting {
-        Waiting::Arriving => (!paused).then_some("it could run and does not"),
+        Waiting::Arriving => (!paused).then_some("it is ready to run, but is not running"),
         Waiting::Until { .. }
         | Waiting::Retry { .. }
         | Waiting::Conditions { deadline: Some(_), .. }
@@ -39,12 +39,14 @@ fn missing(turn: &Turn<'_>, enrolment: &Enrolment) -> Option<&'static str> {
             let position = &enrolment.position;
             let status = visit_status(&turn.state.ledger, enrolment.id, &position.step, position.visit);
             let waits = paused || status == VisitStatus::Waiting;
-            (!waits).then_some("its sends have ended")
+            (!waits).then_some("it is waiting for messages that have already finished")
         }
         Waiting::Finishing { .. } => {
             let pending = turn.state.ledger.is_awaited(enrolment.id);
             // What rules have not seen yet is looked at with the next input.
-            (!pending && !turn.state.enrolments.is_behind).then_some("its messages have ended")
+            (!pending && !turn.state.enrolments.is_behind).then_some(
+                "its messages have finished, but it has not exited",
+            )
         }
     }
 }

@@ -53,10 +53,7 @@ pub(super) fn follow(before: &Profile, after: &mut Profile, ledger: &mut Arc<Led
 /// before each attempt whatever the profile says, so this event alone does not let a message through.
 pub(super) fn lift(profile: &mut Profile, properties: &Packed, at: Timestamp) -> Result<(), Rejection> {
     let Some(Value::List(channels)) = properties.get(LIFTED_CHANNELS) else {
-        return Err(super::invalid(
-            LIFTED_CHANNELS,
-            "is missing: use `baton suppression lift`, which sends this event",
-        ));
+        return Err(super::invalid(LIFTED_CHANNELS, "missing: use `baton suppression lift`, which sends this event"));
     };
     profile.suppressed.retain(|channel, stated| stated.at > at || !channels.contains(&Value::from(channel.as_str())));
     Ok(())

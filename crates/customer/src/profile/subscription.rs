@@ -13,13 +13,15 @@ pub(crate) const CHANGED: &str = "Subscription Changed";
 
 /// Takes over what the customer stated.
 pub(super) fn change(profile: &mut Profile, properties: &Packed, at: Timestamp) -> Result<(), Rejection> {
-    let topic = id(properties, "topic", "the id of a topic")?;
+    let topic = id(properties, "topic", "a topic id")?;
     let topic = TopicId::new(&topic).map_err(|error| invalid("topic", error.to_string()))?;
     let value = match text(properties, "status", "`subscribed` or `unsubscribed`")?.trim().to_ascii_lowercase().as_str()
     {
         "subscribed" => Subscription::Subscribed,
         "unsubscribed" => Subscription::Unsubscribed,
-        other => return Err(invalid("status", format!("is `{other}`: write `subscribed` or `unsubscribed`"))),
+        other => {
+            return Err(invalid("status", format!("invalid value `{other}`: expected `subscribed` or `unsubscribed`")));
+        }
     };
     let source = super::source(properties);
     super::state(&mut profile.subscriptions, topic, Stated { value, at, source });

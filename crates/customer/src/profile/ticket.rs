@@ -37,6 +37,6 @@ pub(super) fn resolve(profile: &mut Profile, properties: &Packed, closed_at: Tim
 }
 
 fn id(properties: &Packed) -> Result<TicketId, Rejection> {
-    let id = super::id(properties, "ticket_id", "the ticket's id")?;
+    let id = super::id(properties, "ticket_id", "a ticket id")?;
     TicketId::new(&id).map_err(|error| invalid("ticket_id", error.to_string()))
 }

@@ -54,11 +54,11 @@ pub(super) fn shown(
     let mut shown = first;
     for (name, binding) in show {
         let value = turn.bound_value(binding, View::of(visiting.journey, visiting.id));
-        shown.insert(name.clone(), value.ok_or_else(|| format!("the expression of `{name}` has no value"))?);
+        shown.insert(name.clone(), value.ok_or_else(|| format!("the expression for `{name}` has no value"))?);
     }
     let shown = Packed::from(shown);
     if shown.weight() > SHOWN_WEIGHT_MAX {
-        return Err(format!("more than {SHOWN_WEIGHT_MAX} bytes would be shown"));
+        return Err(format!("the values to show exceed {SHOWN_WEIGHT_MAX} bytes"));
     }
     Ok(shown)
 }

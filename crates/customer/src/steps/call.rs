@@ -26,11 +26,11 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, call: &Call) ->
     let place = View::of(visiting.journey, visiting.id);
     for name in call.url.iter().filter_map(|part| if let UrlPart::Param(name) = part { Some(name) } else { None }) {
         if param(turn, call, name, place).is_none() {
-            return Outcome::Error(format!("`{name}` has no value that can be a part of a URL"));
+            return Outcome::Error(format!("`{name}` has no value that can be used in a URL"));
         }
     }
     let Some(enrolment) = turn.enrolment(visiting.id) else {
-        return Outcome::Error("it has ended".to_owned());
+        return Outcome::Error("the enrolment has ended".to_owned());
     };
     let intent = Intent {
         enrolment: enrolment.id,
@@ -113,7 +113,7 @@ pub(crate) fn answered(turn: &mut Turn<'_>, send: SendId, answer: &Packed) {
 
 /// Nobody answered in time: whatever is still on its way is given up.
 pub(crate) fn timed_out(turn: &mut Turn<'_>, visiting: Visiting<'_>, call: &Call, deadline: Timestamp) -> Outcome {
-    let reason = Reason::new(ReasonCode::Completed, "no answer in time");
+    let reason = Reason::new(ReasonCode::Completed, "the call timed out");
     turn.cancel_visit(visiting.id, &visiting.step.id, visiting.position.visit, &reason);
     Outcome::Go(Transition { target: call.on_timeout, ..elapsed(visiting, "timeout", deadline) })
 }

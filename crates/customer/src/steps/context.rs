@@ -16,7 +16,7 @@ pub(super) fn keep(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) {
         && let Some(enrolment) = turn.enrolment(id)
     {
         let (journey, step) = (&enrolment.journey, &enrolment.position.step);
-        let detail = format!("{journey} at {step}: no room for `{}`", names.join("`, `"));
+        let detail = format!("{journey} at {step}: not enough space to store `{}`", names.join("`, `"));
         turn.record_bound(Reason::new(ReasonCode::ContextTooLarge, detail));
     }
 }

@@ -79,7 +79,7 @@ fn no_date(turn: &mut Turn<'_>, visiting: Visiting<'_>, delay: &Delay) -> Outcom
         Some(value) => format!("it is {}", value.kind()),
         None => "it has no value".to_owned(),
     };
-    Outcome::Error(format!("`until.at` gives no date: {found}"))
+    Outcome::Error(format!("`until.at` is not a date: {found}"))
 }
 
 /// The deadline; of a date that comes every year, and of a time that comes every day, the first not before `from`.

@@ -23,7 +23,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, digest: &Digest
         Some(key) => text_of(turn, visiting, key),
     };
     let Some(key) = key else {
-        return Outcome::Error("the expression of `key` gives no text or number".to_owned());
+        return Outcome::Error("`key` must evaluate to a string or a number".to_owned());
     };
     let item = item(turn, visiting.id);
     if let Some((holder, opened)) = open(turn, visiting, &key) {

@@ -38,7 +38,7 @@ fn event(turn: &mut Turn<'_>, visiting: Visiting<'_>, emit: &Emit) -> Result<Eve
     let mut properties = Fields::new();
     for (name, binding) in &emit.properties {
         let value = turn.bound_value(binding, View::of(visiting.journey, visiting.id));
-        let value = value.ok_or_else(|| format!("the expression of property `{name}` has no value"))?;
+        let value = value.ok_or_else(|| format!("the expression for property `{name}` has no value"))?;
         properties.insert(name.clone(), value);
     }
     // One for each visit of the step, for ever.
@@ -46,7 +46,7 @@ fn event(turn: &mut Turn<'_>, visiting: Visiting<'_>, emit: &Emit) -> Result<Eve
     let message_id = MessageId::new(&id).map_err(|error| error.to_string())?;
     let event = track(message_id, emit.event.clone(), properties.into());
     if event.weight() > Event::WEIGHT_MAX {
-        return Err(format!("the event would have more than {} bytes", Event::WEIGHT_MAX));
+        return Err(format!("the event would exceed {} bytes", Event::WEIGHT_MAX));
     }
     let moment = Moment { at: turn.at, occurred_at: turn.at };
     profile::after(&turn.state.profile, &event, moment, turn.log)

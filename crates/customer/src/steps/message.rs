@@ -17,7 +17,7 @@ use crate::{Enrolment, Waiting};
 /// Asks for the message; governance decides about all messages of the round together.
 pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, _message: &Message) -> Outcome {
     let Some(enrolment) = turn.enrolment(visiting.id) else {
-        return Outcome::Error("it has ended".to_owned());
+        return Outcome::Error("the enrolment has ended".to_owned());
     };
     let intent = Intent {
         enrolment: enrolment.id,

@@ -47,7 +47,7 @@ pub(crate) fn timed_out(
 /// A choice came, or a person said what they think of it. One that does not count leaves the fallback.
 pub(crate) fn answered(turn: &mut Turn<'_>, visiting: Visiting<'_>, recommend: &Recommend, said: &Said) -> Outcome {
     let Waiting::Approval { who, shown, deadline } = &visiting.position.waiting else {
-        return Outcome::Error("it does not wait for an answer".to_owned());
+        return Outcome::Error("the step is not waiting for a response".to_owned());
     };
     if recommend.requires_approval.as_ref() == Some(who) {
         return reviewed(turn, visiting, recommend, said, shown);
@@ -62,8 +62,10 @@ pub(crate) fn answered(turn: &mut Turn<'_>, visiting: Visiting<'_>, recommend: &
         let (who, shown) = (who.clone(), shown.collect());
         return Outcome::Wait(Waiting::Approval { who, shown, deadline: *deadline }, *deadline);
     }
-    let told =
-        choice.map_or_else(|| "nothing".to_owned(), |choice| format!("{}, {} ‰ sure", choice.value, choice.confidence));
+    let told = choice.map_or_else(
+        || "no recommendation".to_owned(),
+        |choice| format!("{}, confidence {} ‰", choice.value, choice.confidence),
+    );
     keep(turn, visiting, recommend, counts.map_or(&recommend.fallback, |choice| &choice.value));
     let way = if counts.is_some() { "recommended" } else { "fallback" };
     Outcome::Go(Transition::to(visiting.step.next, way, turn.at).because(check("recommend", counts.is_some(), told)))

@@ -15,7 +15,7 @@ use crate::{Enrolments, Exposure};
 /// Gives the unit its variant.
 pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, split: &Split) -> Outcome {
     let Some(unit) = unit(turn, visiting, split) else {
-        return Outcome::Error("the expression of `unit` gives no text or number".to_owned());
+        return Outcome::Error("`unit` must evaluate to a string or a number".to_owned());
     };
     let exposure = Exposure { experiment: split.experiment.clone(), unit };
     let kept = turn.state.enrolments.exposures.get(&exposure);

@@ -35,7 +35,7 @@ pub(super) fn list(turn: &mut Turn<'_>, visiting: Visiting<'_>, change: &ListCha
     let mut lists = match turn.state.profile.traits.get(LISTS) {
         None => Vec::new(),
         Some(Value::List(lists)) => lists.clone(),
-        Some(_) => return Outcome::Error(format!("trait `{LISTS}` is no list")),
+        Some(_) => return Outcome::Error(format!("trait `{LISTS}` is not a list")),
     };
     let kept = if lists.contains(&name) == change.add {
         Ok(())

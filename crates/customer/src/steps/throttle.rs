@@ -19,7 +19,7 @@ pub(crate) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, throttle: &Thro
         Some(key) => text_of(turn, visiting, key),
     };
     let Some(key) = key else {
-        return Outcome::Error("the expression of `key` gives no text or number".to_owned());
+        return Outcome::Error("`key` must evaluate to a string or a number".to_owned());
     };
     let base = match visiting.position.waiting {
         Waiting::Until { deadline } => deadline.max(visiting.position.base),

@@ -35,7 +35,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, update: &Update
 pub(super) fn keep(turn: &mut Turn<'_>, mut profile: Profile) -> Result<(), String> {
     note_zone_change(&turn.state.profile, &mut profile, turn.at);
     if profile.weight() > Profile::WEIGHT_MAX {
-        return Err(format!("the profile would have more than {} bytes", Profile::WEIGHT_MAX));
+        return Err(format!("the profile would exceed {} bytes", Profile::WEIGHT_MAX));
     }
     if profile != *turn.state.profile {
         profile::take(turn, profile);
@@ -59,7 +59,7 @@ fn change(
     for (name, binding) in &update.increment {
         let by = value(turn, visiting, name, binding)?;
         let sum = sum(profile.traits.get(name), &by)
-            .ok_or_else(|| format!("trait `{name}` or its increment is no number, or their sum is too large"))?;
+            .ok_or_else(|| format!("trait `{name}` or its increment is not a number, or their sum is too large"))?;
         profile.traits.insert(name.clone(), sum);
     }
     for (name, binding) in &update.append {
@@ -93,12 +93,12 @@ fn check_unsigned(
     if unsigned::mark_and_compare(turn, &without, profile) {
         return Ok(());
     }
-    Err(format!("an address cannot change by a value from an unsigned browser event: {}", names.join(", ")))
+    Err(format!("a value from an unsigned browser event cannot change an address: {}", names.join(", ")))
 }
 
 fn value(turn: &mut Turn<'_>, visiting: Visiting<'_>, name: &str, binding: &Binding) -> Result<Value, String> {
     let value = turn.bound_value(binding, View::of(visiting.journey, visiting.id));
-    let value = value.ok_or_else(|| format!("the expression of trait `{name}` has no value"))?;
+    let value = value.ok_or_else(|| format!("the expression for trait `{name}` has no value"))?;
     if value.is_deeper_than(Value::NESTING_MAX) {
         return Err(format!("trait `{name}` would be nested deeper than {} levels", Value::NESTING_MAX));
     }
@@ -116,7 +116,7 @@ fn sum(number: Option<&Value>, by: &Value) -> Option<Value> {
 fn append(profile: &mut Profile, name: &str, item: Value) -> Result<(), String> {
     let list = profile.traits.entry(name.to_owned()).or_insert_with(|| Value::List(Vec::new()));
     let Value::List(items) = list else {
-        return Err(format!("trait `{name}` is no list"));
+        return Err(format!("trait `{name}` is not a list"));
     };
     items.push(item);
     if items.len() > LIST_ITEMS_MAX {

@@ -52,7 +52,7 @@ fn a_name_that_is_almost_special_is_told() {
     ] {
         let warnings = warnings(&event(name, "{}", "{}"), &taxonomy());
         assert_eq!(warnings.len(), 1, "{name}");
-        assert!(warnings[0].message.ends_with(&format!("Baton understands `{meant}`")), "{}", warnings[0].message);
+        assert!(warnings[0].message.ends_with(&format!("did you mean `{meant}`?")), "{}", warnings[0].message);
     }
     for own in [
         "Order Completed",
@@ -77,22 +77,22 @@ fn what_is_not_published_and_zones_that_nobody_knows_are_told() {
     check(event("Consent Changed", r#"{"purpose": "marketing"}"#, "{}"), &[]);
     check(
         event("Consent Changed", r#"{"purpose": "marketng"}"#, "{}"),
-        &["properties.purpose: there is no purpose `marketng`: did you mean `marketing`?"],
+        &["properties.purpose: unknown purpose `marketng`: did you mean `marketing`?"],
     );
     check(
         event("Subscription Changed", r#"{"topic": 7}"#, "{}"),
-        &["properties.topic: there is no topic `7`: there are offers"],
+        &["properties.topic: unknown topic `7`: expected one of offers"],
     );
     check(event("Seen", "{}", r#"{"timezone": "Europe/Berlin"}"#), &[]);
     check(event("Seen", "{}", r#"{"timezone": null}"#), &[]);
     check(
         event("Seen", "{}", r#"{"timezone": 2}"#),
-        &["traits.timezone: `2` is no time zone that is known: write its IANA name, such as `Europe/Berlin`"],
+        &["traits.timezone: unknown time zone `2`: expected an IANA name such as `Europe/Berlin`"],
     );
     check(
         event("Seen", "{}", r#"{"timezone": "Mars/Olympus"}"#),
         &[
-            "traits.timezone: `Mars/Olympus` is no time zone that is known: write its IANA name, such as `Europe/Berlin`",
+            "traits.timezone: unknown time zone `Mars/Olympus`: expected an IANA name such as `Europe/Berlin`",
         ],
     );
 }

@@ -1,6 +1,7 @@
 //! When an event happened, by its own account, the clock of its sender and ours.
 
 use baton_model::event::Event;
+use baton_model::plural::counted;
 use baton_model::reason::ReasonCode;
 use baton_model::time::{saturating_add, to_millis};
 use jiff::{SignedDuration, Timestamp};
@@ -49,7 +50,10 @@ fn too_old(settings: &Settings) -> Rejection {
     Rejection {
         reason: ReasonCode::TooOld,
         field: "timestamp".to_owned(),
-        detail: format!("is older than history is kept ({} days)", settings.history_retention.as_hours() / 24),
+        detail: format!(
+            "the event is older than the history retention period ({})",
+            counted(settings.history_retention.as_hours() / 24, "day")
+        ),
     }
 }
 

@@ -96,13 +96,15 @@ fn an_entry_says_what_keeps_the_customer_out() {
         |bench: &Bench, journey: &str, expected: &[&str]| assert_eq!(bench.entry(journey), expected, "{journey}");
     let plan = "audience false customer.traits.plan is missing";
     check(&bench, "cart", &["entry false the stored history has no event `Cart Updated`", plan]);
-    check(&bench, "called", &["entry false nobody started `called` for the customer"]);
-    check(&bench, "news", &[plan, "entry false by its schedule not before 2024-01-08T12:00:00Z"]);
+    check(&bench, "called", &["entry false `called` has not been started for the customer"]);
+    check(&bench, "news", &[plan, "entry false the next scheduled entry is at 2024-01-08T12:00:00Z"]);
     let outside = "entry false the customer is not in segment `abroad`customer.traits.country is missing";
     check(&bench, "travel", &[outside]);
     bench.cart("m-2", &[("id", Value::Int(1)), ("total", Value::from("90"))]);
-    let came = "entry true the newest `Cart Updated` came at 2024-01-08T09:00:00Z; the next one would meet this";
-    check(&bench, "cart", &[came, "entry.where false event.properties.total is the text \"90\", not a number"]);
+    let came =
+        "entry true the latest `Cart Updated` occurred at 2024-01-08T09:00:00Z; the next one would be \
+         checked as follows";
+    check(&bench, "cart", &[came, "entry.where false event.properties.total is the string \"90\", not a number"]);
     assert_eq!(bench.customer.clone().explain_entry(&"card".parse().unwrap(), &bench.environment()).map(drop), None);
 }
 

@@ -146,7 +146,7 @@ fn a_life_whose_beginning_is_forgotten_tells_all_the_same() {
     let total = |carried: Option<Carried>| carried.and_then(|carried| carried.event.properties.get("total"));
     assert_eq!(bills.map(|bill| total(life.carried(bill))), [None, Some(30.into()), Some(40.into())]);
     let Answer::Refused(why) = life.resend(bills[0], "1").1 else { panic!("nobody knows what to write") };
-    assert!(why.contains("no longer known"), "{why}");
+    assert!(why.contains("no longer stored"), "{why}");
 }
 
 #[test]

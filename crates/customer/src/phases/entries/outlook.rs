@@ -29,7 +29,7 @@ pub(crate) fn outlook(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check> {
         Trigger::Started(id) => {
             let name = JOURNEY_STARTED.parse::<EventName>();
             let event = name.ok().and_then(|name| newest(turn, &name, |event| starts(event, journey)));
-            event.ok_or_else(|| format!("nobody started `{id}` for the customer"))
+            event.ok_or_else(|| format!("`{id}` has not been started for the customer"))
         }
         Trigger::Scheduled => return of_schedule(turn, journey),
         Trigger::Segment { segment, entered } => {
@@ -79,9 +79,11 @@ fn newest(turn: &Turn<'_>, name: &EventName, fits: impl Fn(&StoredEvent) -> bool
 
 /// What the event would meet now.
 fn as_if_now(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Vec<Check> {
-    let triggered = if event.historical { ", which was historical and triggers nothing" } else { "" };
-    let came =
-        format!("the newest `{}` came at {}{triggered}; the next one would meet this", event.name, event.occurred_at);
+    let triggered = if event.historical { ", but historical events do not trigger journeys" } else { "" };
+    let came = format!(
+        "the latest `{}` occurred at {}{triggered}; the next one would be checked as follows",
+        event.name, event.occurred_at
+    );
     let mut checks = vec![check(ENTRY, true, came)];
     match admit(turn, journey, event, &mut checks) {
         Ok(Admitted { live: Some(live), .. }) => checks.push(check("already_live", false, live.to_string())),
@@ -107,8 +109,10 @@ fn of_schedule(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check> {
     let view = View { journey: Some(journey), ..View::default() };
     let rules = rules.into_iter().filter_map(|(name, rule)| Some((name, rule.filter(|rule| !rule.reads().event)?)));
     let mut checks: Vec<_> = rules.map(|(name, rule)| turn.check_rule(name, rule, view)).collect();
-    let detail = invitations::upcoming(turn, journey)
-        .map_or_else(|| "its schedule names no time".to_owned(), |next| format!("by its schedule not before {next}"));
+    let detail = invitations::upcoming(turn, journey).map_or_else(
+        || "the schedule has no upcoming time".to_owned(),
+        |next| format!("the next scheduled entry is at {next}"),
+    );
     checks.push(check(ENTRY, false, detail));
     checks.sort_by_key(|check| check.passed);
     checks
@@ -119,9 +123,9 @@ fn of_segment(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) -> Check 
     let since = turn.state.segments.members.get(segment).copied();
     let detail = match (entered, since) {
         (true, None) => format!("the customer is not in segment `{segment}`"),
-        (true, Some(since)) => format!("in segment `{segment}` since {since}: only entering it lets the customer in"),
-        (false, None) => format!("the customer is not in segment `{segment}`, so there is nothing to leave"),
-        (false, Some(since)) => format!("in segment `{segment}` since {since}: leaving it lets the customer in"),
+        (true, Some(since)) => format!("in segment `{segment}` since {since}: only entering it triggers the journey"),
+        (false, None) => format!("the customer is not in segment `{segment}`, and so cannot leave it"),
+        (false, Some(since)) => format!("in segment `{segment}` since {since}: leaving it triggers the journey"),
     };
     let current = Arc::clone(&turn.current);
     let rule = current.segments.iter().find(|known| known.id == *segment).map(|known| &known.rule);

@@ -64,7 +64,7 @@ pub(super) fn admit(
     }
     let key = patterns::key_of(turn, journey, event);
     if key.is_none() && journey.entry.key.is_some() {
-        return Err(Reason::new(ReasonCode::MissingKey, "the event has no text or number at `entry.key`"));
+        return Err(Reason::new(ReasonCode::MissingKey, "the event has no string or number at `entry.key`"));
     }
     let live = live(turn, journey, key.as_ref());
     if live.is_some() && journey.reentry.on_duplicate_key != OnDuplicateKey::Restart {
@@ -126,7 +126,7 @@ fn space(turn: &Turn<'_>, event: &StoredEvent, live: Option<EnrolmentId>) -> Res
     if turn.state.has_room_for(event, live) {
         return Ok(());
     }
-    Err(Reason::new(ReasonCode::CustomerTooLarge, "there is no room to keep the event for as long as the journey runs"))
+    Err(Reason::new(ReasonCode::CustomerTooLarge, "storing the entry event would exceed the customer's size limit"))
 }
 
 /// Whether there is room for one more. A restart takes the room of the enrolment it ends.
@@ -136,14 +136,15 @@ fn room(turn: &mut Turn<'_>, journey: &Journey, live: Option<EnrolmentId>) -> Re
     }
     let enrolments = &turn.state.enrolments.live;
     if enrolments.len() >= Enrolments::LIVE_MAX {
-        return Err(Reason::new(ReasonCode::LiveEnrolments, format!("{} are live", Enrolments::LIVE_MAX)));
+        let detail = format!("the customer already has {} live enrolments", Enrolments::LIVE_MAX);
+        return Err(Reason::new(ReasonCode::LiveEnrolments, detail));
     }
     let Some(max) = journey.reentry.max_concurrent else {
         return Ok(());
     };
     let of_journey = enrolments.values().filter(|enrolment| enrolment.journey == journey.id).count();
     if of_journey >= usize::try_from(max).unwrap_or(usize::MAX) {
-        return Err(Reason::new(ReasonCode::MaxConcurrent, format!("{max} are live")));
+        return Err(Reason::new(ReasonCode::MaxConcurrent, format!("the limit of {max} per customer is reached")));
     }
     Ok(())
 }
