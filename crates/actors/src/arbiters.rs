@@ -35,7 +35,7 @@ impl Arbiters {
             // Nobody waits any more only if the starting thread died.
             let _ = started.send((System::current(), handles));
             if let Err(error) = runner.run() {
-                tracing::error!(%error, "the actor system ended with an error");
+                tracing::error!(%error, "the actor system exited with an error");
             }
         };
         let spawned = std::thread::Builder::new().name("actors".to_owned()).spawn(run);

@@ -216,7 +216,7 @@ impl CustomerActor {
             let taken = match events {
                 Ok(Ok(events)) => customer.take_events(events).map_err(|error| error.to_string()),
                 Ok(Err(error)) => Err(error.to_string()),
-                Err(_) => Err("the reader ended without an answer".to_owned()),
+                Err(_) => Err("the read task ended without a result".to_owned()),
             };
             if let Err(reason) = taken {
                 tracing::error!(customer = %actor.id.pseudonym(), shard = %actor.context.shard, reason, "the events of a customer could not be read");
@@ -255,7 +255,7 @@ impl CustomerActor {
                 Ok((decision, written)) => decided.permit(send, decision, written),
                 Err(reason) => {
                     // The send stays released: the shard asks again, and sets that command aside if it fails again.
-                    tracing::warn!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "a permit failed");
+                    tracing::warn!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "the final check before a delivery attempt failed");
                     self.context.give_up_attempt(send);
                     self.state = State::Faulted;
                     return;
@@ -278,7 +278,7 @@ impl CustomerActor {
     ) -> Decided {
         for violation in &decision.wake_violations {
             self.context.ports.observer.wake_violation();
-            tracing::error!(customer = %self.id.pseudonym(), enrolment = %violation.enrolment, detail = violation.detail, "nothing wakes this enrolment");
+            tracing::error!(customer = %self.id.pseudonym(), enrolment = %violation.enrolment, detail = violation.detail, "the enrolment is stuck: no timer or event will resume it");
         }
         for bound in full(&decision) {
             self.context.ports.observer.refused(bound);

@@ -65,7 +65,7 @@ pub struct ShardStatus {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommandError {
     /// Certainly nothing of it was.
-    #[error("not now: {}", .0.as_str())]
+    #[error("temporarily unavailable: {}", .0.as_str())]
     Retry(RetryReason),
     /// It may have been.
     #[error("the outcome is unknown")]

@@ -1,18 +1,24 @@
-//! The actors: one per led shard, one per active customer, on arbiter threads of their own.
+//! The actors that run customers: one for each shard that this node leads, and one for each active customer. They run
+//! on dedicated threads ([`Arbiters`]), and other crates reach them through a [`ShardHandle`].
 //!
-//! Both are thin: receive, ask the pure core, perform what it asks for once that is durable. Invariants:
-//! - a customer's commands are decided one after the other, in the order in which their shard sent them;
-//! - nothing leaves on speculation: answers, timers and sends wait until the batch of their decision is applied;
-//! - a proposal is never retried: the first that is not taken ends the epoch, its actors with it;
-//! - no storage call runs on an arbiter.
+//! Both kinds of actor are thin. They receive a command, call the pure core in `baton-customer`, and perform the
+//! resulting effects once the decision is durable. They maintain these invariants:
+//!
+//! * A customer's commands are decided one at a time, in the order in which the shard sent them.
+//! * No effect is speculative. Responses, timers and sends wait until the batch with their decision is applied.
+//! * A proposal is never retried. The first one that is not accepted ends the epoch and stops its actors.
+//! * No storage call runs on an arbiter thread.
 //!
 //! ```text
 //!  ShardHandle ──▶ ShardActor ──command──▶ CustomerActor ──▶ Customer::apply (pure)
 //!                    ▲   │ batch of rows          │ decision
 //!                    │   ▼                        ▼
 //!      applied ◀── Replica (Raft) ◀── writer ◀── queue
-//!         └──▶ answers · timers armed · sends attempted
+//!         └──▶ responses · timers armed · sends attempted
 //! ```
+//!
+//! The crate must not depend on the Raft implementation, the network or providers. It uses them through
+//! [`ShardPorts`].
 
 mod arbiters;
 mod config;

@@ -343,7 +343,7 @@ impl Handler<Stop> for ShardActor {
     type Result = ();
 
     fn handle(&mut self, _: Stop, ctx: &mut Context<Self>) {
-        self.leave_epoch("the node stops", ctx);
+        self.leave_epoch("the node is shutting down", ctx);
         ctx.stop();
     }
 }

@@ -1,11 +1,16 @@
-//! What journeys have done, in numbers.
+//! Journey statistics: counters, their aggregation over time, and the analysis of A/B tests ([`Experiment`]).
 //!
 //! ```text
-//! decision ─▶ facts ─▶ one journal entry for each batch ─▶ folded into totals, days and hours ─▶ a table, as a query asks
+//! decision ─▶ facts ─▶ one journal entry per batch ─▶ aggregated into totals, days and hours ─▶ a table for a query
 //! ```
 //!
-//! Every figure is a sum, so parts can be added in any order: batches, periods, shards, nodes. What holds at the moment, such as how many wait
-//! on a step, is a sum too: of ones and minus ones.
+//! A decision produces [`Fact`]s, each batch of decisions writes one [`JournalEntry`], and a [`Query`] selects the
+//! contents of a [`Table`].
+//!
+//! Every statistic is a sum, so partial results from batches, periods, shards and nodes can be added in any order.
+//! Gauges, such as the number of customers waiting at a step, are sums too: of increments and decrements.
+//!
+//! The crate performs no I/O. Of Baton's crates, it may depend only on `baton-model`.
 
 mod experiment;
 mod figure;

@@ -221,7 +221,7 @@ impl ShardActor {
             match known.map_err(|error| error.to_string()).and_then(|known| known.map_err(|error| error.to_string())) {
                 Ok(known) => actor.open(epoch, library, known, ctx),
                 Err(error) => {
-                    tracing::warn!(shard = %actor.shard, error, "what the shard knows of itself could not be read");
+                    tracing::warn!(shard = %actor.shard, error, "the shard's metadata could not be read");
                     actor.activate_again_later(ctx);
                 }
             }
@@ -238,7 +238,7 @@ impl ShardActor {
         self.adoption.open(adoption);
         self.backlogs = backlogs;
         self.catching_up = CatchingUp::new(is_caught_up);
-        tracing::info!(shard = %self.shard, %epoch, "the shard decides");
+        tracing::info!(shard = %self.shard, %epoch, "the shard is active on this node");
         // Before anything is decided.
         self.open_figures(&context, figures, ctx);
         self.refill_timers(&context, ctx);

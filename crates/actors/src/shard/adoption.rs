@@ -111,7 +111,7 @@ impl ShardActor {
         };
         self.adoption.in_progress = Some(version);
         let segments = self.adoption.segments.as_ref().map(tracing::field::debug);
-        tracing::info!(shard = %self.shard, %version, segments, "customers adopt the documents");
+        tracing::info!(shard = %self.shard, %version, segments, "applying the published documents to customers");
         self.look_behind(context, version, after, ctx);
     }
 
@@ -205,7 +205,7 @@ impl ShardActor {
         }
         self.adoption.in_progress = None;
         self.note_adoption(context, |known| *known = records::Adoption { everybody: version, reached: None }, ctx);
-        tracing::info!(shard = %self.shard, %version, "every customer has looked at the documents");
+        tracing::info!(shard = %self.shard, %version, "the published documents have been applied to all customers");
         self.publish_status();
         self.continue_walk(ctx);
     }

@@ -152,7 +152,7 @@ impl ShardActor {
             } else {
                 ", who is parked: resume the customer"
             };
-            let detail = format!("{EVENTS_MAX} events wait for this customer{advice}");
+            let detail = format!("{EVENTS_MAX} events are already queued for this customer{advice}");
             let rejection = Rejection { reason: ReasonCode::CustomerTooLarge, field: String::new(), detail };
             let position = self.position(context, self.writer.applied());
             return reply(self, ctx, Fate::Applied(Answer::Ingest(IngestAnswer::Rejected(rejection)), position));
@@ -221,7 +221,7 @@ impl ShardActor {
             stopped_by = match fate {
                 Fate::Applied(Answer::Ingest(IngestAnswer::Rejected(Rejection { reason, field, .. })), _) => {
                     let (customer, reason) = (customer.pseudonym(), reason.as_str());
-                    tracing::warn!(%customer, reason, field, "an event that waited for its customer was rejected");
+                    tracing::warn!(%customer, reason, field, "a queued event was rejected");
                     None
                 }
                 Fate::Applied(..) | Fate::Failed(_) => None,

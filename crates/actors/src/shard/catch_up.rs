@@ -236,7 +236,7 @@ impl ShardActor {
                 return Self::step_later(context, job, ctx);
             }
             _ => {
-                tracing::error!(customer = %job.customer.pseudonym(), "the catch-up skips a customer who does not advance");
+                tracing::error!(customer = %job.customer.pseudonym(), "the catch-up skipped a customer because it made no progress");
                 return self.end_job(&job);
             }
         }

@@ -87,7 +87,7 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         let dead_letter = format!("{}-{}-{}", self.shard, context.epoch, context.next_dead_letter());
-        tracing::error!(customer = %customer.pseudonym(), dead_letter, "a command was set aside");
+        tracing::error!(customer = %customer.pseudonym(), dead_letter, "a failed command was set aside as a dead letter");
         let (letter, parked) = (dead_letter.clone(), customer.clone());
         // The caller hears of its own command, whose place the dead letter takes: both end as one.
         let set_aside: Reply = Box::new(move |actor, ctx, fate| {

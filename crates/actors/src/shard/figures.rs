@@ -100,7 +100,7 @@ impl ShardActor {
             _ if !actor.leads_with(&context) => {}
             Ok(found) => actor.correct(&context, found, ctx),
             Err(error) => {
-                tracing::warn!(shard = %actor.shard, error, "the figures lack customers: they could not be read");
+                tracing::warn!(shard = %actor.shard, error, "statistics are incomplete: customers could not be read");
                 let context = Rc::downgrade(&context);
                 ctx.run_later(WALK_AGAIN_AFTER, move |actor, ctx| {
                     if let Some(context) = context.upgrade().filter(|context| actor.leads_with(context)) {
@@ -148,7 +148,7 @@ impl ShardActor {
             }
             unwritten => {
                 if let Err(error) = unwritten {
-                    tracing::warn!(shard = %actor.shard, error, "the figures could not be folded");
+                    tracing::warn!(shard = %actor.shard, error, "statistics could not be aggregated");
                 }
                 actor.journal.fold_with = Some(written + FOLD_AT);
             }

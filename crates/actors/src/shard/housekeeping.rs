@@ -35,14 +35,14 @@ impl ShardActor {
         self.publish_status();
     }
 
-    /// Ends an epoch whose batches are not applied any more, or after which another one was opened.
+    /// Ends an epoch whose batches are not applied any more, or after which a newer epoch was opened.
     fn end_stale_epoch(&mut self, ctx: &mut Context<Self>) {
         if let Some(context) = self.leading() {
             self.end_if_overdue(&context, ctx);
         }
         if self.leading().is_some_and(|context| self.ports.replica.gate().epoch != context.epoch) {
             // A shard with nothing to write would not hear of it.
-            self.end_epoch("another one was opened", ctx);
+            self.end_epoch("a newer epoch was opened", ctx);
         }
     }
 

@@ -248,7 +248,7 @@ fn event_answer(fate: Fate) -> EventAnswer {
             IngestAnswer::Duplicate => EventAnswer::Duplicate,
             IngestAnswer::Rejected(rejection) => rejected(rejection),
         },
-        Fate::Applied(other, _) => internal(format!("an event was answered {other:?}")),
+        Fate::Applied(other, _) => internal(format!("unexpected response to an event: {other:?}")),
         Fate::Retry(reason) => retry(reason),
         Fate::Unknown(_) => EventAnswer::Unknown,
         Fate::Failed(detail) => internal(detail),

@@ -231,7 +231,7 @@ impl ShardActor {
                     self.make_progress(context, ctx);
                 }
                 Some(Settled::Broken(seq, outcome)) => {
-                    self.end_epoch(&format!("batch {seq} was not taken: {outcome:?}"), ctx);
+                    self.end_epoch(&format!("batch {seq} was not accepted: {outcome:?}"), ctx);
                 }
             }
         }
@@ -324,7 +324,7 @@ impl ShardActor {
         let (now, longest) = (context.machine_now().0, self.config.proposal_timeout);
         let overdue = self.writer.chain.as_ref().and_then(|chain| chain.overdue(now, longest));
         if let Some(seq) = overdue {
-            self.end_epoch(&format!("batch {seq} was not applied in {longest:?}"), ctx);
+            self.end_epoch(&format!("batch {seq} was not applied within {longest:?}"), ctx);
         }
     }
 }

@@ -127,7 +127,7 @@ impl From<AttemptOutcome> for Attempted {
 }
 
 fn lost(error: &tokio::task::JoinError) -> Reason {
-    Reason::new(ReasonCode::Internal, format!("the attempt did not end: {error}"))
+    Reason::new(ReasonCode::Internal, format!("the delivery attempt did not complete: {error}"))
 }
 
 /// What an attempt needs beside its permit, on the network runtime.
@@ -279,7 +279,7 @@ fn filed(Note { title, body, data, .. }: Note) -> AttemptOutcome {
     if message.weight() <= InboxMessage::WEIGHT_MAX {
         return AttemptOutcome::Filed(message);
     }
-    let reason = format!("with its `vars` it is longer than the {} bytes of an inbox", InboxMessage::WEIGHT_MAX);
+    let reason = format!("the message and its `vars` exceed the inbox limit of {} bytes", InboxMessage::WEIGHT_MAX);
     AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, reason))
 }
 

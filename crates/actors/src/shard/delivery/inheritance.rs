@@ -68,7 +68,7 @@ impl Handler<TellAttempts> for ShardActor {
     fn handle(&mut self, TellAttempts { epoch, done }: TellAttempts, ctx: &mut Context<Self>) {
         if self.leading().is_some_and(|context| context.epoch < epoch) {
             // Else another attempt could begin after the answer.
-            self.end_epoch("another one was opened", ctx);
+            self.end_epoch("a newer epoch was opened", ctx);
         }
         let held = |(send, end): (SendId, Option<&AttemptEnd>)| HeldAttempt {
             send,
@@ -182,7 +182,7 @@ impl ShardActor {
                 }
                 // Then nobody knows of it: it is attempted again.
                 Err(error) => {
-                    tracing::error!(shard = %self.shard, %send, %error, "the end of an attempt cannot be read");
+                    tracing::error!(shard = %self.shard, %send, %error, "the outcome of a delivery attempt could not be read");
                 }
             }
         }

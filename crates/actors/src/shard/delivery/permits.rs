@@ -73,7 +73,7 @@ impl ShardActor {
                 if permitted.attempt.number > 0 =>
             {
                 let reason =
-                    Reason::new(ReasonCode::Internal, "leadership of its shard was lost before the attempt began");
+                    Reason::new(ReasonCode::Internal, "the node lost leadership of the shard before the attempt began");
                 let outcome = AttemptOutcome::NotAsked(reason);
                 let end = AttemptEnd::new(permitted.attempt, outcome, Asked::default(), waiting, None);
                 self.keep_outcome(end, ctx);
