@@ -98,10 +98,12 @@ fn new_key(request: &pb::CreateKeyRequest, hash: KeyHash, issued_at: Timestamp) 
 fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, RequestError> {
     match (request.browser, request.roles.is_empty(), request.origins.len()) {
         (false, _, 0) => Ok(None),
-        (false, ..) => Err(wrong("origins", "are for browser keys: set `browser`, or leave them out")),
-        (true, false, _) => Err(wrong("roles", "are not for a browser key, which everybody has: leave them out")),
+        (false, ..) => Err(wrong("origins", "only browser keys have origins: set `browser`, or omit `origins`")),
+        (true, false, _) => Err(wrong("roles", "a browser key is public and cannot have roles: omit `roles`")),
         (true, true, count) if count > ORIGINS_MAX => {
-            Err(wrong("origins", format!("are {count}: write at most {ORIGINS_MAX}, such as `https://*.shop.example`")))
+            Err(wrong("origins", format!(
+                "too many origins ({count}): expected at most {ORIGINS_MAX}, such as `https://*.shop.example`"
+            )))
         }
         (true, true, _) => {
             let origins = request.origins.iter().map(|origin| origin.parse().map_err(|error| wrong("origins", error)));
@@ -115,7 +117,7 @@ fn name(text: &str) -> Result<KeyName, RequestError> {
     if !text.chars().all(|sign| sign.is_alphanumeric() || "._-@".contains(sign)) {
         return Err(wrong(
             "name",
-            "has other signs than letters, digits and `. _ - @`: write one such as `shop-backend`",
+            "may contain only letters, digits and `. _ - @`, as in `shop-backend`",
         ));
     }
     KeyName::new(text).map_err(|error| wrong("name", error))
@@ -124,7 +126,7 @@ fn name(text: &str) -> Result<KeyName, RequestError> {
 fn length(field: &'static str, milliseconds: i64) -> Result<SignedDuration, RequestError> {
     (milliseconds >= 0)
         .then(|| SignedDuration::from_millis(milliseconds))
-        .ok_or_else(|| wrong(field, "is negative: write 0 or more"))
+        .ok_or_else(|| wrong(field, "must not be negative"))
 }
 
 fn issued(key: Key, secret: String) -> pb::IssuedKey {

@@ -56,13 +56,13 @@ impl ApprovalService {
             Ok(pb::ApprovalAnswer::Reject) => false,
             _ => {
                 return Err(
-                    wrong("answer", "is missing: write APPROVAL_ANSWER_APPROVE or APPROVAL_ANSWER_REJECT").into()
+                    wrong("answer", "is required: expected APPROVAL_ANSWER_APPROVE or APPROVAL_ANSWER_REJECT").into()
                 );
             }
         };
         let enrolment: EnrolmentId = approval_id.parse().map_err(|error| wrong("approval_id", error))?;
         if !(0.0..=1.0).contains(&confidence) {
-            return Err(wrong("confidence", format!("`{confidence}` is no share: write 0 to 1")).into());
+            return Err(wrong("confidence", format!("`{confidence}` is out of range: expected 0 to 1")).into());
         }
 
         let choice = (!choice.is_empty()).then(|| Choice { value: choice, confidence: thousandths(confidence) });
@@ -74,7 +74,7 @@ impl ApprovalService {
             Answer::Done => Ok(pb::DecideApprovalResponse {}),
             // Another answer was quicker, or its deadline.
             Answer::Unknown => Err(not_found()),
-            other => Err(AskError::internal(format!("the command was answered {other:?}")).into()),
+            other => Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into()),
         }
     }
 }

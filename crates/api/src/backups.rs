@@ -131,7 +131,10 @@ impl BackupService {
         let Part::Shard(shard) = part else { return Ok(self.forwarder.routing.system()) };
         let shards = self.forwarder.routing.shards();
         if !shards.is_empty() && !shards.contains(&shard) {
-            return Err(wrong("shard", format!("is {shard}: the cluster has shards 0 to {}", shards.len() - 1)));
+            return Err(wrong("shard", format!(
+                "{shard} does not exist; the cluster has shards 0 to {}",
+                shards.len() - 1
+            )));
         }
         Ok(self.forwarder.once_led(self.forwarder.routing.shard(shard), shard, deadline).await)
     }
@@ -188,9 +191,9 @@ fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
         backup_time,
     } = request;
     if backup.is_empty() {
-        return Err(wrong("backup", "is missing: write the id of the backup"));
+        return Err(wrong("backup", "is required: specify the id of the backup"));
     }
-    let as_of = as_of.ok_or_else(|| wrong("as_of", "is missing: write that of the part"))?;
+    let as_of = as_of.ok_or_else(|| wrong("as_of", "is required: specify the `as_of` of the backup part"))?;
     if origin.is_some_and(|origin| origin.shard >= origin.shard_count || origin.shard_count > Slot::COUNT.into()) {
         return Err(wrong("origin", format!("is invalid: expected shard < shard_count <= {}", Slot::COUNT)));
     }
@@ -205,7 +208,7 @@ fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
 
 fn as_of_from_pb(as_of: pb::AsOf) -> Result<Gate, RequestError> {
     let pb::AsOf { epoch, seq, definitions_version, at } = as_of;
-    let at = request::instant("as_of.at", at)?.ok_or_else(|| wrong("as_of.at", "is missing"))?;
+    let at = request::instant("as_of.at", at)?.ok_or_else(|| wrong("as_of.at", "is required"))?;
     let (epoch, definitions_version) = (Epoch(epoch), DefinitionsVersion(definitions_version));
     Ok(Gate { epoch, seq: Seq(seq), definitions_version, at })
 }

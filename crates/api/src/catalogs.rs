@@ -54,7 +54,10 @@ impl CatalogService {
         let catalog = self.catalog(workspace, &catalog)?;
         if items.len() + removed.len() > PAGE_SIZE_MAX {
             return Err(
-                wrong("items", format!("are more than {PAGE_SIZE_MAX} with `removed`: send several requests")).into()
+                wrong("items", format!(
+                    "too many entries: `items` and `removed` may have at most {PAGE_SIZE_MAX} together; split them \
+                     across several requests"
+                )).into()
             );
         }
         let (mut changes, mut places, mut rejected) = (Vec::new(), Vec::new(), Vec::new());

@@ -169,7 +169,7 @@ fn parse_apply(request: pb::ApplyRequest) -> Result<ApplyRequest, RequestError> 
     check_workspace(workspace)?;
     let exit = exits(running)?;
     if exit && !prune {
-        return Err(wrong("running", "RUNNING_EXIT applies to deleted journeys: set `prune`, or leave it out"));
+        return Err(wrong("running", "RUNNING_EXIT applies only to deleted journeys: set `prune`, or omit `running`"));
     }
     Ok(ApplyRequest {
         sources: sources(files)?,
@@ -185,7 +185,9 @@ fn parse_apply(request: pb::ApplyRequest) -> Result<ApplyRequest, RequestError> 
 /// Whether the enrolments of deleted journeys exit.
 fn exits(running: i32) -> Result<bool, RequestError> {
     let unknown =
-        |_| wrong("running", format!("{running} is none this version knows: write RUNNING_PIN or leave it out"));
+        |_| wrong("running", format!(
+            "{running} is not a value that this release supports: use RUNNING_PIN, or omit the field"
+        ));
     Ok(pb::Running::try_from(running).map_err(unknown)? == pb::Running::Exit)
 }
 
@@ -195,13 +197,13 @@ fn author(by: String) -> Result<String, RequestError> {
 
 fn sources(files: Vec<pb::DocumentFile>) -> Result<Vec<pb::DocumentFile>, RequestError> {
     if files.is_empty() {
-        return Err(wrong("files", "is empty: send at least one file with documents"));
+        return Err(wrong("files", "is empty: send at least one file that contains documents"));
     }
     Ok(files)
 }
 
 fn required(field: &'static str, text: &str, example: &str) -> Result<(), RequestError> {
-    if text.is_empty() { Err(wrong(field, format!("is empty: write one such as {example}"))) } else { Ok(()) }
+    if text.is_empty() { Err(wrong(field, format!("is required: expected a value such as {example}"))) } else { Ok(()) }
 }
 
 fn report_to_pb(report: ApplyReport) -> pb::ApplyResponse {

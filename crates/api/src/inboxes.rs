@@ -71,7 +71,7 @@ impl pb::inbox_service_server::InboxService for InboxService {
             check_workspace(workspace)?;
             let lifetime = if lifetime_seconds == 0 { LIFETIME } else { Duration::from_secs(lifetime_seconds.into()) };
             if lifetime > LIFETIME_MAX {
-                return Err(wrong("lifetime_seconds", format!("write at most {}", LIFETIME_MAX.as_secs())).into());
+                return Err(wrong("lifetime_seconds", format!("must be at most {}", LIFETIME_MAX.as_secs())).into());
             }
             let issuer = pass.as_deref().and_then(Pass::secret);
             let (inbox_key, end) = self.keys.issue(&customer(&customer_id)?, lifetime, issuer)?;

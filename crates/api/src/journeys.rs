@@ -102,7 +102,7 @@ impl JourneyService {
         let ended = match self.customers.command(customer, Command::EndJourney { journey, key, by, reason }).await? {
             Answer::Ended(enrolments) => enrolments,
             Answer::Unknown => Vec::new(),
-            other => return Err(AskError::internal(format!("the command was answered {other:?}")).into()),
+            other => return Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into()),
         };
         Ok(pb::EndJourneyResponse { enrolments: ended.iter().map(ToString::to_string).collect() })
     }

@@ -1,7 +1,10 @@
-//! The gRPC services, one module each: route the call, parse it, read or write, answer.
+//! The gRPC services of a node, one module per service. Each method routes the call to the right node, parses the
+//! request, reads or writes, and builds the response.
 //!
-//! A service holds only the handles that it needs, and builds its protobuf messages directly. [`Api`] puts the services together.
-//! Servers, forwarding, deadlines and the table of errors are in `baton-rpc`.
+//! [`Api`] assembles the services. Each service keeps only the handles that it needs and builds its protobuf messages
+//! directly. Servers, forwarding, deadlines and the mapping from errors to gRPC statuses are in `baton-rpc`.
+//!
+//! This crate must not depend on HTTP routing or on node startup.
 
 mod access;
 mod approvals;

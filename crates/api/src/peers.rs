@@ -92,7 +92,7 @@ impl pb::peer_service_server::PeerService for PeerService {
         answer(async {
             let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
             let pb::ChecksumRequest { shard, index } = request.into_inner();
-            let missing = || ClusterError::unavailable(format!("no replica of shard {shard} is here"));
+            let missing = || ClusterError::unavailable(format!("this node has no replica of shard {shard}"));
             let served = self.leadership.shards.get(ShardId(shard)).ok_or_else(missing)?;
             let checksum = deadline.bound(checksum_here(&served, index)).await?;
             let checksum = checksum.map(|checksum| checksum.to_vec().into()).unwrap_or_default();
@@ -122,7 +122,7 @@ impl pb::peer_service_server::PeerService for PeerService {
                 return Ok(pb::HeldAttemptsResponse::default());
             };
             let held = deadline.bound(served.handle.held_attempts(Epoch(epoch))).await?;
-            let held = held.ok_or_else(|| ClusterError::unavailable(format!("shard {shard} is too busy to say")))?;
+            let held = held.ok_or_else(|| ClusterError::unavailable(format!("shard {shard} is too busy to respond")))?;
             Ok(pb::HeldAttemptsResponse { attempts: held.into_iter().map(attempts::to_pb).collect() })
         })
         .await

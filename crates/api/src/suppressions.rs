@@ -59,7 +59,7 @@ impl pb::suppression_service_server::SuppressionService for SuppressionService {
         let here = |pb::AddSuppressionRequest { workspace, suppression, by }| async move {
             check_workspace(workspace)?;
             let entry =
-                parse(suppression.ok_or_else(|| wrong("suppression", "is missing: write at least `address`"))?)?;
+                parse(suppression.ok_or_else(|| wrong("suppression", "is required: specify at least `address`"))?)?;
             let added = self.add_entries(vec![entry], owner(&by)?, None).await?.pop().unwrap_or(Ok(false));
             Ok(pb::AddSuppressionResponse { changed: added.map_err(|message| wrong("address", message))? })
         };
@@ -125,7 +125,7 @@ impl SuppressionService {
         check_workspace(workspace)?;
         if name.is_empty() || name.len() > TEXT_BYTES_MAX {
             return Err(
-                wrong("name", format!("must have 1 to {TEXT_BYTES_MAX} bytes: write the name of the file")).into()
+                wrong("name", format!("must be 1 to {TEXT_BYTES_MAX} bytes long: specify the name of the file")).into()
             );
         }
         let (mut entries, mut places, mut response) =
@@ -156,7 +156,7 @@ impl SuppressionService {
 /// The id of a statement; `None` for a new one.
 pub(crate) fn statement_id(id: String) -> Result<Option<String>, RequestError> {
     if id.len() > TEXT_BYTES_MAX {
-        return Err(wrong("id", format!("has {} bytes: write at most {TEXT_BYTES_MAX}", id.len())));
+        return Err(wrong("id", format!("is {} bytes long, but the limit is {TEXT_BYTES_MAX}", id.len())));
     }
     Ok(Some(id).filter(|id| !id.is_empty()))
 }
@@ -228,7 +228,7 @@ fn one_of<T: Copy>(
         let names: Vec<&str> = all.iter().copied().map(name).collect();
         return Err(wrong(
             field,
-            format!("`{}` is not known: write one of {}", one_line(written, 40), names.join(", ")),
+            format!("unknown value `{}`: expected one of {}", one_line(written, 40), names.join(", ")),
         ));
     }
     Ok(known)
@@ -241,8 +241,8 @@ fn parse_scope(written: &str) -> Result<Option<Scope>, RequestError> {
         ("marketing", _) => Scope::Marketing,
         (_, Some(topic)) => Scope::Topic(topic.parse().map_err(|error| wrong("scope", error))?),
         _ => {
-            let instead = "write `everything`, `marketing`, or `topic:` and the id of a topic";
-            return Err(wrong("scope", format!("`{}` is not known: {instead}", one_line(written, 40))));
+            let instead = "expected `everything`, `marketing`, or `topic:` followed by a topic id";
+            return Err(wrong("scope", format!("unknown value `{}`: {instead}", one_line(written, 40))));
         }
     }))
 }

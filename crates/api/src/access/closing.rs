@@ -40,7 +40,10 @@ impl KeyStore {
         }
         let mut found = obstacles(&topology, &reports, now);
         if !request.force && last_call.is_some_and(|last| now.duration_since(last) < STILL_CALLS) {
-            found.push("somebody called without a key or without TLS within the last minute: give them both, or cut them off with --force".to_owned());
+            found.push(
+                "a client called without an API key or without TLS in the last minute: configure it with both, or use \
+                 --force to lock it out".to_owned(),
+            );
         }
         if request.dry_run || !found.is_empty() {
             return Ok(pb::Closing { closed: false, obstacles: found, callers });
@@ -64,14 +67,16 @@ impl KeyStore {
     pub(super) async fn probe_mutual_tls(&self) -> Vec<String> {
         let here = self.system.node();
         let Some(certificates) = self.guard.certificates.clone() else {
-            return vec![format!("node {here} has no certificate: write its section `tls`, and restart it")];
+            return vec![format!(
+                "node {here} has no certificate: add a `tls` section to its configuration and restart it"
+            )];
         };
         let tls = PeerTls { certificates, is_required: Arc::new(true.into()) };
         let peers = self.peers.with_tls(tls);
         let topology = self.system.topology();
         let probes = topology.nodes.values().filter(|node| node.node != here).map(async |node| {
             let reason = report_access(&peers, &node.peer_address, false, PROBE_MAX).await.err()?;
-            Some(format!("node {here} does not reach node {} by mutual TLS: {reason}", node.node))
+            Some(format!("node {here} cannot reach node {} over mutual TLS: {reason}", node.node))
         });
         join_all(probes).await.into_iter().flatten().collect()
     }
@@ -82,14 +87,16 @@ fn obstacles(topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<Stri
     let mut found = Vec::new();
     if topology.format() < Some(Format::KEYS) {
         found.push(format!(
-            "not every node reads format {}: upgrade them all, and leave cluster.format_max out",
+            "not every node supports data format {}: upgrade all nodes and remove `cluster.format_max`",
             Format::KEYS
         ));
     }
     for node in topology.nodes.keys() {
         match reports.get(node) {
             Some(Ok(report)) => found.extend(report.obstacles.iter().cloned()),
-            Some(Err(reason)) => found.push(format!("node {node} does not say whether it is prepared: {reason}")),
+            Some(Err(reason)) => found.push(format!(
+                "node {node} did not report whether it is ready to be secured: {reason}"
+            )),
             None => found.push(format!("node {node} has just joined: try again")),
         }
     }
@@ -100,7 +107,8 @@ fn obstacles(topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<Stri
         .any(|key| key.has(Role::Admin) && !key.has_expired(now) && key.last_used >= Some(key.issued_at))
     {
         found.push(
-            "no admin's key has worked yet: make one with `baton key create NAME --role admin`, and call with it"
+            "no admin API key has been used yet: create one with `baton key create NAME --role admin` and make a call \
+             with it"
                 .to_owned(),
         );
     }

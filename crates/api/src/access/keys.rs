@@ -66,7 +66,7 @@ impl KeyStore {
             if used != topology.keyring
                 && let Err(error) = writer.write(vec![keyring_write(&used)], version).await
             {
-                tracing::debug!(%error, "the uses of keys are noted later");
+                tracing::debug!(%error, "failed to record API key usage; will retry");
             }
         }
     }

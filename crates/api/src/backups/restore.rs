@@ -59,7 +59,7 @@ impl BackupService {
                 return Ok(pb::RestorePieceResponse::default());
             }
             return Err(ClusterError::refused(format!(
-                "the cluster has documents already, version {version}: restore into one that was founded for it"
+                "the cluster already has documents (version {version}): restore into a newly initialised cluster"
             )));
         }
         match piece.part {
@@ -141,7 +141,8 @@ impl BackupService {
         let (rows, records) = read.await?;
         if rows.len() > REKEYED_MAX {
             return Err(ClusterError::refused(
-                "the suppression list is large already: restore into a new cluster, and import afterwards",
+                "the suppression list already has too many entries: restore into a new cluster, and import the \
+                 entries afterwards",
             ));
         }
         let mut changes: Vec<_> = rows.into_iter().map(|row| RowWrite { key: row.key, value: None }.into()).collect();
@@ -181,7 +182,9 @@ impl BackupService {
             if self.has_documents(rows).await? {
                 return Ok(());
             }
-            return Err(ClusterError::refused("somebody has published documents meanwhile: found another cluster"));
+            return Err(ClusterError::refused(
+                "documents were published during the restore: initialise a new cluster and restore into it",
+            ));
         }
         writer.write(rows, version).await.map_err(ClusterError::unavailable)
     }
@@ -204,7 +207,7 @@ impl BackupService {
         if let Some(unknown) = piece.excluded_keys.iter().find(|name| !names.contains(&name.as_str())) {
             let names = names.join(", ");
             return Err(ClusterError::refused(format!(
-                "the backup has no key `{unknown}` to exclude; its keys are: {names}"
+                "cannot exclude `{unknown}`: the backup has no API key with that name; its API keys are: {names}"
             )));
         }
         backup.keys.retain(|name, _| piece.excluded_keys.iter().all(|excluded| excluded != name.as_str()));
@@ -234,11 +237,11 @@ async fn restore_shard(
         Whose::Backup(id) if id == piece.backup => {}
         Whose::Backup(id) => {
             return Err(ClusterError::refused(format!(
-                "the shard has rows of backup {id}: found another cluster for this one"
+                "the shard already contains data from backup {id}: restore this backup into a newly initialised cluster"
             )));
         }
         Whose::Customers => {
-            let reason = "the shard knows of customers already: restore into a cluster that was founded for it";
+            let reason = "the shard already contains customers: restore into a newly initialised cluster";
             return Err(ClusterError::refused(reason));
         }
     }
@@ -247,7 +250,7 @@ async fn restore_shard(
     let Gate { definitions_version, at, .. } = piece.as_of;
     match replica.propose(Entry::Batch(Batch { epoch, seq: Seq(1), definitions_version, at, writes })).await {
         Ok(Applied::Taken) => Ok(()),
-        Ok(_) => Err(ClusterError::unavailable("the shard was activated by somebody else in between")),
+        Ok(_) => Err(ClusterError::unavailable("another writer activated the shard during the restore")),
         Err(error) => Err(ClusterError::unavailable(error)),
     }
 }
@@ -267,5 +270,5 @@ fn whose(records: &dyn Records) -> Result<Whose, ReadError> {
 }
 
 fn damaged(error: impl std::fmt::Display) -> ClusterError {
-    ClusterError::refused(format!("the piece is damaged: {error}"))
+    ClusterError::refused(format!("the backup piece is corrupt: {error}"))
 }

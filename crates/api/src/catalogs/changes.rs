@@ -57,13 +57,19 @@ pub(super) fn merge(
         if weight > ITEM_WEIGHT_MAX {
             uploaded
                 .rejected
-                .push((place, format!("the item would have {weight} bytes: write at most {ITEM_WEIGHT_MAX}")));
+                .push((place, format!("the item would be {weight} bytes, but the limit is {ITEM_WEIGHT_MAX}")));
         } else if count > ITEMS_MAX {
             uploaded
                 .rejected
-                .push((place, format!("the catalog has {ITEMS_MAX} items: remove some, or ask a service")));
+                .push((place, format!(
+                    "the catalog has reached its limit of {ITEMS_MAX} items: remove some, or fetch items from a \
+                     service instead"
+                )));
         } else if count > uploaded.count && in_others + count > ALL_ITEMS_MAX {
-            let reason = format!("all catalogs together have {ALL_ITEMS_MAX} items: remove some, or ask a service");
+            let reason = format!(
+                "the catalogs have reached their combined limit of {ALL_ITEMS_MAX} items: remove some, or fetch items \
+                 from a service instead"
+            );
             uploaded.rejected.push((place, reason));
         } else if after != before {
             writes.insert(id.clone(), item_write(catalog, &id, after.as_ref()));
@@ -117,7 +123,9 @@ mod tests {
         let changes =
             vec![put("1", 1), put("2", 1), put("1", 2), ("1".parse().unwrap(), ItemChange::Remove), put("2", 1)];
         let (_, uploaded) = merge(rows.as_ref(), &"tea".parse().unwrap(), changes).unwrap();
-        let reason = "all catalogs together have 5000000 items: remove some, or ask a service".to_owned();
+        let reason = "the catalogs have reached their combined limit of 5000000 items: remove some, or fetch items \
+                      from a service instead"
+            .to_owned();
         assert_eq!((uploaded.count, uploaded.rejected), (1, vec![(1, reason)]));
     }
 }

@@ -43,10 +43,12 @@ pub(super) fn pause(reason: String, duration_ms: i64) -> Result<BalancerRequest,
 /// Why something is held, and for how long.
 pub(super) fn because(reason: String, duration_ms: i64) -> Result<(String, SignedDuration), RequestError> {
     if reason.is_empty() {
-        return Err(wrong("reason", "is missing: write why, for whoever wonders"));
+        return Err(wrong("reason", "is required: explain why you are making this change"));
     }
     if !(1..=PAUSE_MAX_MS).contains(&duration_ms) {
-        return Err(wrong("duration_ms", format!("{duration_ms} is not 1 to {PAUSE_MAX_MS}, which is 30 days")));
+        return Err(wrong("duration_ms", format!(
+            "{duration_ms} is out of range: expected 1 to {PAUSE_MAX_MS} (30 days)"
+        )));
     }
     Ok((reason, SignedDuration::from_millis(duration_ms)))
 }
@@ -56,7 +58,7 @@ pub(super) fn throttle(request: &pb::SetThrottlesRequest) -> Result<BalancerRequ
         *request;
     let within = |field, value: Option<u32>, range: RangeInclusive<u32>| match value {
         Some(value) if !range.contains(&value) => {
-            Err(wrong(field, format!("{value} is not {} to {}", range.start(), range.end())))
+            Err(wrong(field, format!("{value} is out of range: expected {} to {}", range.start(), range.end())))
         }
         value => Ok(value),
     };

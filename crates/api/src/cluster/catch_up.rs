@@ -39,7 +39,8 @@ impl ClusterService {
     async fn preview_led(&self, drop_before: Option<Timestamp>) -> Result<pb::CatchUpPreview, Failure> {
         let Some(catch_up) = self.system.topology().catch_up() else {
             let reason =
-                "the cluster is not catching up: that phase begins with a restore under the kill switch of everything";
+                "the cluster is not catching up: a catch-up begins only with a restore that turns on the kill switch \
+                 for everything";
             return Err(ClusterError::refused(reason).into());
         };
         let mut world = self.customers.world();

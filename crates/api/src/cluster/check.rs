@@ -62,7 +62,7 @@ impl ClusterService {
         self.metrics.wake_source_violations.inc_by(walk.unwoken);
         for pb::Violation { customer_id, what, .. } in &walk.report.violations {
             let customer = CustomerId::new(customer_id).ok().map(|id| id.pseudonym().to_string());
-            tracing::error!(%shard, customer, what, "a walk over the shard found something wrong");
+            tracing::error!(%shard, customer, what, "the shard consistency check found a violation");
         }
         Ok(walk.report)
     }
@@ -78,7 +78,7 @@ impl ClusterService {
             }
             for served in self.customers.led() {
                 if let Err(error) = self.check_shard(&served).await {
-                    tracing::debug!(shard = %served.shard, %error, "the daily walk over a shard was given up");
+                    tracing::debug!(shard = %served.shard, %error, "the daily shard consistency check was aborted");
                 }
             }
             due = saturating_add(self.clock.now(), WALK_EVERY);
@@ -151,20 +151,24 @@ impl Walk<'_> {
         self.found.report.customers += 1;
         self.found.report.enrolments += u64::try_from(sections.enrolments.live.len()).unwrap_or(u64::MAX);
         for violation in violations {
-            self.unwoken(id, format!("nothing wakes enrolment {}: {}", violation.enrolment, violation.detail));
+            self.unwoken(id, format!(
+                "nothing is scheduled to resume enrolment {}: {}",
+                violation.enrolment,
+                violation.detail
+            ));
         }
         for (timer, due) in &sections.timers.armed {
             if has_timer(self.records, &(*due, id.clone(), *timer))? {
                 self.timers += 1;
             } else {
-                self.unwoken(id, format!("timer {timer:?} due at {due} has no row"));
+                self.unwoken(id, format!("timer {timer:?}, due at {due}, has no stored row"));
             }
         }
         for send in sections.ledger.pending().filter(|send| is_in_outbox(&send.state)) {
             if is_released(self.records, send.id)? {
                 self.sends += 1;
             } else {
-                self.unwoken(id, format!("send {} is released and has no row in the outbox", send.id));
+                self.unwoken(id, format!("message {} is released but has no row in the outbox", send.id));
             }
         }
         Ok(())
@@ -183,7 +187,7 @@ impl Walk<'_> {
                 let customer = load_customer(records, &id)?;
                 let armed = customer.as_ref().and_then(|customer| customer.sections().timers.armed.get(&timer));
                 if armed != Some(&due) {
-                    self.note(&id, format!("the row of timer {timer:?} due at {due} is of no armed timer"));
+                    self.note(&id, format!("timer {timer:?}, due at {due}, has a stored row but is not armed"));
                 }
             }
         }
@@ -198,7 +202,7 @@ impl Walk<'_> {
                 let customer = load_customer(records, &id)?;
                 let known = customer.as_ref().and_then(|customer| customer.sections().ledger.get(send));
                 if !known.is_some_and(|send| is_in_outbox(&send.state)) {
-                    self.note(&id, format!("send {send} has a row in the outbox and is not released"));
+                    self.note(&id, format!("message {send} has a row in the outbox but is not released"));
                 }
             }
         }
@@ -215,7 +219,10 @@ impl Walk<'_> {
         {
             let violation = |(figure, amount): (Figure, Amount)| {
                 let what =
-                    format!("the figures of {journey:?} at version {version} lack {} of {figure:?}", amount.count);
+                    format!(
+                        "the statistics of {journey:?} at version {version} are off by {} for {figure:?}",
+                        amount.count
+                    );
                 pb::Violation { shard: self.shard.0, customer_id: String::new(), what }
             };
             self.found.report.violations.extend(counts.into_iter().map(violation));

@@ -26,7 +26,7 @@ pub(super) fn elsewhere(forwarder: &Forwarder, node: u64) -> Result<Option<PeerN
     }
     let mut peers = forwarder.routing.peers().into_iter();
     let found = peers.find(|peer| peer.node == NodeId(node));
-    found.map(Some).ok_or_else(|| wrong("node", format!("there is no node {node}")))
+    found.map(Some).ok_or_else(|| wrong("node", format!("node {node} does not exist")))
 }
 
 /// Everything that this node says of itself.

@@ -18,8 +18,8 @@ impl ClusterService {
         let topology = self.system.read_topology().await.map_err(ClusterError::unavailable)?;
         topology.cluster.ok_or_else(|| ClusterError::unavailable("the cluster is still being initialised"))?;
         let read = self.system.read(join_token).await.map_err(ClusterError::unavailable)?;
-        let reason = "the cluster keeps only a hash of its token, because an earlier release founded it: make another one with \
-                      `baton cluster token --renew`";
+        let reason = "the cluster stores only a hash of its join token, because it was initialised by an earlier \
+                      release: create a new token with `baton cluster token --renew`";
         Ok(self.invitation(read.ok_or_else(|| ClusterError::refused(reason))?.token))
     }
 

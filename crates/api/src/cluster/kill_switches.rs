@@ -30,7 +30,7 @@ impl ClusterService {
                 Scope::Channel(ChannelId::new(&id).map_err(|error| wrong("channel", error))?)
             }
             Some(pb::set_kill_switch_request::Scope::Everything(true)) => Scope::Everything,
-            _ => return Err(wrong("scope", "is missing: name a journey or a channel, or write `everything`").into()),
+            _ => return Err(wrong("scope", "is required: specify a journey, a channel or `everything`").into()),
         };
         let on = if off { None } else { Some(because(reason, duration_ms)?) };
         let drop_before = request::instant("drop_before", drop_before)?;
@@ -66,7 +66,7 @@ impl ClusterService {
             Scope::Journey(journey) => current.knows(journey),
             Scope::Channel(channel) => current.taxonomy.channels.contains_key(channel),
         };
-        (!known).then(|| format!("there is no {scope}: baton list shows what there is"))
+        (!known).then(|| format!("{scope} does not exist: run `baton list` to see the published documents"))
     }
 }
 

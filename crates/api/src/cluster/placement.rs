@@ -112,7 +112,9 @@ impl ClusterService {
         let is_removal = matches!(duty, NodeDuty::Gone);
         let behind = if is_removal { self.list.nodes_behind().await } else { Vec::new() };
         if let Some(other) = behind.iter().find(|other| **other != node) {
-            let reason = format!("node {other} has no current copy of the suppression list yet: wait for it");
+            let reason = format!(
+                "node {other} does not have an up-to-date copy of the suppression list yet: wait for it to catch up"
+            );
             return Err(ClusterError::Refused { reason }.into());
         }
         if dry_run {
@@ -128,7 +130,7 @@ impl ClusterService {
 
 /// A node that is required.
 pub(super) fn node(field: &'static str, node: u64) -> Result<NodeId, RequestError> {
-    if node == 0 { Err(wrong(field, "is missing: write the number of a node")) } else { Ok(NodeId(node)) }
+    if node == 0 { Err(wrong(field, "is required: specify a node number")) } else { Ok(NodeId(node)) }
 }
 
 fn lead_to_pb((shard, node): (ShardId, NodeId)) -> pb::Lead {

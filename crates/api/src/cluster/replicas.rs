@@ -45,7 +45,7 @@ impl ClusterService {
                     (Some(_), Ok(Some(_))) => report.violations.push(differing(shard, &node)),
                     (_, Ok(_)) => others.push(node),
                     (_, Err(error)) => {
-                        tracing::debug!(%shard, %error, "a replica is not compared");
+                        tracing::debug!(%shard, %error, "skipped the comparison of a replica");
                         report.uncompared_replicas += 1;
                     }
                 }
@@ -73,7 +73,7 @@ impl ClusterService {
 pub(crate) async fn checksum_here(served: &ServedShard, index: u64) -> Option<Checksum> {
     let checksum = served.group.walk_after(index, REACH_MAX, checksum_of).await;
     checksum.unwrap_or_else(|error| {
-        tracing::debug!(shard = %served.shard, %error, "the rows of a replica are not compared");
+        tracing::debug!(shard = %served.shard, %error, "failed to compare the data of a replica");
         None
     })
 }
@@ -83,7 +83,7 @@ fn applied(served: &ServedShard) -> u64 {
 }
 
 fn differing(shard: ShardId, node: &NodeRecord) -> pb::Violation {
-    let what = format!("the replica on node {} holds other rows than the leader's", node.node);
+    let what = format!("the data of the replica on node {} differs from the leader's", node.node);
     pb::Violation { shard: shard.0, customer_id: String::new(), what }
 }
 

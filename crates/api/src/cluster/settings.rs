@@ -14,7 +14,7 @@ const HOUR_MS: i64 = 3_600_000;
 impl ClusterService {
     pub(super) fn settings(&self) -> Result<pb::Settings, Failure> {
         let topology = self.system.topology();
-        let unknown = || ClusterError::unavailable("the settings of the cluster are not known here yet");
+        let unknown = || ClusterError::unavailable("this node has not received the cluster settings yet");
         let cluster = topology.cluster.as_ref().ok_or_else(unknown)?;
         Ok(pb::Settings {
             shard_count: cluster.shard_count,
@@ -32,7 +32,7 @@ impl ClusterService {
             request;
         let change = SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days };
         if change == SettingsChange::default() {
-            return Err(wrong("fallback_zone", "no setting is there to change: write at least one").into());
+            return Err(wrong("fallback_zone", "nothing to change: specify at least one setting").into());
         }
         let (call, definitions) = (Call::new("settings", who(by)?), &self.definitions);
         definitions.load().await.map_err(ClusterError::unavailable)?;

@@ -28,7 +28,7 @@ impl ClusterService {
     ) -> Result<pb::AdvanceClockResponse, Failure> {
         let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
         let to = request::instant("to", request.get_ref().to)?;
-        let to = to.ok_or_else(|| wrong("to", "is missing: write the instant to step to"))?;
+        let to = to.ok_or_else(|| wrong("to", "is required: specify the time to advance the clock to"))?;
         let by = &who(request.get_ref().by.clone())?;
         let step = |settle| async move {
             let stepped = async { if settle { self.settle(to, by).await } else { self.advance(to).await } };
@@ -59,7 +59,8 @@ impl ClusterService {
         if join_all(walks).await.into_iter().all(|arrived| arrived) {
             return Ok(());
         }
-        let reason = "a shard did not come to the end of its walk; those that did stay there".to_owned();
+        let reason =
+            "a shard did not reach the requested time; the shards that reached it stay at that time".to_owned();
         Err(ClusterError::Unavailable { reason })
     }
 
@@ -74,7 +75,7 @@ impl ClusterService {
             }
             // The leader of the system group writes it; all others wait for the row.
             if let Err(error) = self.system.write_test_clock(to, by).await {
-                tracing::debug!(%error, "the test clock is settled by another node");
+                tracing::debug!(%error, "waiting for another node to record the test clock");
             }
             let _ = tokio::time::timeout(SETTLE_AGAIN_AFTER, topology.changed()).await;
         }
@@ -82,7 +83,7 @@ impl ClusterService {
 
     fn test_clock(&self) -> Result<&TestClock, ClusterError> {
         let reason =
-            "customer time is not stepped on this cluster: start it with clock.test_start, in development only";
+            "this cluster has no test clock: start it with `clock.test_start` (for development only)";
         self.test_clock.as_deref().ok_or_else(|| ClusterError::Refused { reason: reason.to_owned() })
     }
 }

@@ -319,7 +319,7 @@ fn parse_subject(subject: Option<Subject>) -> Result<ExplainSubject, RequestErro
         Some(Subject::Journey(id)) => {
             JourneyId::new(&id).map(ExplainSubject::Journey).map_err(|error| wrong("journey", error))
         }
-        None => Err(wrong("subject", "is missing: write one of `message`, `segment` and `journey`")),
+        None => Err(wrong("subject", "is required: specify one of `message`, `segment` or `journey`")),
     }
 }
 

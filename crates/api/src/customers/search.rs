@@ -138,7 +138,7 @@ fn parse(request: &pb::SearchCustomersRequest, list: &str, shard_count: u32) -> 
         request.clone();
     check_workspace(workspace)?;
     if text.len() > TEXT_BYTES_MAX {
-        return Err(wrong("text", format!("has {} bytes: write at most {TEXT_BYTES_MAX}", text.len())));
+        return Err(wrong("text", format!("is {} bytes long, but the limit is {TEXT_BYTES_MAX}", text.len())));
     }
     let messages = messages.map(|pb::MessageSearch { journey, channel, state, id }| {
         let filter = parse_filter(pb::ListMessagesRequest { journey, channel, state, ..Default::default() }, list)?;

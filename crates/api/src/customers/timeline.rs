@@ -65,20 +65,20 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
         Input::Event { event, traits, .. } => of_event(customer, &event, &traits),
         Input::Emitted { event } => of_event(customer, &event, &Fields::new()),
         Input::Timer { timer, due } => routine(format!("a timer was due at {}", timer.instant(due))),
-        Input::Permit { send, .. } => routine(format!("a sender asked to attempt {send}")),
+        Input::Permit { send, .. } => routine(format!("a delivery attempt was requested for {send}")),
         Input::Outcome { send, outcome } => attempted(send, &outcome, &Asked::default(), false),
         Input::OutcomeNoted { send, outcome } => attempted(send, &outcome, &Asked::default(), true),
         Input::Attempted { send, outcome, asked, only_noted } => attempted(send, &outcome, &asked, only_noted),
-        Input::Report { send, status, .. } => routine(format!("{send} was reported {}", status.name())),
-        Input::Redelivered { send, by, .. } => other(format!("{by} decided about {send}")),
+        Input::Report { send, status, .. } => routine(format!("{send} was reported as {}", status.name())),
+        Input::Redelivered { send, by, .. } => other(format!("{by} retried or dropped {send}")),
         Input::Resent { send, again, by, .. } if again == send.retry() => {
             other(format!("{by} retried {send} as {again}"))
         }
         Input::Resent { send, again, by, reason, .. } => {
-            other(format!("{by} had {send} sent again as {again}: {reason}"))
+            other(format!("{by} resent {send} as {again}: {reason}"))
         }
         Input::JourneyEnded { journey, key, by, reason } => {
-            let key = key.map(|key| format!(" with key {key}")).unwrap_or_default();
+            let key = key.map(|key| format!(" with correlation key {key}")).unwrap_or_default();
             other(format!("{by} ended journey {journey}{key}: {reason}"))
         }
         Input::Approved { enrolment, approved, by, reason, .. } => {
@@ -114,15 +114,15 @@ fn routine(summary: String) -> pb::TimelineEntry {
 fn attempted(send: SendId, outcome: &AttemptOutcome, asked: &Asked, only_noted: bool) -> pb::TimelineEntry {
     let ended = match outcome {
         AttemptOutcome::Accepted => "was accepted",
-        AttemptOutcome::Answered(_) => "was answered",
-        AttemptOutcome::Filed(_) => "put it into the inbox",
-        AttemptOutcome::Prepared(_) => "was prepared with the items of its catalogs",
-        AttemptOutcome::Refused(_) => "was refused for good",
-        AttemptOutcome::Failed(_) => "failed and will be repeated",
-        AttemptOutcome::NotAsked(_) => "was not made and will be",
-        AttemptOutcome::InDoubt(_) => "may have gone out",
-        AttemptOutcome::Exhausted { .. } => "was the last one",
-        AttemptOutcome::RenderError(_) => "could not be rendered",
+        AttemptOutcome::Answered(_) => "received a response",
+        AttemptOutcome::Filed(_) => "delivered it to the inbox",
+        AttemptOutcome::Prepared(_) => "fetched its catalog items",
+        AttemptOutcome::Refused(_) => "was rejected permanently",
+        AttemptOutcome::Failed(_) => "failed and will be retried",
+        AttemptOutcome::NotAsked(_) => "could not be started and will be retried",
+        AttemptOutcome::InDoubt(_) => "ended with an unknown outcome",
+        AttemptOutcome::Exhausted { .. } => "used up the last retry",
+        AttemptOutcome::RenderError(_) => "failed because the template could not be rendered",
     };
     let said = match (outcome.said(asked), asked.provider.as_str(), outcome.reason()) {
         (_, "", Some(reason)) => format!(": {reason}"),
@@ -131,6 +131,6 @@ fn attempted(send: SendId, outcome: &AttemptOutcome, asked: &Asked, only_noted: 
         (said, provider, _) if said.is_empty() => format!(" ({provider})"),
         (said, provider, _) => format!(" ({provider}: {said})"),
     };
-    let noted = if only_noted { "; nothing was decided about what follows" } else { "" };
-    routine(format!("an attempt of {send} {ended}{said}{noted}"))
+    let noted = if only_noted { "; the outcome was recorded, but no follow-up decision was made" } else { "" };
+    routine(format!("an attempt to send {send} {ended}{said}{noted}"))
 }

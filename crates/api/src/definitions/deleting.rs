@@ -82,7 +82,7 @@ fn parse(request: pb::DeleteDefinitionsRequest) -> Result<ApplyRequest, RequestE
     if !(1..=NAMES_MAX).contains(&names.len()) {
         return Err(wrong(
             "names",
-            format!("has {} entries: write 1 to {NAMES_MAX}, such as `Journey/welcome`", names.len()),
+            format!("has {} entries: expected 1 to {NAMES_MAX} names such as `Journey/welcome`", names.len()),
         ));
     }
     let split = |name: &String| {
@@ -90,7 +90,7 @@ fn parse(request: pb::DeleteDefinitionsRequest) -> Result<ApplyRequest, RequestE
         Some((kind.to_owned(), id.to_owned()))
     };
     let names = names.iter().map(split).collect::<Option<_>>();
-    let names = names.ok_or_else(|| wrong("names", "must each be a kind and an id, such as `Journey/welcome`"))?;
+    let names = names.ok_or_else(|| wrong("names", "each name must be a kind and an id, such as `Journey/welcome`"))?;
     let (by, exit) = (author(by)?, exits(running)?);
     Ok(ApplyRequest { dry_run, wait: !no_wait, by, delete: Deleting::Named(names), exit, ..ApplyRequest::default() })
 }

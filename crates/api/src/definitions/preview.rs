@@ -153,7 +153,7 @@ impl Look {
         let event = event.map(|event| taken(event, at));
         let sample = customer.sample(&template, SampleOf { journey, step, event, context, vars }, &environment);
         if is_narrowed && sample.step.is_none() {
-            let message = format!("there is no such step that sends the template `{template}`");
+            let message = format!("no matching step sends the template `{template}`");
             return Err(AskError::Invalid { field: "journey", message });
         }
         let channel = self.channel(channel.as_ref(), sample.channels.first(), known.texts.subject.is_some())?;
@@ -266,7 +266,8 @@ fn parse(request: pb::PreviewTemplateRequest, customer: CustomerId) -> Result<Te
 }
 
 fn parse_language(language: &str) -> Result<Option<Language>, RequestError> {
-    let unknown = || wrong("language", format!("`{language}` is none: write its code, such as `de` or `fr-CA`"));
+    let unknown =
+        || wrong("language", format!("`{language}` is not a valid language: expected a code such as `de` or `fr-CA`"));
     if language.is_empty() { Ok(None) } else { Language::new(language).map(Some).ok_or_else(unknown) }
 }
 

@@ -34,10 +34,13 @@ impl DefinitionService {
     ) -> Result<pb::SendTestResponse, Failure> {
         let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
         let pb::SendTestRequest { template, to, with_holes, by } = request.into_inner();
-        let of = template.ok_or_else(|| wrong("template", "is missing: write which, and as whom it is written for"))?;
+        let of = template.ok_or_else(|| wrong(
+            "template",
+            "is required: specify the template and the customer to render it for",
+        ))?;
         let to = to.trim().to_owned();
         if to.is_empty() {
-            return Err(wrong("to", "is missing: write one address").into());
+            return Err(wrong("to", "is required: specify one recipient address").into());
         }
         let by = author(by)?;
         let (template, customer_id) = (of.template.clone(), of.customer_id.clone());
@@ -59,18 +62,23 @@ impl DefinitionService {
         let template = TemplateId::new(&template).map_err(|error| wrong("template", error))?;
         let (preview, customer) = (preview.unwrap_or_default(), customer(&customer_id)?);
         let Some(channel) = optional("channel", &preview.channel, ChannelId::new)? else {
-            return Err(wrong("channel", "no document names one: publish a channel, or write which").into());
+            return Err(wrong(
+                "channel",
+                "no document specifies a channel: publish a channel, or specify one in the request",
+            ).into());
         };
         let known = self.definitions.newest().current().taxonomy.channels.get(&channel).cloned();
         if known.as_ref().is_some_and(|known| known.kind == ChannelKind::Inbox) {
-            let message = "is an inbox, which only customers have: look at the template's preview".to_owned();
+            let message = "cannot send a test to an inbox channel, because only customers have inboxes: preview the \
+                           template instead"
+                .to_owned();
             return Err(AskError::Invalid { field: "channel", message }.into());
         }
         let message = rendered(preview, to.clone())?;
         let change = Change {
             what: format!("{channel} to {to}"),
             before: String::new(),
-            after: format!("as it would go out to {customer}"),
+            after: format!("rendered for customer {customer}"),
         };
         let noted = self.system.note(Call::new(format!("send-test {template}"), by), vec![change]).await;
         noted.map_err(ClusterError::unavailable)?;
@@ -110,8 +118,8 @@ fn has_holes(template: &str, hole: &pb::Hole, count: usize) -> RequestError {
     let pb::Hole { part, variable, reason } = hole;
     let what = if variable.is_empty() { String::new() } else { format!("`{variable}` ") };
     let more = if count > 1 { format!(", and {} more", count - 1) } else { String::new() };
-    let advice = "a preview shows all; give them a value, or send it with holes";
-    wrong("template", format!("`{template}` would not go out: {part}: {what}{reason}{more}: {advice}"))
+    let advice = "preview the template to list them all, then provide the missing values or use --allow-missing";
+    wrong("template", format!("`{template}` cannot be sent: {part}: {what}{reason}{more}; {advice}"))
 }
 
 /// A preview as a message to that address.

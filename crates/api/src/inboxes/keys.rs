@@ -48,7 +48,7 @@ impl InboxKeys {
         lifetime: Duration,
         issuer: Option<&str>,
     ) -> Result<(String, Timestamp), AskError> {
-        let not_yet = || AskError::NotYet { reason: "the cluster has no key to sign with yet: ask again".to_owned() };
+        let not_yet = || AskError::NotYet { reason: "the cluster has no signing key yet: try again".to_owned() };
         let end = self.clock.wall_now().saturating_add(lifetime).unwrap_or(Timestamp::MAX);
         let (kind, issuer) = match issuer.filter(|_| self.links.system.check_format(Format::ISSUED_INBOX_KEYS).is_ok())
         {

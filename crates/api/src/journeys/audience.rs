@@ -97,9 +97,9 @@ impl JourneyService {
         let Some(step) = messages().find(|known| known.id == step).cloned() else {
             let known: Vec<_> = messages().map(|known| format!("`{}`", known.id)).collect();
             let message = if known.is_empty() {
-                "the journey sends no message".to_owned()
+                "the journey has no step that sends a message".to_owned()
             } else {
-                format!("`{step}` sends no message: write {}", known.join(" or "))
+                format!("`{step}` does not send a message: expected {}", known.join(" or "))
             };
             return Err(AskError::Invalid { field: "step", message });
         };

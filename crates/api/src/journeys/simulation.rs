@@ -25,7 +25,7 @@ impl JourneyService {
         let (size, list) = (page::size(page_size)?, format!("simulation {customer}"));
         let after: usize = page::number(&list, &page_token)?.unwrap_or(0);
         if as_decided && (!events.is_empty() || !files.is_empty() || version != 0) {
-            return Err(wrong("as_decided", "leaves no choice: leave `events`, `files` and `version` out").into());
+            return Err(wrong("as_decided", "cannot be combined with `events`, `files` or `version`").into());
         }
         let (events, until) = (parse_events(events, &customer)?, request::instant("until", until)?);
         let LocalCustomers { definitions, clock, .. } = &*self.customers;
@@ -57,10 +57,10 @@ fn parse_events(events: Vec<pb::Event>, customer: &CustomerId) -> Result<Vec<Eve
         let fault = |what: String| wrong("events", format!("[{index}].{what}"));
         let event = CustomerEvent::try_from(event).map_err(|error| fault(error.to_string()))?;
         if event.customer != *customer {
-            return Err(fault(format!("customer_id: is `{}`: write `{customer}`", event.customer)));
+            return Err(fault(format!("customer_id: expected `{customer}`, but found `{}`", event.customer)));
         }
         if event.event.timestamp.is_none() {
-            return Err(fault("timestamp: is missing: write when it happens, RFC 3339".to_owned()));
+            return Err(fault("timestamp: is required: specify the time of the event in RFC 3339 format".to_owned()));
         }
         parsed.push(event.event);
     }

@@ -22,7 +22,10 @@ impl MessageService {
         let pb::FindMessagesRequest { workspace, provider, provider_ids } = request.clone();
         check_workspace(workspace)?;
         if provider.is_empty() || provider.contains(char::is_control) {
-            return Err(wrong("provider", "is none: write its name in the configuration").into());
+            return Err(wrong(
+                "provider",
+                "is missing or invalid: expected the name of a provider in the configuration",
+            ).into());
         }
         let merge = |parts: Vec<pb::FindMessagesResponse>| {
             let mut all = pb::FindMessagesResponse::default();

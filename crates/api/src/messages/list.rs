@@ -273,7 +273,7 @@ pub(crate) fn parse_filter(request: pb::ListMessagesRequest, list: &str) -> Resu
     check_workspace(workspace)?;
     let states = [&message::STATES[..], &MessageStatus::REPORTED.map(MessageStatus::name)].concat();
     if !state.is_empty() && !states.contains(&state.as_str()) {
-        return Err(wrong("state", format!("`{state}` is none: write one of {}", states.join(", "))));
+        return Err(wrong("state", format!("`{state}` is not a message state: expected one of {}", states.join(", "))));
     }
     Ok(MessageFilter {
         customer: optional("customer_id", &customer_id, CustomerId::new)?,

@@ -55,7 +55,7 @@ impl MessageService {
         let pb::SetOptOutRequest { workspace, channel_type, phone, opt_out, id } = request;
         let number = number(workspace, &channel_type, &self.completed(phone))?;
         let pb::OptOut { stopped, time, by } =
-            opt_out.ok_or_else(|| wrong("opt_out", "is missing: write `stopped` and `by`"))?;
+            opt_out.ok_or_else(|| wrong("opt_out", "is required: specify `stopped` and `by`"))?;
         let request = OptOutRequest {
             number,
             is_stopped: stopped,
@@ -115,7 +115,7 @@ impl MessageService {
         if self.system.read_topology().await.map_err(ClusterError::unavailable)?.format()
             >= Some(Format::SUPPRESSION_LIST)
         {
-            return Err(ClusterError::unavailable("the format of the cluster has just changed"));
+            return Err(ClusterError::unavailable("the cluster's data format has just changed"));
         }
         let (known, now) = (self.opt_out_of_system(number.clone()).await?, self.clock.wall_now());
         // Providers tell the time to the second; and what is said now is the newest, whichever node's clock wrote the last.
@@ -132,8 +132,14 @@ impl MessageService {
 fn number(workspace: u32, channel_type: &str, phone: &str) -> Result<Number, RequestError> {
     check_workspace(workspace)?;
     let kind = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == channel_type);
-    let kind = kind.ok_or_else(|| wrong("channel_type", "is none that reaches numbers: write `sms` or `whatsapp`"))?;
-    Number::new(kind, phone).ok_or_else(|| wrong("phone", "has no digits: write such as `+4915112345678`"))
+    let kind = kind.ok_or_else(|| wrong(
+        "channel_type",
+        "must be a channel type that uses phone numbers: expected `sms` or `whatsapp`",
+    ))?;
+    Number::new(kind, phone).ok_or_else(|| wrong(
+        "phone",
+        "contains no digits: expected a phone number such as `+4915112345678`",
+    ))
 }
 
 fn to_pb(OptOut { is_stopped, at, by }: OptOut) -> pb::OptOut {

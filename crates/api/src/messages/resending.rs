@@ -44,7 +44,7 @@ impl MessageService {
             } else {
                 "dead message can be dropped"
             };
-            let message = format!("is {}: only a {allowed}", record.state.name());
+            let message = format!("the message is in state {}; only a {allowed}", record.state.name());
             return Err(AskError::Invalid { field: "message_id", message });
         }
         self.customers
@@ -63,13 +63,15 @@ impl MessageService {
         if request_id.is_empty() {
             return Err(wrong(
                 "request_id",
-                "is missing: write a text of your own, the same one if you repeat the call",
+                "is required: choose a unique string, and reuse it if you retry the call",
             )
             .into());
         }
         if request_id.len() > REQUEST_ID_BYTES_MAX {
             let len = request_id.len();
-            return Err(wrong("request_id", format!("has {len} bytes: write at most {REQUEST_ID_BYTES_MAX}")).into());
+            return Err(wrong("request_id", format!(
+                "is {len} bytes long, but the limit is {REQUEST_ID_BYTES_MAX}"
+            )).into());
         }
         let (send, by, reason) = (send_id(&message_id)?, owner(&by)?, note(reason)?);
         let again = send.again(&request_id);
@@ -116,7 +118,7 @@ impl MessageService {
     /// The send that a resend or a retry has made.
     async fn new_send(&self, customer: &CustomerId, send: SendId) -> Result<pb::Message, AskError> {
         let view = self.send_view(customer, send).await?;
-        view.map(|view| view.to_pb()).ok_or_else(|| AskError::internal(format!("message {send} was not made")))
+        view.map(|view| view.to_pb()).ok_or_else(|| AskError::internal(format!("message {send} was not created")))
     }
 
     /// What the enrolment carried when the message was rendered, for a resend or a retry; `None` if that is no longer known.
@@ -149,8 +151,9 @@ impl MessageService {
             && whole.is_none()
             && !RenderInputs::suffice_for_retry(&rendered.kind, &library, |version, id| templates.reads(version, id))
         {
-            let message = "cannot be retried: its event has expired (cluster.history_days), and the current template or \
-                           step reads fields of it that the failed one did not. Send the event again instead";
+            let message = "cannot retry this message: its event has expired (cluster.history_days), and the current \
+                           template or step reads event fields that the failed one did not. Send the event again \
+                           instead";
             return Err(AskError::Invalid { field: FIELD, message: message.to_owned() });
         }
         Ok(stored.carried(whole))

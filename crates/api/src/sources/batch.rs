@@ -130,7 +130,10 @@ impl Batch {
             let whose = match found.get(&key) {
                 Some(Some(customer)) => Ok(customer.clone()),
                 Some(None) => {
-                    Err(format!("{}.customer: nobody or several had the address when it was first read", draft.origin))
+                    Err(format!(
+                        "{}.customer: the address did not match exactly one customer when the record was first read",
+                        draft.origin
+                    ))
                 }
                 None => customers.whose(&draft),
             };
@@ -185,7 +188,7 @@ impl Batch {
                 }
             }
         }
-        waits_for.map_or(Ok(()), |reason| Err(format!("not every event is taken yet ({reason})")))
+        waits_for.map_or(Ok(()), |reason| Err(format!("not all events have been accepted yet ({reason})")))
     }
 
     /// What has become of the payloads.
@@ -226,7 +229,7 @@ impl Batch {
     /// Tells operators of fields that an event has lost.
     fn warn(&self, warnings: &EventWarnings, addressed: &Addressed) {
         for Gap { field, reason, .. } in addressed.gaps.iter().filter(|gap| gap.is_unfit) {
-            let message = format!("source `{}` leaves it out: {reason}", self.source.id);
+            let message = format!("source `{}` omitted this field: {reason}", self.source.id);
             warnings.note(&EventWarning::new("unfit", field, message), Some(&addressed.event.customer));
         }
     }
@@ -239,7 +242,7 @@ async fn look_up(finder: &CustomerService, addresses: Vec<Address>) -> Result<Cu
             Ok(holders) => {
                 return Ok(addresses.into_iter().zip(holders.into_iter().map(|holders| holders.0)).collect());
             }
-            Err(reason) if began.elapsed() >= LOOK_UP_MAX => return Err(format!("nobody can be looked up ({reason})")),
+            Err(reason) if began.elapsed() >= LOOK_UP_MAX => return Err(format!("customer lookup failed ({reason})")),
             Err(_) => sleep(LOOK_UP_EVERY).await,
         }
     }

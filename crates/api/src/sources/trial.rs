@@ -29,7 +29,7 @@ impl SourceService {
         if body.len() > PAYLOAD_BYTES_MAX {
             return Err(wrong(
                 "body",
-                format!("has {} bytes: a webhook takes at most {PAYLOAD_BYTES_MAX}", body.len()),
+                format!("is {} bytes long, but a webhook accepts at most {PAYLOAD_BYTES_MAX}", body.len()),
             )
             .into());
         }
@@ -51,7 +51,7 @@ impl SourceService {
         let mut batch = blocking(move || Batch::map(&source, &mut waiting, u64::MAX, format)).await?;
         batch.address_with(&self.finder, &mut Found::new()).await.map_err(|reason| AskError::NotYet { reason })?;
         let event = |Addressed { gaps, event: IngestEvent { customer, event }, .. }| {
-            let left_out = gaps.into_iter().map(|gap: Gap| format!("{} is left out: {}", gap.field, gap.reason));
+            let left_out = gaps.into_iter().map(|gap: Gap| format!("{} is omitted: {}", gap.field, gap.reason));
             let notes = left_out.chain(self.oddities(&event, &definitions)).collect();
             pb::TriedEvent { event: Some(CustomerEvent { customer, event }.into()), notes }
         };
@@ -73,9 +73,11 @@ impl SourceService {
         let age = event.timestamp.map(|timestamp| self.clock.now().duration_since(timestamp)).unwrap_or_default();
         let late = match age {
             age if age > settings.history_retention => {
-                Some("timestamp is older than history is kept: it would be set aside")
+                Some("timestamp is older than the history retention period: the event would be set aside")
             }
-            age if age > settings.trigger_max_age => Some("timestamp is long ago: it would trigger nothing"),
+            age if age > settings.trigger_max_age => Some(
+                "timestamp is too far in the past: the event would not trigger anything",
+            ),
             _ => None,
         };
         let warnings = baton_customer::warnings(event, &definitions.taxonomy).into_iter();
@@ -92,9 +94,9 @@ fn only_one<'a>(definitions: &'a Definitions, ids: &[String]) -> Result<&'a Arc<
     let sources: Vec<&Arc<Source>> = definitions.event_sources.values().filter(is_meant).collect();
     let message = match sources[..] {
         [one] => return Ok(one),
-        [] => "there is none: publish a document of kind `Source`, or name its file".to_owned(),
+        [] => "no source exists: publish a document of kind `Source`, or specify its file".to_owned(),
         _ => format!(
-            "is missing: write {}",
+            "is required: expected {}",
             one_of(&sources.iter().map(|source| source.id.as_str()).collect::<Vec<_>>())
         ),
     };

@@ -125,8 +125,8 @@ impl SuppressionService {
         };
         let destinations = self.destinations(&written);
         if destinations.is_empty() || !destinations.iter().all(is_valid) {
-            let instead = "write one email address, or one phone number with `+` and its country code";
-            return Err(format!("`{}` is not valid: {instead}", written.text));
+            let instead = "expected one email address, or one phone number with `+` and a country code";
+            return Err(format!("`{}` is not a valid address: {instead}", written.text));
         }
         let (action, id) = (Action::Suppress(cause, scope), id.unwrap_or_else(|| usual_id.to_owned()));
         let statement = |Destination { address, .. }| Statement {
