@@ -128,7 +128,7 @@ impl Gatekeeper for Guard {
         match (&admitted, visit.from) {
             (Ok(principal), _) => self.usage().served(visit, principal, attempt.now),
             (Err(Refusal::UnknownKey), Some(caller)) => {
-                tracing::warn!(%caller, "a call with an unknown key was refused");
+                tracing::warn!(%caller, "rejected a call with an unknown API key");
                 if self.usage().fails_often(caller, Instant::now()) {
                     return Err(Refusal::ManyFailures);
                 }

@@ -156,7 +156,7 @@ impl DefinitionStore {
                 let advanced = library.advanced(Arc::clone(archive) as _, whole)?;
                 if library.current().version == DefinitionsVersion(0) {
                     for error in TemplateSet::compile(template_sources(advanced.current())).errors() {
-                        tracing::warn!(version = %whole, %error, "a published template has a fault");
+                        tracing::warn!(version = %whole, %error, "a published template has an error");
                     }
                 }
                 Ok(advanced)
@@ -206,7 +206,10 @@ impl DefinitionStore {
             if self.system.group().gate().definitions_version > self.version()
                 && let Err(error) = self.load().await
             {
-                tracing::error!(%error, "this node does not know the newest documents and leads no shard under them");
+                tracing::error!(
+                    %error,
+                    "failed to load the latest documents; this node will not lead shards that use them"
+                );
             }
             if applied.changed().await.is_err() {
                 return;

@@ -1,7 +1,12 @@
-//! The control plane: what the cluster has agreed on, and the work that keeps it so.
+//! The control plane: the state that all nodes agree on, and the background tasks that maintain it.
 //!
-//! The system group holds the topology, settings, keys and documents; the suppression list is a second group on every node. Nothing here
-//! knows the actors of shards or sends a message.
+//! * [`system::SystemGroup`] is the Raft group that stores the topology, cluster settings, API keys and documents.
+//! * [`definitions::DefinitionStore`] publishes and loads documents.
+//! * [`suppression::SuppressionList`] is a second Raft group, which also has a replica on every node.
+//! * [`access::Guard`] authenticates and authorises callers.
+//! * [`membership`] initialises and joins clusters, and [`controller`] moves replicas between nodes.
+//!
+//! This crate must not depend on the shard actors or the API services, and it never sends a message to a customer.
 
 pub mod access;
 pub mod clock;

@@ -88,7 +88,7 @@ impl PeerWatch {
         peer.clock_offset = clock_offset.or(peer.clock_offset);
         if let Some(away) = peer.away.take().filter(|away| away.is_told) {
             let seconds = self.clock.machine_now().since(away.missed_at).as_secs();
-            tracing::info!(%node, away_since = %away.since, seconds, "a node answers again");
+            tracing::info!(%node, away_since = %away.since, seconds, "a node is reachable again");
         }
     }
 
@@ -101,7 +101,7 @@ impl PeerWatch {
         let away = peer.away.get_or_insert_with(since);
         if !away.is_told && now.since(away.missed_at) >= TOLD_AFTER {
             away.is_told = true;
-            tracing::warn!(%node, since = %away.since, %reason, "a node does not answer");
+            tracing::warn!(%node, since = %away.since, %reason, "a node is unreachable");
         }
     }
 

@@ -141,7 +141,7 @@ pub async fn tell_what_is_ignored(system: Arc<SystemGroup>, configured: ClusterC
             setting,
             configured,
             cluster,
-            "this setting is the cluster's, whose value counts: change it with `baton cluster settings`"
+            "ignoring the configured value of a cluster-wide setting: change it with `baton cluster settings`"
         );
     }
 }
@@ -159,7 +159,7 @@ fn ignored(configured: &ClusterConfig, cluster: &ClusterRecord) -> Vec<Ignored> 
     let numbers = |numbers: [u32; 3]| numbers.map(|number| number.to_string());
     let settings = [
         (
-            "cluster.fallback_zone",
+            "cluster.fallback_time_zone",
             [&configured.fallback_zone, &default.fallback_zone, &cluster.fallback_zone].map(String::clone),
         ),
         (

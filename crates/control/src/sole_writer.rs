@@ -23,13 +23,13 @@ pub(crate) struct SoleWriter {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
     /// Another node writes.
-    #[error("this node does not lead {0}")]
+    #[error("this node is not the leader of {0}")]
     NotLeading(&'static str),
     /// The batch was overtaken.
-    #[error("another node took {0} over; try again")]
+    #[error("another node took over as leader of {0}")]
     Overtaken(&'static str),
     /// It may be applied.
-    #[error("{reason}; try again: what is done already changes nothing")]
+    #[error("{reason} (repeating the write is safe)")]
     Unknown {
         /// What happened.
         reason: String,

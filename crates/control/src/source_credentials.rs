@@ -33,7 +33,10 @@ impl SourceCredentials {
         for (name, configured) in &config.sources.connections {
             let unusable = |reason| ConnectionError { name: name.clone(), reason };
             for (key, file) in configured.files() {
-                File::open(file).map_err(|error| unusable(format!("`{key}` names {}: {error}", file.display())))?;
+                File::open(file).map_err(|error| unusable(format!(
+                    "`{key}`: cannot open {}: {error}",
+                    file.display()
+                )))?;
             }
             let broker = match configured.r#type {
                 BrokerKind::Kafka => {
@@ -57,7 +60,7 @@ impl SourceCredentials {
         if valid.iter().any(|secret| scheme.takes(secret)) {
             Ok(valid)
         } else {
-            Err(format!("{key} is not `whsec_` and base64"))
+            Err(format!("{key} must be `whsec_` followed by base64"))
         }
     }
 
@@ -84,6 +87,6 @@ impl SourceCredentials {
         let is_unserved = matches!(source.origin, Origin::Webhook(_)) && !self.serves_webhooks;
         let lacks =
             self.lacks(source).or_else(|| is_unserved.then(|| "`public.listen` is not configured".to_owned()))?;
-        Some(format!("source `{}` takes nothing at this node: {lacks}", source.id))
+        Some(format!("source `{}` cannot receive events on this node: {lacks}", source.id))
     }
 }

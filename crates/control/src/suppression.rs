@@ -197,7 +197,7 @@ impl SuppressionList {
             .link_key
             .as_ref()
             .map(Hasher::new)
-            .ok_or_else(|| ListError::of("the cluster has no key yet"))
+            .ok_or_else(|| ListError::of("the cluster has no signing key yet"))
     }
 
     /// Where a message to that address goes, for a customer with those traits.

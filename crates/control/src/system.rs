@@ -67,7 +67,7 @@ impl Term {
 
 /// The rows of the system group cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the rows of the system group cannot be read: {reason}")]
+#[error("cannot read the system group's data: {reason}")]
 pub struct SystemRowsError {
     /// Why.
     pub(crate) reason: String,
@@ -198,7 +198,8 @@ impl SystemGroup {
         if self.topology().format().is_some_and(|format| format >= needed) {
             return Ok(());
         }
-        let reason = "some nodes run a release that does not know this: upgrade all of them first, and let cluster.format_max go";
+        let reason = "some nodes run a release that does not support this feature: upgrade all nodes and remove \
+                      `cluster.format_max`";
         Err(AskError::NotYet { reason: reason.to_owned() })
     }
 

@@ -44,12 +44,13 @@ impl Guard {
     pub async fn note_closing(self: Arc<Self>, system: Arc<SystemGroup>, mut identity: Identity, folder: PathBuf) {
         if !self.is_closed() {
             tracing::warn!(
-                "this cluster is open: whoever reaches it may read and change everything; `baton cluster close` ends that"
+                "this cluster is unsecured: any client that can reach it can read and change all data; run \
+                 `baton cluster secure` to require TLS and API keys"
             );
             if system.watch_topology().wait_for(|topology| topology.keyring.is_closed).await.is_err() {
                 return;
             }
-            tracing::info!("this cluster is closed: calls need TLS and a key");
+            tracing::info!("this cluster is secured: calls require TLS and an API key");
         }
         self.is_closed.store(true, Ordering::Relaxed);
         self.metrics.access.closed.set(1);
@@ -58,7 +59,7 @@ impl Guard {
             closed.closed = true;
             match spawn_blocking(move || closed.write(&folder)).await {
                 Ok(Ok(())) => identity.closed = true,
-                Ok(Err(error)) => tracing::error!(%error, "the disk does not say yet that the cluster is closed"),
+                Ok(Err(error)) => tracing::error!(%error, "failed to record on disk that the cluster is secured"),
                 Err(_) => return,
             }
             sleep(LOOK_EVERY).await;

@@ -34,8 +34,8 @@ pub async fn balance(system: Arc<SystemGroup>) {
         let (_, watch) = watched.insert(before.unwrap_or((term, Watch::default())));
         let Some(lost) = look(&system, &topology, led_for, watch) else { continue };
         match system.administer(Call::new(action(&lost), NAME), |placing| placing.balance(&lost, NAME)).await {
-            Ok(begun) => tracing::info!(?lost, operations = begun.len(), "replicas move by themselves"),
-            Err(error) => tracing::debug!(%error, "the balancer tries again later"),
+            Ok(begun) => tracing::info!(?lost, operations = begun.len(), "the balancer started moving replicas"),
+            Err(error) => tracing::debug!(%error, "the balancer could not start moving replicas; will retry"),
         }
     }
 }
@@ -51,8 +51,8 @@ fn look(system: &SystemGroup, topology: &Topology, led_for: Duration, watch: &mu
 /// What it does, for the audit log.
 fn action(lost: &BTreeSet<NodeId>) -> String {
     if lost.is_empty() {
-        return "even out".to_owned();
+        return "rebalance".to_owned();
     }
     let lost: Vec<String> = lost.iter().map(ToString::to_string).collect();
-    format!("replace silent node {}", lost.join(", "))
+    format!("replace unreachable node {}", lost.join(", "))
 }

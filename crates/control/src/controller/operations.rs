@@ -192,13 +192,16 @@ impl Controller {
             if !leaves || !self.system.away(topology).contains(&from.node) {
                 let there = self.ask(node, operation.shard, Step::Look, LOOK_MAX).await;
                 let there =
-                    there.map_err(|reason| format!("its old data goes when node {} is back: {reason}", from.node))?;
+                    there.map_err(|reason| format!(
+                        "the old replica will be deleted when node {} is reachable again: {reason}",
+                        from.node
+                    ))?;
                 if there.replica == Some(from.replica) {
-                    return Err(format!("node {} deletes its old data", from.node));
+                    return Err(format!("node {} is deleting the old replica", from.node));
                 }
             }
             if leaves && let Some(other) = self.list.nodes_behind().await.iter().find(|other| **other != from.node) {
-                return Err(format!("node {other} has no current copy of the suppression list yet"));
+                return Err(format!("node {other} does not have an up-to-date copy of the suppression list yet"));
             }
         }
         self.write(|placing| placing.note(operation, State::Done)).await.map(|_| ())
@@ -223,7 +226,7 @@ impl Controller {
             return steer(&self.peers, &node.peer_address, shard, step, max).await.map_err(|error| error.to_string());
         }
         let steered = tokio::time::timeout(max, self.here.steer(shard, step)).await;
-        steered.map_err(|_| format!("no answer within {max:?}"))?.map_err(|error| error.to_string())
+        steered.map_err(|_| format!("no response within {max:?}"))?.map_err(|error| error.to_string())
     }
 
     async fn write(&self, change: impl FnOnce(&mut Placing) -> bool + Send) -> Result<bool, String> {

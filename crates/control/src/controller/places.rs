@@ -44,8 +44,8 @@ pub async fn keep(system: Arc<SystemGroup>, peers: PeerChannels, own: Configured
         for (node, now) in answers.into_iter().flatten().filter(changed) {
             let call = Call::new("configure", format!("node {node}"));
             match system.administer(call, |placing| placing.configure(node, now)).await {
-                Ok(()) => tracing::info!(%node, "a node is configured in another way than it was"),
-                Err(error) => tracing::debug!(%error, "a node's settings are noted later"),
+                Ok(()) => tracing::info!(%node, "recorded a change to a node's configuration"),
+                Err(error) => tracing::debug!(%error, "failed to record a node's configuration; will retry"),
             }
         }
     }

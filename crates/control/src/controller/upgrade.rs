@@ -47,8 +47,11 @@ pub async fn raise(system: Arc<SystemGroup>, peers: PeerChannels, own: Format) {
             Ok(())
         };
         match system.administer(Call::new("raise-format", NAME), raise).await {
-            Ok(()) => tracing::info!(format = %common, "every node reads a newer format: it is written from now on"),
-            Err(error) => tracing::debug!(%error, "the format is raised later"),
+            Ok(()) => tracing::info!(
+                format = %common,
+                "upgraded the cluster's data format: every node supports the new format"
+            ),
+            Err(error) => tracing::debug!(%error, "failed to upgrade the data format; will retry"),
         }
     }
 }
@@ -56,8 +59,8 @@ pub async fn raise(system: Arc<SystemGroup>, peers: PeerChannels, own: Format) {
 /// The cluster writes a format that this node cannot read.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the nodes of the cluster write format {cluster} for each other, and this one reads up to {own}: start the release that the others \
-     run, with cluster.format_max left out"
+    "the cluster uses data format {cluster}, but this node supports only formats up to {own}: run the same release as \
+     the other nodes, without `cluster.format_max`"
 )]
 pub struct FormatError {
     /// The cluster's.

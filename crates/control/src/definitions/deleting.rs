@@ -7,6 +7,7 @@ use baton_journey::document::{Document, Kind};
 use baton_journey::publish::revise;
 use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
+use baton_model::plural::counted;
 use baton_model::text_id::{CatalogId, JourneyId};
 use baton_ports::errors::{DefinitionsError, DocumentFault};
 use baton_ports::record_store::Records;
@@ -120,7 +121,10 @@ impl DefinitionStore {
             let count =
                 self.system.read(move |records| item_count(records, &id)).await.map_err(|error| unavailable(&error))?;
             warnings.extend(
-                (count > 0).then(|| format!("the {count} uploaded items of Catalog/{catalog} are deleted with it")),
+                (count > 0).then(|| format!(
+                    "deleting Catalog/{catalog} also deletes its {}",
+                    counted(count, "uploaded item")
+                )),
             );
         }
         Ok(warnings)
@@ -145,7 +149,9 @@ impl DefinitionStore {
         }
         let needed = Format::DELETED_DOCUMENTS;
         Err(DefinitionsError::Refused {
-            reason: format!("that needs format {needed}: upgrade all nodes and remove `cluster.format_max`"),
+            reason: format!(
+                "deleting documents requires data format {needed}: upgrade all nodes and remove `cluster.format_max`"
+            ),
         })
     }
 }

@@ -16,7 +16,7 @@ pub(super) fn guarded<T>(documents: &[Document], read: impl Fn(&[Document]) -> T
             line: source.map_or(1, |source| source.first_line.into()),
             column: 1,
             path: String::new(),
-            message: "cannot be read: this is a fault of Baton; leave out parts of the document to find what it is"
+            message: "cannot be read because of a bug in Baton: remove parts of the document to find what triggers it"
                 .to_owned(),
         }
     })

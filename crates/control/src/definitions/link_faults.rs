@@ -19,11 +19,14 @@ impl DefinitionStore {
         check_links(whole, changed, definitions, &prints_link).map_err(|errors| invalid(&errors))?;
         let without = definitions.templates.keys().filter(|template| !self.has_links && prints_link(template));
         let without = without.map(|template| format!("`{template}`")).collect::<Vec<_>>().join(", ");
-        let wanted = "messages have it once the nodes have `public.url`, and fail until then";
-        let warning = (!without.is_empty()).then(|| format!("`unsubscribe_url` is printed by {without}: {wanted}"));
+        let wanted = "these messages will fail until `public.url` is configured on the nodes";
+        let warning = (!without.is_empty()).then(|| format!("`unsubscribe_url` is used by {without}: {wanted}"));
         let tracked = definitions.templates.values().filter(|template| !self.has_links && template.tracking.is_some());
         let untracked =
-            tracked.map(|template| format!("`{}` is not tracked until the nodes have `public.url`", template.id));
+            tracked.map(|template| format!(
+                "`{}` will not be tracked until `public.url` is configured on the nodes",
+                template.id
+            ));
         Ok(warning.into_iter().chain(untracked).collect())
     }
 }

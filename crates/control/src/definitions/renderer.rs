@@ -45,7 +45,7 @@ impl Templates {
                 None => Vec::new(),
             };
         let library = Arc::clone(&self.library.read().unwrap_or_else(PoisonError::into_inner));
-        let loaded = library.load(version).inspect_err(|error| tracing::error!(%error, "a message cannot be rendered"));
+        let loaded = library.load(version).inspect_err(|error| tracing::error!(%error, "failed to render a message"));
         let definitions = loaded.ok().flatten().ok_or(RenderError::UnknownVersion { version })?;
         let source = |id: &TemplateId| template_source(definitions, id);
         let shared = neighbours.into_iter().find(|set| set.is_compiled_from(&source));

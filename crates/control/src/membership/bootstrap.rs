@@ -48,7 +48,7 @@ pub enum BootstrapError {
         reason: String,
     },
     /// Its data directory cannot be used.
-    #[error("the folder {} cannot be used", folder.display())]
+    #[error("cannot use the directory {}", folder.display())]
     Folder {
         /// The directory.
         folder: PathBuf,
@@ -91,15 +91,16 @@ impl<'c> Joining<'c> {
         let refused = |reason: &str| BootstrapError::Unfit { reason: reason.to_owned() };
         let cluster = config.id.parse();
         let cluster =
-            cluster.map_err(|_| refused("cluster.id is missing: write the id that `baton cluster token` shows"))?;
+            cluster.map_err(|_| refused("cluster.id is missing: set it to the id that `baton cluster token` prints"))?;
         if config.seeds.is_empty() {
-            return Err(refused("cluster.seeds is empty: write the peer address of a node, such as `node-1:7401`"));
+            return Err(refused("cluster.seeds is empty: add the peer address of a node, such as `node-1:7401`"));
         }
         for seed in &config.seeds {
-            host_and_port(seed).map_err(|wrong| refused(&format!("a seed of cluster.seeds {wrong}")))?;
+            host_and_port(seed).map_err(|wrong| refused(&format!("an entry of cluster.seeds {wrong}")))?;
         }
         let token = config.join_token.as_ref();
-        let missing = || refused("cluster.join_token is missing: write the one that `baton cluster token` shows");
+        let missing =
+            || refused("cluster.join_token is missing: set it to the token that `baton cluster token` prints");
         Ok(Self { cluster, token: token.ok_or_else(missing)?.expose(), seeds: &config.seeds })
     }
 }
@@ -158,7 +159,7 @@ async fn ask_seeds(peers: &PeerChannels, seeds: &[String], request: &JoinRequest
                         tracing::info!(
                             seed,
                             reason,
-                            "no seed has taken this node yet; it keeps asking. {IF_CLUSTER_IS_GONE}"
+                            "no seed has accepted this node yet; retrying. {IF_CLUSTER_IS_GONE}"
                         );
                     }
                 }

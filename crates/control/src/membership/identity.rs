@@ -56,7 +56,8 @@ pub enum IdentityError {
     },
     /// The file says something else than the configuration.
     #[error(
-        "{what} is {configured} in the configuration and {stored} on this disk: write {stored}, or give the node an empty folder"
+        "{what} is {configured} in the configuration but {stored} on this disk: set it to {stored}, or start the node \
+         with an empty data directory"
     )]
     Differs {
         /// The setting.
@@ -75,7 +76,7 @@ pub enum IdentityError {
         reason: String,
     },
     /// The disk failed.
-    #[error("{} failed", path.display())]
+    #[error("cannot access {}", path.display())]
     Io {
         /// The file or folder.
         path: PathBuf,
@@ -161,7 +162,7 @@ impl Identity {
         let malformed = |reason: String| IdentityError::Malformed { path: path.to_owned(), reason };
         let identity: Self = serde_json::from_slice(bytes).map_err(|error| malformed(error.to_string()))?;
         if identity.format != FORMAT {
-            return Err(malformed(format!("its format is {}; this release reads {FORMAT}", identity.format)));
+            return Err(malformed(format!("it has format {}, but this release reads format {FORMAT}", identity.format)));
         }
         if identity.cluster().is_none() {
             return Err(malformed(format!("`{}` is not a cluster id", identity.cluster)));

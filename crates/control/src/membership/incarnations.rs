@@ -46,9 +46,10 @@ const BEAT_EVERY: Duration = Duration::from_secs(30);
 pub enum WrongDisk {
     /// It is older than it was.
     #[error(
-        "{} is older than it was: {witness} remembers more of node {node} than it holds. It was put back from a copy, or is the copy of a \
-         running node's disk. Start this node with an empty folder, so that it joins as a new one, and remove node {node}: see `An old disk \
-         comes back` in docs/operations.md",
+        "{} is out of date: {witness} has seen a newer state of node {node}. The directory was restored from a copy, \
+         or is a copy of a running node's disk. Start this node with an empty data directory so that it joins as a \
+         new node, then remove node {node}. See `A node starts from an old disk` in \
+         docs/operations/troubleshooting.md",
         folder.display()
     )]
     PutBack {
@@ -61,8 +62,9 @@ pub enum WrongDisk {
     },
     /// The others went on without what it holds.
     #[error(
-        "{} holds what the cluster has lost: {other} went on from an older disk while node {node} was away. Keep this folder, and start this \
-         node with an empty one, so that it joins as a new one; then remove node {node}: see `An old disk comes back` in docs/operations.md",
+        "{} contains data that the cluster has lost: {other} resumed from an older disk while node {node} was down. \
+         Keep this directory, and start this node with an empty one so that it joins as a new node, then remove node \
+         {node}. See `A node starts from an old disk` in docs/operations/troubleshooting.md",
         folder.display()
     )]
     Outlived {
@@ -118,7 +120,7 @@ pub enum BeginError {
     #[error(transparent)]
     Wrong(#[from] WrongDisk),
     /// The disk failed.
-    #[error("what this node remembers of others cannot be kept")]
+    #[error("cannot save this node's record of the other nodes' disks")]
     Disk(#[from] io::Error),
 }
 
@@ -193,7 +195,8 @@ impl Incarnations {
             self.metrics.disks_put_back.inc();
             tracing::error!(
                 away = %asked.from,
-                "this node went on from an older disk while another one was away: what they had acknowledged together may be lost"
+                "this node resumed from an older disk while another node was down: writes that the two had \
+                 acknowledged together may be lost"
             );
         }
         Recalled { own, known: memory.known(asked.from), forgotten: true }
@@ -213,7 +216,7 @@ impl Incarnations {
             // What is not written yet is not remembered by anybody.
             let kept = if is_due { self.write(memory).await } else { Ok(()) };
             if let Err(error) = kept {
-                tracing::warn!(%error, "what this node remembers of others is not kept");
+                tracing::warn!(%error, "failed to save this node's record of the other nodes' disks");
             }
             tokio::time::sleep(if self.stays() { ASK_EVERY } else { ASK_FIRST_EVERY }).await;
         }

@@ -58,7 +58,10 @@ impl SuppressionList {
         }
         let places: Vec<usize> = watched.iter().map(|one| one.index).collect();
         if let Err(error) = self.change_for(shard, watched, answers).await {
-            tracing::warn!(%error, "events are applied, but not acknowledged until the suppression list has them");
+            tracing::warn!(
+                %error,
+                "events were applied, but will not be acknowledged until the suppression list is updated"
+            );
             for place in places {
                 answers[place] = EventAnswer::Unknown;
             }

@@ -99,9 +99,11 @@ impl SuppressionList {
     /// Why messages wait while the copies are not confirmed.
     pub fn why_not_current(&self) -> &'static str {
         if self.allows(Category::Transactional) {
-            "the suppression list or the kill switches have no quorum: only transactional messages go out, on the last known copy"
+            "the suppression list or the kill switches have no quorum: only transactional messages are sent, using \
+             the last known copy"
         } else {
-            "this node cannot confirm that its suppression list and kill switches are current: it sends nothing until it can"
+            "this node cannot confirm that its suppression list and kill switches are up to date: it sends no \
+             messages until it can"
         }
     }
 

@@ -65,14 +65,14 @@ impl SuppressionList {
             return;
         }
         while let Err(error) = self.start(&groups, &records).await {
-            tracing::error!(%error, "the suppression list does not start on this node");
+            tracing::error!(%error, "failed to start the suppression list on this node");
             sleep(TRY_AGAIN_AFTER).await;
         }
         while let Some(group) = self.group() {
             if leads(&group)
                 && let Err(error) = self.reconcile(&group).await
             {
-                tracing::debug!(%error, "the members of the suppression list are reconciled later");
+                tracing::debug!(%error, "failed to reconcile the members of the suppression list group; will retry");
             }
             sleep(ROUND_EVERY).await;
         }

@@ -38,7 +38,7 @@ impl SuppressionList {
                 Ok(())
             });
             if let Err(error) = read.await {
-                tracing::debug!(%error, "attempts wait for the suppression list");
+                tracing::debug!(%error, "delivery attempts are waiting for the suppression list");
             }
         }
     }

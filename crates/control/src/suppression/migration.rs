@@ -48,7 +48,7 @@ impl SuppressionList {
             match done {
                 Ok(true) => return,
                 Ok(false) => {}
-                Err(error) => tracing::warn!(%error, "opt-outs are moved to the suppression list later"),
+                Err(error) => tracing::warn!(%error, "failed to move opt-outs to the suppression list; will retry"),
             }
         }
     }
@@ -67,10 +67,10 @@ impl SuppressionList {
                 continue;
             }
             match self.copy_profiles(&led, &definitions.newest().current().taxonomy).await {
-                Ok(true) => return tracing::info!("the opt-outs of all profiles are in the suppression list"),
+                Ok(true) => return tracing::info!("copied the opt-outs of all profiles to the suppression list"),
                 Ok(false) => {}
                 Err(error) => {
-                    tracing::warn!(%error, "the opt-outs of profiles are copied to the suppression list later");
+                    tracing::warn!(%error, "failed to copy profile opt-outs to the suppression list; will retry");
                 }
             }
         }
@@ -115,7 +115,7 @@ impl SuppressionList {
         let mut writer = self.system.writer().await.map_err(ListError::of)?;
         let row = rows::group_write(&ListGroup { lacks_opt_outs: false, ..group });
         writer.write(vec![row], writer.version()).await.map_err(ListError::of)?;
-        tracing::info!("the numbers that replied STOP are in the suppression list");
+        tracing::info!("moved the phone numbers that replied STOP to the suppression list");
         Ok(false)
     }
 

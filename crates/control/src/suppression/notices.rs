@@ -48,7 +48,11 @@ impl SuppressionList {
     /// Removes a device from the customer who had it before.
     pub(super) async fn tell_token_lost(&self, customer: CustomerId, token: String, at: Timestamp) {
         if let Err(error) = self.tell(CustomerNotice::TokenLost(customer, token, at)).await {
-            tracing::warn!(%error, "a device stays in the profile of its former customer, whose messages to it fail");
+            tracing::warn!(
+                %error,
+                "failed to remove a device from its previous owner's profile; that customer's messages to the device \
+                 will fail"
+            );
         }
     }
 
@@ -60,7 +64,7 @@ impl SuppressionList {
         };
         timeout(NOTICE_MAX, tell)
             .await
-            .unwrap_or_else(|_| Err(ListError::of("the customers who have the address were not told in time")))
+            .unwrap_or_else(|_| Err(ListError::of("timed out updating the customers who have this address")))
     }
 
     /// Has `deliver` deliver notices, until the node stops. A task does this, because delivering leads back to what holds the list.

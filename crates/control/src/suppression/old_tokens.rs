@@ -38,7 +38,10 @@ impl SuppressionList {
             }
             began = after.and(began).or(Some(now));
             after = self.release_page(led(), after, now).await.unwrap_or_else(|error| {
-                tracing::warn!(%error, "unused push tokens are removed from the suppression list tomorrow");
+                tracing::warn!(
+                    %error,
+                    "failed to remove unused push tokens from the suppression list; will retry tomorrow"
+                );
                 None
             });
         }

@@ -43,7 +43,7 @@ impl SuppressionList {
             applies && journey.is_some() && hold.until.is_none_or(|until| now < until)
         };
         if let Some(switch) = topology.kill_switches.on.iter().find(holds) {
-            return Err(Refusal::Later(format!("the kill switch of {} is on", switch.scope)));
+            return Err(Refusal::Later(format!("the kill switch for {} is on", switch.scope)));
         }
         let records = match destination {
             Some(destination) => self.records_of(destination, freshness).await?,
@@ -56,7 +56,7 @@ impl SuppressionList {
         if is_taken {
             return Err(Refusal::Never(Reason::new(
                 ReasonCode::SuppressionList,
-                "another customer has registered the device since",
+                "another customer has since registered the device",
             )));
         }
         records
@@ -102,10 +102,10 @@ impl SuppressionList {
 
 fn reason(Entry { cause, scope, at, by, .. }: &Entry) -> Reason {
     let (code, what) = match cause {
-        Cause::Stop => (ReasonCode::Unsubscribed, "the number said stop".to_owned()),
+        Cause::Stop => (ReasonCode::Unsubscribed, "the number replied STOP".to_owned()),
         Cause::Unsubscribe => (ReasonCode::Unsubscribed, format!("the address unsubscribed from {scope}")),
         Cause::Bounce => (ReasonCode::SuppressionList, "the address bounced".to_owned()),
-        Cause::Complaint => (ReasonCode::SuppressionList, "the address complained".to_owned()),
+        Cause::Complaint => (ReasonCode::SuppressionList, "the recipient complained".to_owned()),
         Cause::Manual => (ReasonCode::SuppressionList, format!("the address was suppressed for {scope}")),
     };
     Reason::new(code, format!("{what} at {at:.0}, by {by}"))

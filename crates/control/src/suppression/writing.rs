@@ -67,7 +67,7 @@ impl SuppressionList {
         let (end, group) = (Instant::now() + WRITE_MAX, self.running().await?);
         loop {
             let tried = timeout_at(end.min(Instant::now() + TRY_MAX), self.try_write(&group, &changes)).await;
-            match tried.unwrap_or_else(|_| Err(ListError::of("its leader does not answer"))) {
+            match tried.unwrap_or_else(|_| Err(ListError::of("its leader is not responding"))) {
                 Err(_) if Instant::now() + TRY_AGAIN_AFTER < end => sleep(TRY_AGAIN_AFTER).await,
                 written => return written,
             }
@@ -123,7 +123,7 @@ impl SuppressionList {
 
     async fn write_here(&self, changes: Vec<Change>) -> Result<Vec<Effect>, ListError> {
         if !self.group().is_some_and(|group| leads(&group)) {
-            return Err(ListError::of("this node does not lead it"));
+            return Err(ListError::of("this node is not its leader"));
         }
         let (done, effects) = oneshot::channel();
         self.writes.sender.send(Write { changes, done }).await.map_err(ListError::of)?;

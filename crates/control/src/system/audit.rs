@@ -93,10 +93,13 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         |nodes: &mut dyn Iterator<Item = NodeId>| nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(" ");
     let places = nodes.values().map(|node| {
         let NodeRecord { grpc_address, zone, capacity, .. } = node;
-        (format!("place of node {}", node.node), format!("{grpc_address} in zone `{zone}`, capacity {capacity}"))
+        (format!(
+            "configuration of node {}",
+            node.node
+        ), format!("{grpc_address} in failure zone `{zone}`, capacity {capacity}"))
     });
     let places: Vec<_> = places.collect();
-    let nodes = nodes.keys().map(|node| (format!("node {node}"), duties.get(node).map_or("serves".to_owned(), duty)));
+    let nodes = nodes.keys().map(|node| (format!("node {node}"), duties.get(node).map_or("active".to_owned(), duty)));
     let shards = shards.values().map(|record| {
         let replicas = numbers(&mut record.replicas.iter().map(|placed| placed.node));
         let pin = placement.pins.iter().find(|pin| pin.shard == record.shard);
@@ -109,15 +112,15 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
     words.extend(places);
     words.extend(cluster.iter().flat_map(settings));
     words.extend(balancer_in_words(balancer));
-    words.extend(link_key.iter().map(|key| ("key of links".to_owned(), link_key::fingerprint(key))));
-    words.insert("access".to_owned(), if keyring.is_closed { "closed" } else { "open" }.to_owned());
+    words.extend(link_key.iter().map(|key| ("link signing key".to_owned(), link_key::fingerprint(key))));
+    words.insert("access".to_owned(), if keyring.is_closed { "secured" } else { "unsecured" }.to_owned());
     words.extend(keyring.keys.values().map(|key| {
         let until = key.expires_at.map_or_else(String::new, |end| format!(" until {end}"));
         let may = key.browser.as_ref().map_or_else(
             || Role::join(&key.roles, ", "),
             |browser| browser.origins.iter().fold("browser".to_owned(), |may, origin| format!("{may}, {origin}")),
         );
-        (format!("key {}", key.name), format!("[{may}] from {}{until}", key.issued_at))
+        (format!("API key {}", key.name), format!("[{may}] from {}{until}", key.issued_at))
     }));
     words.extend(restoration.and_then(|restoration| restoration.catch_up).map(|catch_up| {
         let state = match catch_up.finish.map(|finish| finish.drop_before) {
@@ -130,7 +133,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
     words.extend(kill_switches.on.iter().filter(|switch| !topology.is_backed_up(switch)).map(|switch| {
         let Pause { by, reason, until, .. } = &switch.hold;
         let until = until.map_or_else(String::new, |until| format!(" until {until}"));
-        (format!("kill switch of {}", switch.scope), format!("on by {by}{until}{}", because(reason)))
+        (format!("kill switch for {}", switch.scope), format!("turned on by {by}{until}{}", because(reason)))
     }));
     words
 }
@@ -169,15 +172,15 @@ fn operation(operation: &Operation) -> String {
 fn balancer_in_words(balancer: &Balancer) -> [(String, String); 5] {
     let Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
     let paused = paused.as_ref().map_or_else(
-        || "works".to_owned(),
+        || "running".to_owned(),
         |pause| format!("paused by {} until {}{}", pause.by, pause.until, because(&pause.reason)),
     );
     let rate = snapshot_mib_per_second.map_or_else(|| "as configured".to_owned(), |rate| format!("{rate} MiB/s"));
     let words = [
         ("balancer", paused),
-        ("patience", format!("{:#}", SignedDuration::from_millis((*patience_ms).into()))),
-        ("moves at once", moves_at_once.to_string()),
-        ("moves at once on a node", moves_per_node.to_string()),
+        ("down after", format!("{:#}", SignedDuration::from_millis((*patience_ms).into()))),
+        ("max concurrent moves", moves_at_once.to_string()),
+        ("max concurrent moves per node", moves_per_node.to_string()),
         ("snapshot rate", rate),
     ];
     words.map(|(what, value)| (what.to_owned(), value))

@@ -38,7 +38,7 @@ impl SystemGroup {
     ) {
         while self.topology().cluster.is_none() {
             if let Err(error) = self.found(cluster, shard_count, &founding, first.clone(), &settings).await {
-                tracing::debug!(%error, "the first rows are written again later");
+                tracing::debug!(%error, "failed to write the initial cluster state; will retry");
             }
             tokio::time::sleep(TRY_EVERY).await;
         }

@@ -17,7 +17,7 @@ impl SystemGroup {
     /// member is silent and the address leads to the caller, and then replaces it.
     pub async fn join(&self, request: JoinRequest, peers: &PeerChannels) -> Result<Joined, MembershipError> {
         if !is_nonce(&request.nonce) {
-            let message = "it is no nonce: draw 32 hexadecimal digits, and keep them before asking".to_owned();
+            let message = "is invalid: generate 32 random hexadecimal digits, and store them before calling".to_owned();
             return Err(MembershipError::Invalid { field: "nonce", message });
         }
         check_address("peer_address", &request.peer_address)?;
@@ -29,7 +29,7 @@ impl SystemGroup {
         let topology = self.read_topology().await.map_err(|error| unavailable(error.to_string()))?;
         let away = self.away(&topology);
         let Some(mut cluster) = topology.cluster else {
-            return Err(unavailable("the cluster is being founded".to_owned()));
+            return Err(unavailable("the cluster is still being initialised".to_owned()));
         };
         if hash(&request.token) != cluster.token_hash {
             return Err(MembershipError::WrongToken);
@@ -39,7 +39,8 @@ impl SystemGroup {
         }
         if request.format < Format(cluster.format) {
             let message = format!(
-                "this node reads up to format {}, and the cluster writes {}: start the release that the other nodes run",
+                "this node supports data formats up to {}, but the cluster uses format {}: run the same release as \
+                 the other nodes",
                 request.format, cluster.format
             );
             return Err(MembershipError::Invalid { field: "format", message });
@@ -51,14 +52,15 @@ impl SystemGroup {
         let is_in_use = |node: &&NodeRecord| node.peer_address == request.peer_address && !away.contains(&node.node);
         if let Some(NodeRecord { node, peer_address, .. }) = topology.nodes.values().find(is_in_use) {
             return Err(unavailable(format!(
-                "node {node} still answers at {peer_address}: stop it if this node replaces it, or correct node.advertise_peer"
+                "node {node} is still running at {peer_address}: stop it if this node replaces it, or correct \
+                 node.advertise_peer"
             )));
         }
         let predecessor = topology.nodes.values().rfind(|node| node.peer_address == request.peer_address);
         if let Some(NodeRecord { node, peer_address, .. }) = predecessor.filter(|_| !has_taken_over) {
             return Err(unavailable(format!(
-                "{peer_address} is the address of node {node} and does not lead to this node: correct node.advertise_peer, or DNS \
-                 and firewalls if this node replaces it"
+                "{peer_address} is the address of node {node}, and connections to it do not reach this node: correct \
+                 node.advertise_peer, or check DNS and firewalls if this node replaces node {node}"
             )));
         }
         let record = NodeRecord {
@@ -95,6 +97,6 @@ fn check_address(field: &'static str, address: &str) -> Result<(), MembershipErr
     if valid {
         return Ok(());
     }
-    let message = format!("`{address}` is no address: write host:port");
+    let message = format!("`{address}` is not a valid address: expected `host:port`");
     Err(MembershipError::Invalid { field, message })
 }

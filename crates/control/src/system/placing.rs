@@ -125,7 +125,7 @@ impl Placing {
         let now = self.topology.placement_version();
         if version != now {
             return Err(refused(format!(
-                "the plan is for version {version} of the cluster, which is at {now}: ask for a new plan"
+                "the plan is for cluster version {version}, but the current version is {now}: create a new plan"
             )));
         }
         let plan = plan(&self.layout());
@@ -151,11 +151,11 @@ impl Placing {
         let MoveRequest { shard, from, to, by } = request;
         let layout = self.topology.layout();
         let Some(nodes) = layout.shards.get(shard) else {
-            return Err(refused(format!("shard {shard} does not exist: the cluster has {}", layout.shards.len())));
+            return Err(refused(format!("shard {shard} does not exist; the shard count is {}", layout.shards.len())));
         };
-        let names = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let names = nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         if nodes.contains(to) {
-            return Err(refused(format!("node {to} has a replica of shard {shard} already, or gets one")));
+            return Err(refused(format!("node {to} already has, or is receiving, a replica of shard {shard}")));
         }
         match layout.nodes.get(to) {
             None => return Err(refused(format!("node {to} does not exist"))),
@@ -163,16 +163,16 @@ impl Placing {
                 return Err(refused(format!("node {to} is being decommissioned: recommission it first")));
             }
             Some(_) if self.away.contains(to) => {
-                return Err(refused(format!("node {to} is away: nothing would arrive there. Bring it back first")));
+                return Err(refused(format!("node {to} is down and cannot receive a replica: bring it back first")));
             }
             Some(_) => {}
         }
         match from {
             Some(from) if !nodes.contains(from) => {
-                return Err(refused(format!("node {from} has no replica of shard {shard}: nodes {} do", names(nodes))));
+                return Err(refused(format!("node {from} has no replica of shard {shard} (replica nodes: {names})")));
             }
             None if nodes.len() >= REPLICAS => {
-                return Err(refused(format!("shard {shard} has {} replicas: say which one goes", nodes.len())));
+                return Err(refused(format!("shard {shard} has {} replicas: specify which one to move", nodes.len())));
             }
             _ => {}
         }
@@ -185,7 +185,7 @@ impl Placing {
         let first = seats.first().copied();
         let from = from.and_then(|from| seats.into_iter().find(|seat| seat.node == from));
         let Some(cluster) = &mut self.topology.cluster else {
-            return Err(refused("the cluster is being founded".to_owned()));
+            return Err(refused("the cluster is still being initialised".to_owned()));
         };
         let replica = ReplicaId(cluster.next_replica);
         cluster.next_replica += 1;
@@ -220,12 +220,12 @@ impl Placing {
                 if able.is_empty() { String::new() } else { format!(", or choose node {}", able.join(" or ")) };
             return Err(refused(match self.topology.duties.get(&node).map(|record| record.duty) {
                 Some(Duty::Follows) => format!(
-                    "node {node} is in maintenance and leads nothing: `baton cluster maintenance {node} --off` ends that{instead}"
+                    "node {node} cannot lead in maintenance: run `baton cluster maintenance {node} --off`{instead}"
                 ),
                 Some(Duty::Leaves) => format!(
-                    "node {node} is being decommissioned and leads nothing: `baton cluster recommission {node}` takes it back{instead}"
+                    "node {node} cannot lead while decommissioning: run `baton cluster recommission {node}`{instead}"
                 ),
-                None => format!("node {node} is away, and cannot lead shard {shard}: bring it back first{instead}"),
+                None => format!("node {node} is down and cannot lead shard {shard}: bring it back first{instead}"),
             }));
         }
         self.prefer_leader(shard, node)
@@ -331,18 +331,18 @@ impl Placing {
     /// Asks for an operation to end without effect.
     pub fn cancel(&mut self, id: OperationId) -> Result<Operation, ClusterError> {
         let Some(operation) = self.topology.operations.get(&id) else {
-            return Err(refused(format!("there is no operation {id}")));
+            return Err(refused(format!("operation {id} does not exist")));
         };
         let state = operation.state;
         if state.is_over() {
-            return Err(refused(format!("operation {id} is over: {}", state.as_str())));
+            return Err(refused(format!("operation {id} has already ended: {}", state.as_str())));
         }
         if !state.may_be_cancelled() {
             let Operation { shard, from, to, .. } = operation;
             let back = from.map_or_else(String::new, |from| format!(", then move it back to node {}", from.node));
             return Err(refused(format!(
-                "operation {id} is {}: the members of shard {shard} have changed or are about to. Let it end{back} with \
-                 `baton cluster move {shard} --from {}`",
+                "cannot cancel operation {id} ({}): the members of shard {shard} have changed or are about to. Let it \
+                 finish{back} with `baton cluster move {shard} --from {}`",
                 state.as_str(),
                 to.node
             )));
@@ -362,10 +362,10 @@ impl Placing {
     /// From now on nodes write this for each other, if `asked` are still all there are.
     pub(crate) fn raise_format(&mut self, format: Format, asked: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
         if !self.topology.nodes.keys().eq(asked) {
-            return Err(refused("other nodes belong to the cluster now".to_owned()));
+            return Err(refused("the cluster's membership has changed".to_owned()));
         }
         let Some(cluster) = self.topology.cluster.as_mut().filter(|cluster| cluster.format < format.0) else {
-            return Err(refused(format!("the cluster has format {format} already")));
+            return Err(refused(format!("the cluster already uses data format {format}")));
         };
         cluster.format = format.0;
         self.writes.push(cluster_write(cluster));

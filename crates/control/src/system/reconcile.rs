@@ -47,7 +47,7 @@ impl SystemGroup {
             match now {
                 Leadership::Leading { .. } => {
                     if let Err(error) = self.reconcile_once().await {
-                        tracing::debug!(%error, "the system group is reconciled later");
+                        tracing::debug!(%error, "failed to reconcile the system group; will retry");
                     }
                 }
                 Leadership::Following { .. } => {}
@@ -74,7 +74,7 @@ impl SystemGroup {
             return self.let_go(*gone, members.voters).await;
         }
         if let Some(voters) = self.next_voters(&topology, &members.voters) {
-            tracing::info!(before = ?members.voters, now = ?voters, "others vote in the system group");
+            tracing::info!(before = ?members.voters, now = ?voters, "changing the voters of the system group");
             self.group().change_voters(voters).await?;
         }
         let Some(cluster) = &topology.cluster else { return Ok(()) };
@@ -159,7 +159,7 @@ impl SystemGroup {
         writes.extend(shards.iter().map(shard_write));
         let version = writer.version();
         writer.write(writes, version).await?;
-        tracing::info!(shards = shards.len(), nodes = topology.nodes.len(), "the shards are placed");
+        tracing::info!(shards = shards.len(), nodes = topology.nodes.len(), "assigned the shards to nodes");
         Ok(())
     }
 }

@@ -165,7 +165,7 @@ impl SystemGroup {
         let mut applied = self.group().applied();
         loop {
             if let Err(error) = self.refresh().await {
-                tracing::error!(%error, "what this node knows of the cluster may be old");
+                tracing::error!(%error, "failed to refresh the cluster topology; this node's copy may be out of date");
             }
             if applied.changed().await.is_err() {
                 return;

@@ -59,7 +59,7 @@ fn a_foreign_or_damaged_disk_is_refused() {
         ("{", "EOF"),
         (
             r#"{"format":2,"cluster":"00000000000000000000000000000007","node":1,"system_replica":1,"shard_count":1}"#,
-            "its format is 2",
+            "it has format 2",
         ),
         (r#"{"format":1,"cluster":"x","node":1,"system_replica":1,"shard_count":1}"#, "not a cluster id"),
     ] {

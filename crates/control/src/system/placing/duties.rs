@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use baton_model::ids::{NodeId, ShardId};
+use baton_model::plural::counted;
 use baton_placement::operation::{Operation, State};
 use baton_placement::plan::{REPLICAS, leaders_instead, plan};
 use baton_ports::errors::ClusterError;
@@ -17,7 +18,7 @@ impl Placing {
     /// Has a node lead nothing, so that it can be stopped for a while, unless too many others are away.
     pub fn begin_maintenance(&mut self, node: NodeId, by: &str, reason: &str) -> Result<(), ClusterError> {
         if self.duty(node) == Some(Duty::Leaves) {
-            return Err(refused(format!("node {node} is being decommissioned: it leads nothing already")));
+            return Err(refused(format!("node {node} is being decommissioned, so it already leads no shards")));
         }
         let in_maintenance = self.topology.duties.values().filter(|record| record.duty == Duty::Follows);
         let in_maintenance = in_maintenance.map(|record| record.node);
@@ -33,8 +34,10 @@ impl Placing {
         let nodes_of = |record: &ShardRecord| record.replicas.iter().map(|placed| placed.node).collect();
         let shards = self.topology.shards.values().filter(|record| stands_still(&nodes_of(record))).count();
         if shards > 0 || stands_still(&self.voters) {
+            let groups = if shards > 0 { counted(shards, "shard") } else { "the system group".to_owned() };
             return Err(refused(format!(
-                "{shards} shards or the system group would stand still without node {node}, because {} away already. Wait for them",
+                "{groups} would lose quorum without node {node}, because {} already down or in maintenance: wait \
+                 until all nodes are back",
                 are(&away)
             )));
         }
@@ -48,7 +51,8 @@ impl Placing {
         }
         if self.duty(node) == Some(Duty::Leaves) {
             return Err(refused(format!(
-                "node {node} is being decommissioned, and not in maintenance: `baton cluster recommission {node}` takes it back"
+                "node {node} is being decommissioned, not in maintenance: run `baton cluster recommission {node}` to \
+                 return it to service"
             )));
         }
         self.set_duty(node, None, "", "")
@@ -125,17 +129,20 @@ impl Placing {
             let away: BTreeSet<NodeId> = self.away.iter().copied().filter(|away| *away != node).collect();
             let (away, first) = match away.len() {
                 0 => (String::new(), "Add a node first"),
-                _ => (format!(" {} away,", are(&away)), "Bring them back, or add a node first"),
+                _ => (format!(" {} down,", are(&away)), "Bring all nodes back, or add a node first"),
             };
             return Err(refused(format!(
-                "{} replicas would have no other place: {open} nodes are left,{away} and shards have up to {REPLICAS} replicas. {first}",
-                plan.stuck.len()
+                "{} would have nowhere to go: {} would remain,{away} and each shard has up to {REPLICAS} replicas. \
+                 {first}",
+                counted(plan.stuck.len(), "replica"),
+                counted(open, "node")
             )));
         }
         let left = fewest_zones(&plan.after);
         if left < zones {
             return Err(refused(format!(
-                "shards would be in {left} zones instead of {zones}: add a node in the zone of node {node} first"
+                "shards would span {} instead of {zones}: add a node in the same failure zone as node {node} first",
+                counted(left, "failure zone")
             )));
         }
         self.carry_out(&plan, by)
@@ -157,20 +164,25 @@ impl Placing {
         let operations = self.topology.operations.values().filter(touches).count();
         if replicas + operations > 0 {
             return Err(refused(format!(
-                "node {node} has {replicas} replicas and {operations} operations in progress: decommission it, and wait for them"
+                "node {node} has {} and {} in progress: decommission it and wait for the moves to finish",
+                counted(replicas, "replica"),
+                counted(operations, "operation")
             )));
         }
         let deleting = self.topology.operations.values().filter(leaves).filter(|left| left.state == State::Deleting);
         let deleting: Vec<Operation> = deleting.cloned().collect();
         if !deleting.is_empty() && !self.away.contains(&node) {
-            return Err(refused(format!("node {node} deletes the data of {} replicas: wait for it", deleting.len())));
+            return Err(refused(format!(
+                "node {node} is still deleting the data of {}: wait for it to finish",
+                counted(deleting.len(), "replica")
+            )));
         }
         let rest: BTreeSet<NodeId> = self.voters.iter().copied().filter(|voter| *voter != node).collect();
         let away: BTreeSet<NodeId> = rest.intersection(&self.away).copied().collect();
         if rest.len() < self.voters.len() && !has_quorum(rest.len() - away.len(), &rest) {
             return Err(refused(format!(
-                "the system group would stand still without the vote of node {node}, because {} away. Bring them back, or remove them \
-                 first",
+                "the system group would lose quorum without the vote of node {node}, because {} down. Bring back or \
+                 remove every node that is down first",
                 are(&away)
             )));
         }
@@ -188,7 +200,8 @@ impl Placing {
     pub fn recommission(&mut self, node: NodeId, by: &str) -> Result<(), ClusterError> {
         if self.duty(node) == Some(Duty::Follows) {
             return Err(refused(format!(
-                "node {node} is in maintenance, and keeps its replicas: `baton cluster maintenance {node} --off` ends that"
+                "node {node} is in maintenance and keeps its replicas: run `baton cluster maintenance {node} --off` \
+                 to return it to service"
             )));
         }
         self.set_duty(node, None, by, "")?;

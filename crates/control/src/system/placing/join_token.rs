@@ -13,7 +13,7 @@ impl Placing {
     pub fn renew_join_token(&mut self, drawn: &JoinToken) -> Result<(), ClusterError> {
         let is_kept = self.topology.format() >= Some(Format::JOIN_TOKEN);
         let Some(cluster) = &mut self.topology.cluster else {
-            return Err(refused("the cluster is being founded".to_owned()));
+            return Err(refused("the cluster is still being initialised".to_owned()));
         };
         cluster.token_hash = hash(drawn);
         self.writes.push(cluster_write(cluster));

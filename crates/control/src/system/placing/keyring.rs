@@ -14,10 +14,11 @@ impl Placing {
         change: impl FnOnce(&mut Keyring) -> Result<T, KeyError>,
     ) -> Result<T, ClusterError> {
         match self.topology.format() {
-            None => return Err(ClusterError::Unavailable { reason: "the cluster is being founded".to_owned() }),
+            None => return Err(ClusterError::unavailable("the cluster is still being initialised")),
             Some(format) if format < Format::KEYS => {
                 return Err(refused(format!(
-                    "the cluster has format {format}, which has no keys: upgrade every node, and leave cluster.format_max out"
+                    "the cluster uses data format {format}, which does not support API keys: upgrade all nodes and \
+                     remove `cluster.format_max`"
                 )));
             }
             Some(_) => {}

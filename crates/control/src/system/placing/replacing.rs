@@ -34,7 +34,12 @@ impl SystemGroup {
                 done
             };
             if let Err(error) = self.place(step).await {
-                tracing::debug!(%error, old = %old.node, new = %new.node, "the replacement of a node continues later");
+                tracing::debug!(
+                    %error,
+                    old = %old.node,
+                    new = %new.node,
+                    "failed to continue replacing a node; will retry"
+                );
             }
         }
     }
@@ -55,7 +60,7 @@ impl Placing {
             self.recommission(new, NAME)?;
         }
         if self.duty(old) != Some(Duty::Leaves) {
-            self.set_duty(old, Some(Duty::Leaves), NAME, &format!("node {new} answers at its address"))?;
+            self.set_duty(old, Some(Duty::Leaves), NAME, &format!("replaced by node {new} at the same address"))?;
         }
         self.cancel_early(|operation| operation.to.node == old)?;
         let layout = self.layout();

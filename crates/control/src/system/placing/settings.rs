@@ -18,7 +18,7 @@ impl Placing {
         fits: impl FnOnce(Span) -> Result<(), String>,
     ) -> Result<(), ClusterError> {
         let Some(cluster) = &mut self.topology.cluster else {
-            return Err(refused("the cluster is being founded".to_owned()));
+            return Err(refused("the cluster is still being initialised".to_owned()));
         };
         let SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days } = change;
         let settings = ClusterConfig {

@@ -126,7 +126,7 @@ fn a_cancelled_operation_leaves_everything_as_it_was() {
     assert!(!topology.arrives(SHARD, to), "also if somebody asks for it only now");
     let members = [(to.replica, to.node), (ReplicaId(12), NodeId(2)), (ReplicaId(1_000), NodeId(4))];
     assert_eq!(topology.orphans(SHARD, members), [to.replica], "these rows are older than replica 1000");
-    check_refused(placing.cancel(begun.id), "operation 1 is over: cancelled");
+    check_refused(placing.cancel(begun.id), "operation 1 has already ended: cancelled");
 }
 
 #[test]
@@ -143,15 +143,15 @@ fn what_builds_on_a_cancelled_operation_is_cancelled_with_it() {
 #[test]
 fn what_cannot_be_is_refused_with_what_can() {
     let mut placing = cluster();
-    check_refused(placing.begin_move(&request(4, 1)), "node 1 has a replica of shard 0 already");
-    check_refused(placing.begin_move(&request(9, 4)), "node 9 has no replica of shard 0: nodes 1, 2, 3 do");
+    check_refused(placing.begin_move(&request(4, 1)), "node 1 already has, or is receiving, a replica of shard 0");
+    check_refused(placing.begin_move(&request(9, 4)), "node 9 has no replica of shard 0 (replica nodes: 1, 2, 3)");
     check_refused(placing.begin_move(&request(1, 9)), "node 9 does not exist");
-    check_refused(placing.begin_move(&MoveRequest { from: None, ..request(1, 4) }), "say which one goes");
+    check_refused(placing.begin_move(&MoveRequest { from: None, ..request(1, 4) }), "specify which one to move");
     check_refused(placing.prefer_leader(SHARD, NodeId(4)), "node 4 has no replica of shard 0");
-    check_refused(placing.remove(NodeId(1)), "node 1 has 1 replicas");
-    check_refused(placing.apply_plan(3, "ada"), "the plan is for version 3 of the cluster, which is at 5");
+    check_refused(placing.remove(NodeId(1)), "node 1 has 1 replica and");
+    check_refused(placing.apply_plan(3, "ada"), "the plan is for cluster version 3, but the current version is 5");
     let begun = placing.begin_move(&request(1, 4)).unwrap();
-    check_refused(placing.begin_move(&request(2, 4)), "node 4 has a replica of shard 0 already, or gets one");
+    check_refused(placing.begin_move(&request(2, 4)), "node 4 already has, or is receiving, a replica of shard 0");
     assert!(placing.note(&begun, State::Joint));
     check_refused(placing.cancel(begun.id), "then move it back to node 1 with `baton cluster move 0 --from 4`");
 }
@@ -162,7 +162,7 @@ fn a_node_is_left_only_if_there_is_room_elsewhere() {
     let begun = placing.decommission(NodeId(2), "ada", "old disk").unwrap();
     assert_eq!(begun.iter().map(|operation| operation.to.node.0).collect::<Vec<_>>(), [4, 1]);
     check_refused(placing.remove(NodeId(2)), "2 operations in progress");
-    check_refused(placing.decommission(NodeId(1), "ada", ""), "2 nodes are left");
+    check_refused(placing.decommission(NodeId(1), "ada", ""), "2 nodes would remain");
     placing.recommission(NodeId(2), "ada").unwrap();
     assert!(placing.topology.operations.values().all(|operation| operation.cancelled));
 }
@@ -171,22 +171,19 @@ fn a_node_is_left_only_if_there_is_room_elsewhere() {
 fn nothing_that_operators_ask_for_costs_a_quorum() {
     let mut placing = cluster();
     placing.begin_maintenance(NodeId(1), "ada", "new kernel").unwrap();
-    check_refused(
-        placing.begin_maintenance(NodeId(2), "ada", ""),
-        "1 shards or the system group would stand still without node 2",
-    );
+    check_refused(placing.begin_maintenance(NodeId(2), "ada", ""), "1 shard would lose quorum without node 2");
     placing.begin_maintenance(NodeId(1), "ada", "the same again").unwrap();
     placing.end_maintenance(NodeId(1)).unwrap();
     placing.begin_maintenance(NodeId(2), "ada", "").unwrap();
     placing.end_maintenance(NodeId(2)).unwrap();
 
     placing.away = [NodeId(3), NodeId(4)].into();
-    check_refused(placing.begin_maintenance(NodeId(1), "ada", ""), "because nodes 3, 4 are away already");
-    check_refused(placing.begin_move(&request(1, 4)), "node 4 is away");
-    check_refused(placing.decommission(NodeId(1), "ada", ""), "3 nodes are left, nodes 3, 4 are away, and shards");
+    check_refused(placing.begin_maintenance(NodeId(1), "ada", ""), "because nodes 3, 4 are already down");
+    check_refused(placing.begin_move(&request(1, 4)), "node 4 is down");
+    check_refused(placing.decommission(NodeId(1), "ada", ""), "3 nodes would remain, nodes 3, 4 are down, and each");
 
     placing.topology.shards.clear();
-    check_refused(placing.remove(NodeId(1)), "the system group would stand still without the vote of node 1");
+    check_refused(placing.remove(NodeId(1)), "the system group would lose quorum without the vote of node 1");
     placing.remove(NodeId(4)).unwrap();
 }
 
@@ -196,7 +193,7 @@ fn a_node_that_comes_back_elsewhere_is_known_there() {
     let now = Configured { grpc_address: "node-2:7400".to_owned(), zone: "b".to_owned(), capacity: 2 };
     placing.administer(Call::new("configure", "node 2"), |placing| placing.configure(NodeId(2), now)).unwrap();
     let change = placing.entry.clone().unwrap().changes.remove(0);
-    assert_eq!(change.after, "node-2:7400 in zone `b`, capacity 2");
+    assert_eq!(change.after, "node-2:7400 in failure zone `b`, capacity 2");
     let place = &placing.topology.layout().nodes[&NodeId(2)];
     assert_eq!((place.zone.as_str(), place.capacity), ("b", 2));
 }
@@ -206,11 +203,11 @@ fn maintenance_and_decommissioning_do_not_end_each_other() {
     let mut placing = cluster();
     placing.decommission(NodeId(2), "ada", "old disk").unwrap();
     check_refused(placing.begin_maintenance(NodeId(2), "ada", ""), "node 2 is being decommissioned");
-    check_refused(placing.end_maintenance(NodeId(2)), "`baton cluster recommission 2` takes it back");
+    check_refused(placing.end_maintenance(NodeId(2)), "`baton cluster recommission 2` to return it to service");
     assert!(placing.topology.operations.values().all(|operation| !operation.cancelled));
     placing.recommission(NodeId(2), "ada").unwrap();
     placing.begin_maintenance(NodeId(2), "ada", "").unwrap();
-    check_refused(placing.recommission(NodeId(2), "ada"), "`baton cluster maintenance 2 --off` ends that");
+    check_refused(placing.recommission(NodeId(2), "ada"), "`baton cluster maintenance 2 --off` to return it");
 }
 
 #[test]
@@ -221,7 +218,7 @@ fn a_node_that_is_lost_can_be_removed_though_nobody_deletes_its_data() {
     }
     let states = |placing: &Placing| placing.topology.operations.values().map(|one| one.state).collect::<Vec<_>>();
     assert_eq!(states(&placing), [State::Deleting; 2]);
-    check_refused(placing.remove(NodeId(2)), "node 2 deletes the data of 2 replicas: wait for it");
+    check_refused(placing.remove(NodeId(2)), "node 2 is still deleting the data of 2 replicas: wait for it");
     placing.away.insert(NodeId(2));
     placing.remove(NodeId(2)).unwrap();
     assert_eq!(states(&placing), [State::Done; 2]);
@@ -288,7 +285,7 @@ fn leadership_goes_with_the_move_that_takes_the_place_of_a_failed_one() {
 fn a_format_is_raised_for_the_nodes_that_were_asked() {
     let mut placing = cluster();
     let asked = |last: u64| (1..=last).map(NodeId).collect::<BTreeSet<_>>();
-    check_refused(placing.raise_format(Format(2), &asked(3)), "other nodes");
+    check_refused(placing.raise_format(Format(2), &asked(3)), "membership has changed");
     assert_eq!(
         decision_settings(&placing.topology, &baton_model::taxonomy::Unkeyed::default(), None).format,
         Format(1),
@@ -299,7 +296,7 @@ fn a_format_is_raised_for_the_nodes_that_were_asked() {
         decision_settings(&placing.topology, &baton_model::taxonomy::Unkeyed::default(), None).format,
         Format(2)
     );
-    check_refused(placing.raise_format(Format(2), &asked(4)), "has format 2 already");
+    check_refused(placing.raise_format(Format(2), &asked(4)), "already uses data format 2");
 }
 
 #[test]
@@ -347,7 +344,7 @@ fn a_plan_is_empty_once_it_is_carried_out() {
     assert_eq!(placing.apply_plan(version, "ada").unwrap().len(), 1, "node 4 has nothing");
     assert!(plan(&placing.topology.layout()).is_empty());
     placing.rows();
-    check_refused(placing.apply_plan(version, "ada"), "ask for a new plan");
+    check_refused(placing.apply_plan(version, "ada"), "create a new plan");
 }
 
 #[test]
@@ -385,13 +382,13 @@ fn nobody_who_is_away_or_kept_from_leading_is_chosen_to_lead() {
     let mut placing = cluster();
     placing.away = [NodeId(3)].into();
     check_refused(placing.choose_leader(SHARD, NodeId(4)), "node 4 has no replica of shard 0");
-    let says = "node 3 is away, and cannot lead shard 0: bring it back first, or choose node 1 or 2";
+    let says = "node 3 is down and cannot lead shard 0: bring it back first, or choose node 1 or 2";
     check_refused(placing.choose_leader(SHARD, NodeId(3)), says);
     check_refused(placing.pin(SHARD, Some(NodeId(3))), says);
     placing.begin_maintenance(NodeId(4), "ada", "").unwrap_err();
     placing.away.clear();
     placing.begin_maintenance(NodeId(2), "ada", "").unwrap();
-    check_refused(placing.choose_leader(SHARD, NodeId(2)), "`baton cluster maintenance 2 --off` ends that, or choose");
+    check_refused(placing.choose_leader(SHARD, NodeId(2)), "`baton cluster maintenance 2 --off`, or choose");
     placing.choose_leader(SHARD, NodeId(3)).unwrap();
     assert_eq!(nodes(&placing)[0], 3);
 }
@@ -411,7 +408,7 @@ fn settings_change_within_their_ranges_and_what_documents_need() {
             .set_settings(zone, |_| Ok(()))
             .unwrap_err()
             .to_string()
-            .starts_with("cluster.fallback_zone is Mars/Base: ")
+            .starts_with("cluster.fallback_time_zone is Mars/Base: ")
     );
     assert_eq!(placing.topology.cluster.unwrap().history_days, 30);
 }
@@ -429,7 +426,7 @@ fn a_replacement_that_is_replaced_in_turn_passes_on_its_moves() {
     placing.replace(NodeId(1), NodeId(4)).unwrap();
     assert_eq!(targets(&placing), [4]);
     placing.forget();
-    check_refused(placing.replace(NodeId(1), NodeId(4)), "1 operations in progress");
+    check_refused(placing.replace(NodeId(1), NodeId(4)), "1 operation in progress");
 
     let newest = NodeRecord { node: NodeId(5), ..placing.topology.nodes[&NodeId(4)].clone() };
     placing.topology.nodes.insert(newest.node, newest);

@@ -43,7 +43,7 @@ impl Placing {
         let known = self.topology.restoration.filter(|_| is_finishing).and_then(|known| Some((known, known.catch_up?)));
         match known {
             _ if finish.drop_before > Some(finish.at) => {
-                refused("drop_before is in the future: write the time of the failure")
+                refused("drop_before is in the future: specify the time of the failure")
             }
             Some((known, catch_up @ CatchUp { finish: None, .. })) => {
                 self.put_restoration(Restoration {
@@ -56,7 +56,8 @@ impl Placing {
             Some((_, CatchUp { finish: Some(before), .. })) if before.drop_before == finish.drop_before => Ok(()),
             _ if finish.drop_before.is_none() => Ok(()),
             _ => refused(
-                "drop_before applies only when the kill switch of everything is turned off during the catch-up after a restore",
+                "drop_before applies only when the kill switch for everything is turned off during the catch-up after \
+                 a restore",
             ),
         }
     }
