@@ -1,4 +1,9 @@
-//! Where the replicas of shards go, how one goes from node to node, and who leads when. `docs/replication.md` says what is promised.
+//! Replica placement: which nodes store each shard, how a replica moves between nodes, and which replica leads.
+//!
+//! [`plan::plan`] computes a [`plan::Plan`] of moves from a [`layout::Layout`] of nodes and shards, and
+//! [`operation::next`] chooses the next step of one move. The guarantees are in `docs/internals/replication.md`.
+//!
+//! This crate only makes decisions. It performs no I/O and must not depend on the code that carries them out.
 
 pub mod balancer;
 pub mod layout;

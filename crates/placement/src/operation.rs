@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
+use baton_model::plural::counted;
 use jiff::Timestamp;
 
 /// A new replica that is at most so many entries behind may vote: it catches up while its vote is being added.
@@ -227,11 +228,11 @@ pub fn next(operation: &Operation, seen: &Seen, no_successor: bool) -> Next {
     match seen.matched.get(&to) {
         None => Next::Wait(
             State::CatchingUp,
-            format!("node {} has nothing of the shard yet, or does not answer", operation.to.node),
+            format!("node {} has not received any data for the shard yet, or is not responding", operation.to.node),
         ),
         Some(matched) if matched + LAG_MAX < seen.last_index => {
-            let behind = seen.last_index - matched;
-            Next::Wait(State::CatchingUp, format!("node {} lacks {behind} entries", operation.to.node))
+            let behind = counted(seen.last_index - matched, "log entry");
+            Next::Wait(State::CatchingUp, format!("node {} is {behind} behind", operation.to.node))
         }
         Some(_) if !no_successor && from.is_some_and(|from| from.node == seen.leader) => {
             Next::Ask(State::Transferring, Step::TransferLeadership)
