@@ -1,8 +1,12 @@
-//! The machinery of gRPC: servers with their guard, JSON over HTTP, deadlines, pages, forwarding to the node that leads, and calls
-//! between nodes. The only service here is that of events, which shares its router with every other way in.
+//! gRPC infrastructure: servers with access control, JSON over HTTP, deadlines, pagination and calls between nodes.
 //!
-//! Every error has `google.rpc` details, made by one table (`status`). Every call has a deadline. Bounds are named beside
-//! what they bound; those a client meets are in `baton_wire::limits`.
+//! [`server::Server`] serves the API, and [`forward::Forwarder`] forwards a call to the leader of a shard. The event
+//! service is implemented here because every other ingestion path shares its router. The other services are in
+//! `baton-api`. This crate must not depend on them or on storage.
+//!
+//! Every call has a deadline, and every error carries `google.rpc` details from the single mapping in [`status`].
+//! Limits are defined next to the code that they apply to, except that those visible to clients are in
+//! `baton_wire::limits`.
 
 pub mod deadline;
 pub mod events;

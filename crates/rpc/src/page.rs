@@ -14,7 +14,9 @@ pub fn size(asked: i32) -> Result<usize, RequestError> {
     match usize::try_from(asked) {
         Ok(0) => Ok(PAGE_SIZE_DEFAULT),
         Ok(size) if size <= PAGE_SIZE_MAX => Ok(size),
-        _ => Err(wrong("page_size", format!("{asked} is not 1 to {PAGE_SIZE_MAX}: 0 gives {PAGE_SIZE_DEFAULT}"))),
+        _ => Err(wrong("page_size", format!(
+            "{asked} is out of range: expected 1 to {PAGE_SIZE_MAX}, or 0 for the default of {PAGE_SIZE_DEFAULT}"
+        ))),
     }
 }
 
@@ -42,8 +44,8 @@ pub fn number<T: FromStr>(list: &str, token: &str) -> Result<Option<T>, RequestE
 
 /// The token is none that the list gave.
 pub fn invalid() -> RequestError {
-    let instead = "pass `next_page_token` of the last response, with the same filters, or nothing";
-    wrong("page_token", format!("is not one that this list gave: {instead}"))
+    let instead = "pass `next_page_token` from the previous response with the same filters, or omit it";
+    wrong("page_token", format!("is not valid for this list: {instead}"))
 }
 
 fn decode(list: &str, token: &str) -> Option<String> {

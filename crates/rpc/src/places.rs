@@ -77,7 +77,7 @@ pub fn merge<I: Ord + Clone + Display + FromStr, T>(
     place_of: impl Fn(&T) -> Option<Place<I>>,
     limit: usize,
 ) -> Result<Page<I, T>, AskError> {
-    let unreadable = || AskError::internal("another node gave a page that cannot be read");
+    let unreadable = || AskError::internal("another node returned a malformed page");
     let (mut items, mut ends) = (Vec::new(), Vec::new());
     for (theirs, token) in pages {
         ends.extend(after::<I>(list, &token).map_err(|_| unreadable())?);

@@ -19,16 +19,16 @@ pub enum RequestError {
         message: String,
     },
     /// The deadline passed before there was an answer. What was asked may still happen.
-    #[error("no answer within the deadline: ask again, nothing happens twice")]
+    #[error("the deadline expired before the call completed; it is safe to retry")]
     Deadline,
     /// The `grpc-timeout` header is not as gRPC says.
-    #[error("the header grpc-timeout is `{text}`: write up to 8 digits and one of H M S m u n")]
+    #[error("invalid grpc-timeout header `{text}`: expected up to 8 digits followed by one of H, M, S, m, u or n")]
     Timeout {
         /// As it was sent.
         text: String,
     },
     /// The server ends.
-    #[error("the server is shutting down: go on with another node, or with this one when it is back")]
+    #[error("the server is shutting down: use another node, or retry when this one is back")]
     ShuttingDown,
     /// A bound of one stream is reached.
     #[error("{message}")]
@@ -47,7 +47,9 @@ pub fn wrong(field: &'static str, message: impl fmt::Display) -> RequestError {
 pub fn check_workspace(workspace: u32) -> Result<(), RequestError> {
     match workspace {
         0 => Ok(()),
-        other => Err(wrong("workspace", format!("{other} does not exist: this cluster serves only 0, leave it out"))),
+        other => Err(wrong("workspace", format!(
+            "{other} does not exist; this cluster has only workspace 0, so omit the field"
+        ))),
     }
 }
 
@@ -64,10 +66,10 @@ pub fn owner(text: &str) -> Result<Owner, RequestError> {
 /// Why somebody acts, for whoever reads it later.
 pub fn note(text: String) -> Result<String, RequestError> {
     if text.trim().is_empty() {
-        return Err(wrong("reason", "is empty: write why, for whoever reads it later"));
+        return Err(wrong("reason", "is required: explain why you are making this change"));
     }
     if text.len() > NOTE_BYTES_MAX {
-        return Err(wrong("reason", format!("has {} bytes: write at most {NOTE_BYTES_MAX}", text.len())));
+        return Err(wrong("reason", format!("is {} bytes long, but the limit is {NOTE_BYTES_MAX}", text.len())));
     }
     Ok(text)
 }
@@ -95,8 +97,8 @@ const NAME_MAX: usize = 200;
 /// Who asks: it is kept with what they did.
 pub fn who(by: String) -> Result<String, RequestError> {
     match by.chars().count() {
-        0 => Err(wrong("by", "is missing: write who asks for it")),
+        0 => Err(wrong("by", "is required: specify the person or service that makes this request")),
         1..=NAME_MAX => Ok(by),
-        _ => Err(wrong("by", format!("is longer than {NAME_MAX} characters: write a name"))),
+        _ => Err(wrong("by", format!("is too long: expected a name of at most {NAME_MAX} characters"))),
     }
 }

@@ -49,7 +49,7 @@ pub struct Server {
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
     /// The address cannot be listened on.
-    #[error("cannot listen on {address}: {cause}; is another process there?")]
+    #[error("cannot listen on {address}: {cause}; is another process using this address?")]
     Bind {
         /// The address.
         address: SocketAddr,
@@ -58,10 +58,10 @@ pub enum ServerError {
         cause: io::Error,
     },
     /// The descriptors of the contract cannot be served by reflection.
-    #[error("the descriptors of the contract are damaged")]
+    #[error("the API's protobuf descriptors are corrupt")]
     Reflection(#[source] tonic_reflection::server::Error),
     /// The connections failed.
-    #[error("serving failed")]
+    #[error("the gRPC server failed")]
     Transport(#[source] tonic::transport::Error),
 }
 

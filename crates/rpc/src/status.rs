@@ -237,8 +237,8 @@ fn message(failure: &Failure) -> String {
         Failure::Json(error) => error.to_string(),
         Failure::Ask(AskError::Internal { detail }) => {
             let detail = baton_model::redaction::without_values(detail);
-            tracing::error!(detail, "a call failed with an internal fault");
-            "internal fault: the node's log has the details".to_owned()
+            tracing::error!(detail, "a call failed with an internal error");
+            "internal error: see the node's log for details".to_owned()
         }
         Failure::Ask(error) => error.to_string(),
         Failure::Definitions(error) => error.to_string(),

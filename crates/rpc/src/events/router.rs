@@ -153,7 +153,7 @@ impl Router {
             Err(PeerError::Unknown { .. }) => vec![EventAnswer::Unknown; customers.len()],
             // A call fails as a whole only if no event was tried.
             Err(error @ (PeerError::NotReached { .. } | PeerError::Answered(_) | PeerError::NoLeader { .. })) => {
-                tracing::debug!(%error, events = customers.len(), "events were not forwarded");
+                tracing::debug!(%error, events = customers.len(), "failed to forward events");
                 not_taken(&customers, RETRY_WITHOUT_LEADER)
             }
         };

@@ -178,14 +178,20 @@ impl Session {
         check_workspace(request.workspace)?;
         let expected = self.received + 1;
         if request.first_sequence != expected {
-            let message = format!("is {}: the next event of this stream has number {expected}", request.first_sequence);
+            let message = format!(
+                "expected {expected}, the number of the next event in this stream, but found {}",
+                request.first_sequence
+            );
             return Err(wrong("first_sequence", message));
         }
         let received = self.received + request.events.len() as u64;
         let granted = self.acknowledged + u64::from(CREDITS);
         if received > granted {
             let message =
-                format!("go up to number {received}: credits are granted up to {granted}, wait for the next response");
+                format!(
+                    "the request ends at event {received}, but credits are granted only up to {granted}: wait for the \
+                     next response"
+                );
             return Err(wrong("events", message));
         }
         self.received = received;
@@ -244,8 +250,8 @@ impl Session {
         answer::count(&*self.observer, &answers);
         if self.broken.is_over_full() {
             let message = format!(
-                "events of more than {BROKEN_CUSTOMERS_MAX} customers were not taken: open a new stream and send all that \
-                 was not taken again, in order"
+                "events of more than {BROKEN_CUSTOMERS_MAX} customers were not accepted: open a new stream and \
+                 resend, in order, every event that was not accepted"
             );
             self.close(Err(RequestError::StreamBound { message }));
         }

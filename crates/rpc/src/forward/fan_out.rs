@@ -42,7 +42,7 @@ impl Forwarder {
         match self.routing.shards().into_iter().find(|shard| !is_searched(*shard)) {
             Some(shard) => Err(AskError::Unavailable {
                 shard,
-                reason: "its leader changes".to_owned(),
+                reason: "its leader is changing".to_owned(),
                 after: RETRY_WITHOUT_LEADER,
             }),
             None => Ok(()),
@@ -147,7 +147,7 @@ impl Forwarder {
         let shards = named.to_str().unwrap_or_default().split(',').filter_map(|shard| shard.parse().ok());
         for shard in shards.map(ShardId) {
             if self.routing.shard(shard) != Route::Here {
-                let reason = format!("node {} does not lead it", self.routing.here().node);
+                let reason = format!("node {} is not its leader", self.routing.here().node);
                 return Err(AskError::Unavailable { shard, reason, after: RETRY_WITHOUT_LEADER }.into());
             }
         }
@@ -166,7 +166,7 @@ pub fn name(node: &PeerNode, failure: Failure) -> Failure {
         Failure::Peer(PeerError::Unknown { .. }) => Failure::from(PeerError::NotReached {
             node: node.node,
             address: node.peer_address.clone(),
-            reason: "it did not answer".to_owned(),
+            reason: "it did not respond".to_owned(),
         }),
         other => other,
     }

@@ -46,7 +46,7 @@ pub enum PeerError {
         reason: String,
     },
     /// The connection broke or the time was over before the answer came: it may have happened.
-    #[error("node {node} did not answer, so the outcome is unknown: ask again; nothing happens twice")]
+    #[error("node {node} did not respond, so the outcome is unknown; it is safe to retry")]
     Unknown {
         /// Which.
         node: NodeId,
@@ -102,7 +102,7 @@ impl Peer {
         if status.code() == Code::Unimplemented {
             let node = self.node.node;
             let message =
-                format!("node {node} runs an earlier release, which does not know this call: update it first");
+                format!("node {node} runs an earlier release that does not support this call: upgrade it first");
             return PeerError::Answered(Box::new(Status::unimplemented(message)));
         }
         tracing::debug!(node = %self.node.node, %status, "the outcome of a forwarded call is unknown");

@@ -66,7 +66,7 @@ pub fn report_access<'a>(
             Ok(Ok(report)) => Ok(from_pb(report.into_inner())),
             Ok(Err(status)) if status.code() == Code::Unimplemented => Err("it runs an earlier release".to_owned()),
             Ok(Err(status)) => Err(reason(&status)),
-            Err(_) => Err(format!("no answer within {max:?}")),
+            Err(_) => Err(format!("no response within {max:?}")),
         }
     })
 }

@@ -35,21 +35,22 @@ pub enum PeerRefusal {
         theirs: String,
     },
     /// The caller names no cluster, so it is no node.
-    #[error("this is the peer port of a node: services call the address of node.grpc")]
+    #[error("this is a node's peer port: clients must connect to the address in node.grpc")]
     NoPeer,
     /// It shows no certificate.
-    #[error("this cluster is closed: its nodes need a certificate, in the section `tls` of their configuration")]
+    #[error("this cluster is secured: every node needs a certificate in the `tls` section of its configuration")]
     Plaintext,
     /// It shows that of another host.
     #[error(
-        "the caller's certificate does not name the host of its peer address: issue one for the host of node.advertise_peer"
+        "the caller's certificate does not match the host of its peer address: issue one for the host in \
+         node.advertise_peer"
     )]
     WrongName,
     /// It is no node any more.
     #[error("the calling node was removed from the cluster: stop it")]
     Removed,
     /// It is no node yet.
-    #[error("the caller is not in the node table, as far as this node knows, and may only join")]
+    #[error("this node does not know the caller as a cluster member, so the caller may only request to join")]
     Unlisted,
 }
 
@@ -66,7 +67,7 @@ impl Admission {
     /// Decides whether a connection goes on.
     pub(crate) fn review(&self, origin: &Origin) -> Review {
         match (&origin.certificate, origin.admitted.get()) {
-            (None, _) if self.gatekeeper.is_closed() => Review::End("the cluster is closed"),
+            (None, _) if self.gatekeeper.is_closed() => Review::End("the cluster is secured and requires TLS"),
             (Some(_), Some(Some(node))) if self.gatekeeper.node(*node) == Listed::Removed => {
                 Review::End("the node was removed")
             }

@@ -44,7 +44,7 @@ where
             match call.join_next().await {
                 Some(Ok(answer)) => answer,
                 // A panic was told where it happened.
-                Some(Err(_)) | None => Ok(Status::internal("the call did not end").into_http()),
+                Some(Err(_)) | None => Ok(Status::internal("the call was aborted before it completed").into_http()),
             }
         })
     }

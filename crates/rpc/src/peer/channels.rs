@@ -59,7 +59,7 @@ impl fmt::Debug for PeerChannels {
 
 /// The address of a peer is none.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{address}` is no address: write `host:port`")]
+#[error("`{address}` is not a valid address: expected `host:port`")]
 pub struct AddressError {
     address: String,
 }

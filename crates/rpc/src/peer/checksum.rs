@@ -12,7 +12,7 @@ pub type Checksum = [u8; 32];
 
 /// A node did not tell a checksum.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{address} tells no checksum: {reason}")]
+#[error("cannot get a checksum from {address}: {reason}")]
 pub struct ChecksumError {
     address: String,
     reason: String,

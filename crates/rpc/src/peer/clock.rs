@@ -29,7 +29,7 @@ pub struct Configured {
 
 /// A node did not say what its clock says.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{address} does not tell its clock: {reason}")]
+#[error("cannot read the clock of {address}: {reason}")]
 pub struct ReadClockError {
     address: String,
     reason: String,
@@ -72,14 +72,14 @@ pub async fn read_clock(
     let mut request = peers.request(ReadClockRequest {});
     request.set_timeout(max);
     let asked = timeout(max, async { PeerServiceClient::new(channel).read_clock(request).await }).await;
-    let answer = asked.map_err(|_| failed(format!("no answer within {max:?}")))?;
+    let answer = asked.map_err(|_| failed(format!("no response within {max:?}")))?;
     let answer = answer.map_err(|status| {
         let removed = status.get_details_error_info().is_some_and(|info| info.reason == NODE_REMOVED);
         ReadClockError { removed, ..failed(reason(&status)) }
     });
     let answer = answer?.into_inner();
     if ![0, node.0].contains(&answer.node) {
-        let error = failed(format!("node {} answers at this address", answer.node));
+        let error = failed(format!("this address belongs to node {}", answer.node));
         return Err(ReadClockError { answered_by: Some(NodeId(answer.node)), ..error });
     }
     let led = answer.leads.iter().map(|lead| (ShardId(lead.shard), Epoch(lead.epoch))).collect();

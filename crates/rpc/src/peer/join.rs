@@ -73,7 +73,7 @@ impl fmt::Debug for JoinToken {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JoinError {
     /// The cluster refuses, and will again until the configuration is another.
-    #[error("{seed} refuses: {reason}")]
+    #[error("{seed} refused the join request: {reason}")]
     Refused {
         /// Who was asked.
         seed: String,
@@ -81,7 +81,7 @@ pub enum JoinError {
         reason: String,
     },
     /// There was no answer, or there is no leader right now: ask the next seed, or this one again with the same nonce.
-    #[error("{seed} cannot take this node now: {reason}")]
+    #[error("{seed} cannot accept this node right now: {reason}")]
     Unavailable {
         /// Who was asked.
         seed: String,
@@ -99,7 +99,7 @@ pub async fn join(peers: &PeerChannels, seed: &str, request: JoinRequest) -> Res
     let mut request = peers.request(to_pb(request));
     request.set_timeout(JOIN_MAX);
     let joined = timeout(JOIN_MAX, async { PeerServiceClient::new(channel).join(request).await }).await;
-    let joined = joined.map_err(|_| unavailable(format!("no answer within {JOIN_MAX:?}")))?;
+    let joined = joined.map_err(|_| unavailable(format!("no response within {JOIN_MAX:?}")))?;
     joined.map(|joined| joined_from_pb(&joined.into_inner())).map_err(|status| error(seed, &status))
 }
 

@@ -49,7 +49,7 @@ pub async fn steer(
     let mut request = peers.request(to_pb(shard, step));
     request.set_timeout(max);
     let asked = timeout(max, async { PeerServiceClient::new(channel).steer(request).await }).await;
-    let answer = asked.map_err(|_| failed(format!("no answer within {max:?}")))?;
+    let answer = asked.map_err(|_| failed(format!("no response within {max:?}")))?;
     Ok(steered_from_pb(answer.map_err(|status| failed(reason(&status)))?.into_inner()))
 }
 

@@ -41,7 +41,7 @@ pub fn confirm<'a>(
             }
             Ok(Err(status)) if status.code() == Code::Unimplemented => Ok(None),
             Ok(Err(status)) => Err(reason(&status)),
-            Err(_) => Err(format!("no answer within {max:?}")),
+            Err(_) => Err(format!("no response within {max:?}")),
         }
     })
 }

@@ -58,7 +58,8 @@ impl Transport for PeerTransport {
         let (request, member) = (self.peers.request(frames), member.clone());
         let open = async move {
             let opened = timeout(OPEN_MAX, client?.raft(request)).await;
-            let opened = opened.map_err(|_| failed(&member, format_args!("no stream within {OPEN_MAX:?}")))?;
+            let opened =
+                opened.map_err(|_| failed(&member, format_args!("could not open a stream within {OPEN_MAX:?}")))?;
             let answers = opened.map_err(|status| told(&member, &status))?.into_inner();
             let incoming = answers.map(move |frame| frame.map_err(|status| told(&member, &status))).boxed();
             Ok(Frames { outgoing, incoming })
@@ -77,7 +78,7 @@ impl Transport for PeerTransport {
         let member = member.clone();
         let put = async move {
             let answered = timeout(PART_MAX, client?.put_snapshot(request)).await;
-            let answered = answered.map_err(|_| failed(&member, format_args!("no answer within {PART_MAX:?}")))?;
+            let answered = answered.map_err(|_| failed(&member, format_args!("no response within {PART_MAX:?}")))?;
             Ok(answered.map_err(|status| told(&member, &status))?.into_inner())
         };
         put.boxed()

@@ -48,7 +48,10 @@ impl Drain {
         tokio::select! {
             served = serve => served,
             () = end_and_wait => {
-                tracing::warn!(seconds = DRAIN_MAX.as_secs(), "calls that did not end in time are cut off");
+                tracing::warn!(
+                    seconds = DRAIN_MAX.as_secs(),
+                    "aborting calls that did not finish before the shutdown timeout"
+                );
                 Ok(())
             }
         }

@@ -43,8 +43,9 @@ impl Entrance {
             Ok(socket) => Ok((futures::stream::select(port, socket).boxed(), local)),
             // Any other node's socket serves as well.
             Err(error) => {
-                let advice = "its path may have 100 bytes: name storage.dir by a shorter one, such as a symbolic link";
-                tracing::warn!(path = %path.display(), %error, advice, "this node has no socket");
+                let advice =
+                    "a socket path is limited to 100 bytes: set storage.dir to a shorter path, such as a symbolic link";
+                tracing::warn!(path = %path.display(), %error, advice, "failed to create this node's Unix socket");
                 Ok((port, local))
             }
         }

@@ -59,7 +59,7 @@ pub fn parse_init(request: &Request<pb::InitRequest>) -> Result<FoundRequest, Re
     Deadline::of(request.metadata(), CALL_MAX)?;
     let pb::InitRequest { nodes, cluster_id, by } = request.get_ref();
     if *nodes == 0 {
-        return Err(wrong("nodes", "is missing: write how many nodes the cluster begins with, such as 3"));
+        return Err(wrong("nodes", "is required: specify the initial number of nodes, such as 3"));
     }
     let cluster = match cluster_id.as_str() {
         "" => None,
@@ -108,7 +108,10 @@ impl FoundingServer {
 
 /// Why every call but one is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("no cluster here: baton cluster init, or configure cluster.id, cluster.join_token and cluster.seeds")]
+#[error(
+    "this node is not part of a cluster: run `baton cluster init`, or configure cluster.id, cluster.join_token and \
+     cluster.seeds"
+)]
 struct NoCluster;
 
 impl From<NoCluster> for Status {

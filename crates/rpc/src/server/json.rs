@@ -45,17 +45,20 @@ pub(super) enum Asked {
 /// Why a request is no call.
 #[derive(Debug, thiserror::Error)]
 pub enum JsonError {
-    #[error("there is no such method: POST to one such as /baton.v1.EventService/Ingest; {OPENAPI_PATH} lists them")]
+    #[error(
+        "unknown method: send a POST request to a path such as /baton.v1.EventService/Ingest; {OPENAPI_PATH} lists \
+         all methods"
+    )]
     NoMethod,
-    #[error("this method is a stream, and takes gRPC")]
+    #[error("this is a streaming method and requires gRPC")]
     Stream,
-    #[error("this path takes {0}")]
+    #[error("this path accepts only {0} requests")]
     Verb(&'static str),
     #[error("the body is not declared as JSON: send `Content-Type: {JSON}`")]
     ContentType,
-    #[error("compressed requests are not taken: leave `Content-Encoding` out")]
+    #[error("compressed requests are not supported: send the body uncompressed, without `Content-Encoding`")]
     Compressed,
-    #[error("the request has more than {REQUEST_BYTES_MAX} bytes: send less in one")]
+    #[error("the request is larger than {REQUEST_BYTES_MAX} bytes: split it into smaller requests")]
     TooLarge,
     #[error(transparent)]
     Body(JsonFault),
@@ -145,7 +148,7 @@ async fn answer(method: &JsonMethod, response: Response<Body>) -> Result<Bytes, 
         return Err(status);
     }
     let answer = body.to_bytes().get(FRAME_HEAD_BYTES..).and_then(|message| method.answer(message));
-    answer.map(|answer| format!("{answer}\n").into()).ok_or_else(|| Status::internal("the answer cannot be read"))
+    answer.map(|answer| format!("{answer}\n").into()).ok_or_else(|| Status::internal("cannot decode the response"))
 }
 
 /// The answer to a request that is no call. HTTP has closer words for some than gRPC.

@@ -45,16 +45,10 @@ async fn errors_about_a_customer_and_the_cluster() {
             Code::Unavailable,
             "SHARD_UNAVAILABLE",
             "retry 300ms",
-            "shard 3 cannot answer now: no leader; try again in 300ms",
+            "shard 3 is unavailable: no leader; try again in 300ms",
         ),
         ("busy", Code::ResourceExhausted, "BOUND_REACHED", "retry 20ms", "mailbox is full: try again in 20ms"),
-        (
-            "lost",
-            Code::Unknown,
-            "OUTCOME_UNKNOWN",
-            "retry 1000ms",
-            "the outcome is unknown: ask again; nothing happens twice",
-        ),
+        ("lost", Code::Unknown, "OUTCOME_UNKNOWN", "retry 1000ms", "the outcome is unknown; it is safe to retry"),
         ("later", Code::Unavailable, "CLUSTER_UNAVAILABLE", "retry 1000ms", "no quorum; try again"),
         (
             "refused",
@@ -63,13 +57,13 @@ async fn errors_about_a_customer_and_the_cluster() {
             "customer time is not stepped here",
             "customer time is not stepped here",
         ),
-        ("broken", Code::Internal, "INTERNAL", "", "internal fault: the node's log has the details"),
+        ("broken", Code::Internal, "INTERNAL", "", "internal error: see the node's log for details"),
         (
             "",
             Code::InvalidArgument,
             "INVALID_FIELD",
             "field customer_id",
-            "customer_id: customer_id is empty: write 1 to 256 bytes of UTF-8",
+            "customer_id: customer_id is empty: expected 1 to 256 bytes of UTF-8",
         ),
     ];
     for (customer, code, reason, details, message) in cases {
@@ -114,7 +108,7 @@ fn faults_of_documents_are_violations_and_a_list() {
     let status = refusal(2..=3);
     let violations = "field welcome.yaml:2:5 steps[2].next, field welcome.yaml:3:5 steps[2].next".to_owned();
     assert_eq!(short(&status), (Code::InvalidArgument, "INVALID_DOCUMENTS".to_owned(), violations));
-    assert_eq!(status.message(), "nothing was published: the documents have 2 faults");
+    assert_eq!(status.message(), "nothing was published: the documents have 2 errors");
     let list = document_faults::find(status.details()).unwrap();
     assert_eq!(list.total_count, 2);
     assert_eq!(list.errors[1].line, 3);
@@ -131,7 +125,8 @@ fn more_faults_than_headers_hold_are_counted() {
     assert!(status.details().len() < 6_000, "{} bytes and base64 stay under 8 KiB", status.details().len());
     let told = list.errors.len();
     let expected = format!(
-        "nothing was published: the documents have 500 faults, the first {told} in the details, all by Validate"
+        "nothing was published: the documents have 500 errors (the details list the first {told}; call Validate for \
+         all)"
     );
     assert_eq!(status.message(), expected);
 }

@@ -84,7 +84,7 @@ async fn another_workspace_is_refused_clearly() {
     assert_eq!(status.code(), Code::InvalidArgument);
     let violations = status.get_details_bad_request().unwrap().field_violations;
     assert_eq!(violations[0].field, "workspace");
-    assert_eq!(violations[0].description, "7 does not exist: this cluster serves only 0, leave it out");
+    assert_eq!(violations[0].description, "7 does not exist; this cluster has only workspace 0, so omit the field");
 }
 
 #[tokio::test]

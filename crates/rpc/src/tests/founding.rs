@@ -53,7 +53,8 @@ async fn a_node_without_a_cluster_founds_one_and_refuses_everything_else() {
     ];
     for status in refused {
         assert_eq!(status.code(), Code::FailedPrecondition, "{status}");
-        assert!(status.message().starts_with("no cluster here: baton cluster init"), "{status}");
+        let expected = "this node is not part of a cluster: run `baton cluster init`";
+        assert!(status.message().starts_with(expected), "{status}");
         assert_eq!(status.get_details_error_info().unwrap().reason, "CLUSTER_STATE");
     }
     assert_eq!(init(&channel, 3, ID).await.unwrap(), (ID.to_owned(), TOKEN.to_owned()));

@@ -125,8 +125,12 @@ type Requests = Vec<(u64, Vec<Event>)>;
 async fn a_client_that_breaks_the_rules_is_told_which_and_loses_nothing_it_sent_before() {
     let one = || vec![event("a", "m", "buy")];
     let cases: [(Requests, &str, &str); 3] = [
-        (vec![(2, one())], "first_sequence", "is 2: the next event of this stream has number 1"),
-        (vec![(1, one()), (1, one())], "first_sequence", "is 1: the next event of this stream has number 2"),
+        (vec![(2, one())], "first_sequence", "expected 1, the number of the next event in this stream, but found 2"),
+        (
+            vec![(1, one()), (1, one())],
+            "first_sequence",
+            "expected 2, the number of the next event in this stream, but found 1",
+        ),
         (
             vec![(1, (0..1_001).flat_map(|_| one()).collect())],
             "events",

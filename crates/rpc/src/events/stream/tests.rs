@@ -63,7 +63,8 @@ async fn more_than_the_credits_is_refused_and_what_was_sent_before_is_answered()
     assert_eq!(acknowledged, 2_000);
     let status = end.unwrap();
     assert_eq!(status.code(), Code::InvalidArgument);
-    let expected = "events: go up to number 2001: credits are granted up to 2000, wait for the next response";
+    let expected =
+        "events: the request ends at event 2001, but credits are granted only up to 2000: wait for the next response";
     assert_eq!(status.message(), expected);
 }
 

@@ -34,9 +34,9 @@ async fn a_shard_that_is_not_answered_for_makes_the_whole_unavailable() {
     // The second node leads shard 1 and not shard 0, whatever the first believes.
     let moved = Two::start_with(|routing| routing.lead(0, routing.route_of(1))).await;
     let cases = [
-        (&leaderless.first, "shard 2 cannot answer now: an election is in progress"),
+        (&leaderless.first, "shard 2 is unavailable: an election is in progress"),
         (&gone, "node 2 at 127.0.0.1:1 cannot be reached"),
-        (&moved.first, "shard 0 cannot answer now: node 2 does not lead it"),
+        (&moved.first, "shard 0 is unavailable: node 2 is not its leader"),
     ];
     for (first, message) in cases {
         let status = answering(first).await.unwrap_err();

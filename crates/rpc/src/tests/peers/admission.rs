@@ -51,7 +51,7 @@ async fn a_node_that_was_removed_is_told_so() {
 async fn a_node_does_not_answer_for_another_one_at_its_address() {
     let port = PeerPort::start();
     let answer = read_clock(&channels(CLUSTER), NodeId(7), &port.address.to_string(), Duration::from_secs(10)).await;
-    assert!(answer.unwrap_err().to_string().ends_with("node 1 answers at this address"));
+    assert!(answer.unwrap_err().to_string().ends_with("this address belongs to node 1"));
 }
 
 #[tokio::test]
@@ -81,5 +81,5 @@ async fn a_caller_that_is_no_node_is_sent_to_the_public_port() {
         Request::new(GetCustomerRequest { workspace: 0, customer_id: "ada".to_owned(), stale: false, overview: false });
     let status = CustomerServiceClient::new(channel).get(customer).await.unwrap_err();
     refused(&status, "NO_PEER");
-    assert!(status.message().ends_with("services call the address of node.grpc"), "{status}");
+    assert!(status.message().ends_with("clients must connect to the address in node.grpc"), "{status}");
 }

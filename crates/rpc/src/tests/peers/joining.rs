@@ -63,7 +63,7 @@ async fn refusals_for_good_are_told_from_those_that_pass() {
     let seed = PeerPort::start();
     let token = ask(&seed, CLUSTER, request("guess")).await.unwrap_err();
     assert!(matches!(&token, JoinError::Refused { .. }), "{token}");
-    assert!(token.to_string().contains("cluster.join_token is not the token of this cluster"), "{token}");
+    assert!(token.to_string().contains("cluster.join_token does not match this cluster"), "{token}");
     let cluster = ask(&seed, ClusterId(5), request(TOKEN)).await.unwrap_err();
     assert!(matches!(&cluster, JoinError::Refused { .. }), "{cluster}");
     assert!(cluster.to_string().contains("cluster.id"), "{cluster}");
@@ -71,9 +71,10 @@ async fn refusals_for_good_are_told_from_those_that_pass() {
     let fixture = Fixture::start().await;
     let public = fixture.address.to_string();
     let error = join(&joining(CLUSTER), &public, request(TOKEN)).await.unwrap_err();
-    assert_eq!(error.to_string(), format!("{public} refuses: it is not the peer port of a node"));
+    assert_eq!(error.to_string(), format!("{public} refused the join request: it is not the peer port of a node"));
     let error = join(&joining(CLUSTER), "not an address", request(TOKEN)).await.unwrap_err();
-    let expected = "not an address refuses: cluster.seeds: `not an address` is no address: write `host:port`";
+    let expected = "not an address refused the join request: cluster.seeds: `not an address` is not a valid address: \
+                    expected `host:port`";
     assert_eq!(error.to_string(), expected);
 
     let address = seed.address.to_string();
