@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use baton_model::ids::{ClusterId, DefinitionsVersion, ShardId};
+use baton_model::plural::{agreeing, counted};
 
 use crate::routing::RETRY_WITHOUT_LEADER;
 
@@ -19,7 +20,7 @@ pub enum AskError {
         id: String,
     },
     /// There is no such thing, and one that is called almost so.
-    #[error("{what} `{id}` does not exist: write `{meant}`")]
+    #[error("{what} `{id}` does not exist; did you mean `{meant}`?")]
     Misspelt {
         /// What was asked for, such as `segment`.
         what: &'static str,
@@ -45,7 +46,7 @@ pub enum AskError {
         message: String,
     },
     /// Nobody can answer for that shard right now.
-    #[error("shard {shard} cannot answer now: {reason}; try again in {after:?}")]
+    #[error("shard {shard} is unavailable: {reason}; try again in {after:?}")]
     Unavailable {
         /// The shard of the customer.
         shard: ShardId,
@@ -69,10 +70,10 @@ pub enum AskError {
         after: Duration,
     },
     /// The question may or may not have taken effect.
-    #[error("the outcome is unknown: ask again; nothing happens twice")]
+    #[error("the outcome is unknown; it is safe to retry")]
     Unknown,
     /// A fault of Baton.
-    #[error("internal: {detail}")]
+    #[error("internal error: {detail}")]
     Internal {
         /// For the logs of whoever runs the node.
         detail: String,
@@ -124,7 +125,7 @@ impl ClusterError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DefinitionsError {
     /// The set is not valid. Nothing was published.
-    #[error("{} of the documents' fields are wrong; nothing was published", faults.len())]
+    #[error("nothing was published: the documents have {}", counted(faults.len(), "error"))]
     Invalid {
         /// Each fault, in order of file and line.
         faults: Vec<DocumentFault>,
@@ -138,7 +139,7 @@ pub enum DefinitionsError {
         id: String,
     },
     /// The document existed before a version deleted it.
-    #[error("{kind} `{id}` was deleted by version {version}: ask for an earlier version to read it")]
+    #[error("{kind} `{id}` was deleted in version {version}: request an earlier version to read it")]
     Deleted {
         /// The kind asked for.
         kind: String,
@@ -161,7 +162,8 @@ pub enum DefinitionsError {
     },
     /// Somebody else was quicker. Nothing was published.
     #[error(
-        "`{name}` was changed by version {version}, after version {edited} was taken to be edited: make the change in the new text"
+        "`{name}` was changed in version {version}, but your edit is based on version {edited}: apply your change to \
+         the latest version"
     )]
     Overtaken {
         /// `Kind/id`.
@@ -172,7 +174,7 @@ pub enum DefinitionsError {
         edited: DefinitionsVersion,
     },
     /// The system group cannot take it now.
-    #[error("the definitions cannot be written now: {reason}")]
+    #[error("cannot write the documents right now: {reason}; try again")]
     Unavailable {
         /// Why.
         reason: String,
@@ -184,7 +186,7 @@ const REFERENCES_MAX: usize = 10;
 
 fn listed(references: &[String]) -> String {
     let more = references.len().checked_sub(REFERENCES_MAX).filter(|more| *more > 0);
-    let more = more.map(|more| format!("{more} more references exist"));
+    let more = more.map(|more| format!("{more} more {}", agreeing(more, "reference exists", "references exist")));
     references.iter().take(REFERENCES_MAX).cloned().chain(more).collect::<Vec<_>>().join("; ")
 }
 
@@ -207,16 +209,16 @@ pub struct DocumentFault {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
     /// There is a cluster already.
-    #[error("this node belongs to cluster {cluster} already")]
+    #[error("this node already belongs to cluster {cluster}")]
     Founded {
         /// Which.
         cluster: ClusterId,
     },
     /// The token is not the cluster's.
-    #[error("cluster.join_token is not the token of this cluster: write the one that `baton cluster token` shows")]
+    #[error("cluster.join_token does not match this cluster: set it to the token that `baton cluster token` prints")]
     WrongToken,
     /// The node is configured for another number of shards.
-    #[error("cluster.shard_count is {configured} and the cluster has {actual}: write {actual}, or leave it out")]
+    #[error("cluster.shard_count is {configured}, but the cluster has {actual}: set it to {actual}, or remove it")]
     ShardCount {
         /// What the node says.
         configured: u32,
@@ -232,7 +234,7 @@ pub enum MembershipError {
         message: String,
     },
     /// Somebody else decides, or nobody can right now. Nothing was changed, or repeating it changes nothing.
-    #[error("not now: {reason}; try again")]
+    #[error("temporarily unavailable: {reason}; try again")]
     Unavailable {
         /// Why.
         reason: String,
@@ -243,15 +245,15 @@ pub enum MembershipError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InboxKeyError {
     /// This cluster did not make it.
-    #[error("this is no key to an inbox: have your server ask InboxService.CreateKey for one")]
+    #[error("invalid inbox key: have your server request one from InboxService.CreateKey")]
     Unknown,
     /// Its time is over.
-    #[error("the key to this inbox has expired: have your server ask InboxService.CreateKey for another")]
+    #[error("the inbox key has expired: have your server request a new one from InboxService.CreateKey")]
     Expired,
     /// The API key that issued it no longer works.
     #[error("the API key that issued this inbox key was revoked, was rotated or has expired: request a new inbox key")]
     Revoked,
     /// This node's list of API keys may be out of date.
-    #[error("this node is out of touch with the cluster and cannot check this inbox key: try again")]
+    #[error("this node has lost contact with the cluster and cannot verify this inbox key: try again")]
     OutOfTouch,
 }

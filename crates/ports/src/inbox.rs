@@ -30,6 +30,6 @@ pub enum InboxError {
     #[error("{0}")]
     Invalid(String),
     /// Nobody can say now.
-    #[error("the inbox cannot be read now: ask again, nothing happens twice")]
+    #[error("the inbox is temporarily unavailable; it is safe to retry")]
     Unavailable,
 }

@@ -1,6 +1,10 @@
-//! What the core needs from the world, as narrow traits: an ordered record store, channels to deliver on, clocks.
+//! The traits through which the core reaches storage, providers, clocks and other nodes.
 //!
-//! Adapters implement them; `node` wires them together. Nothing here names a framework.
+//! The main ones are [`record_store::RecordStore`] (an ordered key-value store), [`replica::Replica`] (a member of a
+//! Raft group), [`channel::Provider`] (message delivery) and [`clock::Clock`]. Adapter crates implement them, and
+//! `baton-node` wires them together.
+//!
+//! This crate must not depend on any framework.
 
 pub mod attempts;
 pub mod broker;

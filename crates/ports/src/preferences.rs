@@ -69,7 +69,7 @@ pub struct TopicChoice {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PreferencesError {
     /// This cluster did not make it, or it was changed or cut on its way.
-    #[error("this is no link of this cluster")]
+    #[error("this link is invalid or was not issued by this cluster")]
     Link,
     /// Nobody can answer now. The wish may have been taken; saying it again does no harm.
     #[error("{reason}")]

@@ -165,7 +165,7 @@ impl fmt::Display for KeyspaceName {
 
 /// A text that cannot name a keyspace.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{name}` cannot name a keyspace: write 1 to 100 of a-z, 0-9, `.`, `-` and `_`")]
+#[error("invalid keyspace name `{name}`: expected 1 to 100 characters from a-z, 0-9, `.`, `-` and `_`")]
 pub struct KeyspaceNameError {
     /// The text as it was given.
     pub name: String,
@@ -212,13 +212,13 @@ pub fn check_keys(writes: &[RowWrite]) -> Result<(), RecordError> {
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
     /// A key is empty or too long. Nothing of its batch was written.
-    #[error("a record key has {length} bytes: write 1 to {KEY_BYTES_MAX}")]
+    #[error("a record key is {length} bytes long: expected 1 to {KEY_BYTES_MAX}")]
     KeyLength {
         /// Its length.
         length: usize,
     },
     /// The disk refused. After a failed write the store refuses every later one until the process starts again.
-    #[error("the disk refused to {action}")]
+    #[error("disk error while trying to {action}")]
     Io {
         /// What the store was doing.
         action: &'static str,
@@ -227,10 +227,10 @@ pub enum RecordError {
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// What is to be synced cannot be opened. No sync has failed, so a later one can be believed.
-    #[error("records are not made durable: no more files can be opened")]
+    #[error("cannot sync records to disk: too many open files")]
     NoFiles,
     /// Stored bytes are not what was written.
-    #[error("records are corrupt, found when trying to {action}: rebuild this replica from its peers or a snapshot")]
+    #[error("found corrupt records while trying to {action}: rebuild this replica from its peers or a snapshot")]
     Corrupt {
         /// What the store was doing.
         action: &'static str,

@@ -107,7 +107,7 @@ async fn hand_back<T: Send + 'static>(
         let _ = found.send(read(records));
     });
     run(job).await?;
-    finding.await.map_err(|_| ReadFailed { reason: "the reader ended without an answer".to_owned() })
+    finding.await.map_err(|_| ReadFailed { reason: "the reader stopped without returning a result".to_owned() })
 }
 
 /// Who leads a shard, as this replica knows.
@@ -129,7 +129,7 @@ pub enum Leadership {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// It was never appended, so it will never be applied.
-    #[error("this replica does not lead")]
+    #[error("this replica is not the leader")]
     NotLeading {
         /// Who does, if it is known.
         leader: Option<NodeId>,

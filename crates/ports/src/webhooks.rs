@@ -54,7 +54,7 @@ pub struct WebhookReceipt {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WebhookError {
     /// Nothing is served there.
-    #[error("there is no such webhook: `baton source list` shows where sources are served")]
+    #[error("unknown webhook: run `baton source list` to see the path of each source")]
     NoSource,
     /// It does not prove who sent it.
     #[error("{0}")]
@@ -63,6 +63,6 @@ pub enum WebhookError {
     #[error("{0}")]
     Unreadable(String),
     /// It may be taken later. Some of its events may be taken already.
-    #[error("{0}: send the request again, nothing happens twice")]
+    #[error("{0}; it is safe to send the request again")]
     NotYet(String),
 }
