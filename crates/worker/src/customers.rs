@@ -175,7 +175,7 @@ impl LocalCustomers {
             CommandError::Retry(RetryReason::CustomerBusy) => exhausted("customer_queue"),
             CommandError::Retry(RetryReason::ShardBusy) => exhausted("shard_queue"),
             CommandError::Retry(RetryReason::CustomerParked) => {
-                AskError::unavailable(shard, "the customer is parked: publish what mends it, or resume the customer")
+                AskError::unavailable(shard, "the customer is parked: publish a fix, or resume the customer")
             }
             CommandError::Retry(RetryReason::Predecessor) => AskError::NotYet {
                 reason: "the cluster is catching up after a restore: try again when the catch-up has finished"
@@ -193,7 +193,7 @@ impl LocalCustomers {
             Answer::Done | Answer::Unknown => Ok(()),
             // Only what is asked about a message.
             Answer::Refused(message) => Err(AskError::Invalid { field: "message_id", message }),
-            other => Err(AskError::Internal { detail: format!("the command was answered {other:?}") }),
+            other => Err(AskError::Internal { detail: format!("unexpected response to the command: {other:?}") }),
         }
     }
 }

@@ -146,7 +146,7 @@ impl ShardLeadership {
         let began = Instant::now();
         let at_rest = self.rest(ATTEMPTS_END_WITHIN).await;
         if at_rest.iter().any(|rest| !rest.all_ended) {
-            tracing::warn!("a provider has not answered yet: what it was asked to send may be sent again");
+            tracing::warn!("a provider has not responded yet: messages in flight may be sent again");
         }
         be_heard(began).await;
         self.transfer_all().await;
@@ -179,7 +179,7 @@ impl ShardLeadership {
             if let Some(to) = self.soonest_successor(group)
                 && let Err(error) = group.transfer_leadership(to).await
             {
-                tracing::debug!(%error, group = %group.id(), "leadership of a group is not transferred");
+                tracing::debug!(%error, group = %group.id(), "failed to transfer leadership of a Raft group");
             }
         };
         join_all(self.list.group().iter().chain([self.system.group()]).map(transfer)).await;

@@ -1,6 +1,10 @@
-//! The shards on this node: their replicas and actors, who leads them, and whether the node is fit to lead.
+//! Runs the shards on this node: their replicas, actors and leadership, and the node's health checks.
 //!
-//! It follows the topology of `baton-control`, and knows neither providers nor the API.
+//! [`shards::Shards`] starts and stops replicas to match the topology from `baton-control`.
+//! [`leadership::ShardLeadership`] transfers leadership, and [`health::readiness::NodeReadiness`] reports whether the
+//! node is ready to serve.
+//!
+//! This crate must not depend on providers or the API services.
 
 pub mod adoption;
 pub mod background;

@@ -57,7 +57,7 @@ impl Routing for Routes {
         match topology.shards.get(&shard).and_then(|record| record.replicas.first()) {
             // The preferred leader.
             Some(placed) if placed.node != self.here.node => self.peer(placed.node),
-            Some(_) => no_leader(format!("shard {shard} is being started")),
+            Some(_) => no_leader(format!("shard {shard} is starting")),
             None => {
                 let (there, wanted) = (topology.nodes.len(), topology.cluster.as_ref().map_or(0, |c| c.nodes_wanted));
                 no_leader(format!("waiting for nodes {there}/{wanted}"))
@@ -127,7 +127,7 @@ impl Routes {
                 None => no_leader(reason()),
             },
             Leadership::Following { leader: None } => no_leader(reason()),
-            Leadership::Stopped => no_leader("the replica of this node has stopped".to_owned()),
+            Leadership::Stopped => no_leader("the replica on this node has stopped".to_owned()),
         }
     }
 
@@ -144,7 +144,7 @@ fn peer_node(node: &NodeRecord) -> PeerNode {
 
 /// Where others are, and what they lead, is not told any more to a node that was removed.
 fn removed() -> Route {
-    no_leader("this node was removed from the cluster: ask another one".to_owned())
+    no_leader("this node was removed from the cluster: connect to another node".to_owned())
 }
 
 fn no_leader(reason: String) -> Route {

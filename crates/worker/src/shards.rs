@@ -137,7 +137,7 @@ impl Shards {
             let now = Arc::clone(&topology.borrow_and_update());
             let matched = self.match_topology(&now).await;
             if let Err(error) = &matched {
-                tracing::error!(%error, "a shard's replica does not start or end on this node");
+                tracing::error!(%error, "failed to start or stop a shard replica on this node");
             }
             let again_after = if matched.is_ok() { Duration::MAX } else { TRY_AGAIN_AFTER };
             if let Ok(Err(_)) = timeout(again_after, topology.changed()).await {
@@ -162,7 +162,12 @@ impl Shards {
                 let learners = learners.map(|(replica, member)| (*replica, member.node));
                 for replica in topology.orphans(served.shard, learners) {
                     let gone = group.remove_learner(replica).await;
-                    tracing::info!(shard = %served.shard, %replica, ?gone, "a learner without a place was removed");
+                    tracing::info!(
+                        shard = %served.shard,
+                        %replica,
+                        ?gone,
+                        "removed a learner that is no longer assigned to the shard"
+                    );
                 }
             }
         }
@@ -193,7 +198,7 @@ impl Shards {
                 let started = match self.start(record, replica, topology).await {
                     // A crash came while it left: its log goes first, and these rows are older than that. Newer ones say so.
                     Err(ReplicaError::Create(error @ CreateError::LogLost { .. })) => {
-                        tracing::warn!(%shard, %error, "a replica waits to be deleted");
+                        tracing::warn!(%shard, %error, "a replica is waiting to be deleted");
                         Ok(())
                     }
                     started => started,
@@ -214,7 +219,7 @@ impl Shards {
             served.handle.stop().await;
         }
         self.groups.retire(group_of(shard), &self.records).await?;
-        tracing::info!(%shard, %replica, "a replica has left this node, and its data is deleted");
+        tracing::info!(%shard, %replica, "removed a replica from this node and deleted its data");
         Ok(())
     }
 
@@ -247,7 +252,7 @@ pub enum ReplicaError {
     #[error(transparent)]
     Generations(#[from] GenerationError),
     /// The task that lists them ended early.
-    #[error("a part of the start ended early: {0}")]
+    #[error("a startup task ended unexpectedly: {0}")]
     Ended(#[from] JoinError),
     /// Its group does not start.
     #[error(transparent)]

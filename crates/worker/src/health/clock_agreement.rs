@@ -277,11 +277,11 @@ impl Agreement {
                 let by_ms = by.as_millis();
                 tracing::warn!(
                     by_ms,
-                    "the clock of this node differs from the cluster's: it leads no shard. Check NTP"
+                    "this node's clock differs from the cluster's, so it will not lead any shards: check NTP"
                 );
             }
             (Verdict::Differs(_), Verdict::Agrees) => {
-                tracing::info!("the clock of this node agrees with the cluster's again");
+                tracing::info!("this node's clock is back in sync with the cluster");
             }
             _ => {}
         }

@@ -105,7 +105,7 @@ async fn watch_disk(guard: DiskGuard, looked: watch::Sender<DiskSpace>) {
         let space = match tokio::task::spawn_blocking(move || looking.check()).await {
             Ok(Ok(space)) => space,
             Ok(Err(error)) => {
-                tracing::error!(%error, "the disk's free space cannot be asked");
+                tracing::error!(%error, "failed to determine the free disk space");
                 DiskSpace::Low { free_bytes: 0, missing_bytes: 0 }
             }
             Err(_) => return,
@@ -113,9 +113,12 @@ async fn watch_disk(guard: DiskGuard, looked: watch::Sender<DiskSpace>) {
         let was_low = matches!(looked.send_replace(space), DiskSpace::Low { .. });
         match space {
             DiskSpace::Low { free_bytes, missing_bytes } if !was_low => {
-                tracing::error!(free_bytes, missing_bytes, "the disk is almost full: writes are refused");
+                tracing::error!(free_bytes, missing_bytes, "the disk is almost full: rejecting writes");
             }
-            DiskSpace::Enough { free_bytes } if was_low => tracing::info!(free_bytes, "the disk has room again"),
+            DiskSpace::Enough { free_bytes } if was_low => tracing::info!(
+                free_bytes,
+                "the disk has enough free space again"
+            ),
             _ => {}
         }
     }
@@ -125,23 +128,24 @@ impl Readiness for NodeReadiness {
     fn obstacles(&self) -> Vec<Obstacle> {
         let mut obstacles = Vec::new();
         if self.is_stopping() {
-            obstacles.push(Obstacle { reason: "stopping", detail: "the node is being stopped".to_owned() });
+            obstacles.push(Obstacle { reason: "stopping", detail: "the node is shutting down".to_owned() });
         }
         if let Some(failure) = self.log.failed().borrow().as_ref() {
-            let detail = format!("the Raft log has failed: {failure}; restart the node after freeing space");
+            let detail = format!("the Raft log has failed: {failure}; free up disk space and restart the node");
             obstacles.push(Obstacle { reason: "log_failed", detail });
         }
         if let DiskSpace::Low { free_bytes, missing_bytes } = *self.disk.borrow() {
             obstacles.push(Obstacle { reason: "disk_full", detail: low_disk(free_bytes, missing_bytes) });
         }
         if let Some(trouble) = self.trouble() {
-            let detail = format!("{trouble}; others lead what this node led, until it has been well for a while");
+            let detail =
+                format!("{trouble}; other nodes lead this node's shards until it has been healthy for a while");
             obstacles.push(Obstacle { reason: "sick", detail });
         }
         obstacles
             .extend(self.certificate_fault.borrow().clone().map(|detail| Obstacle { reason: "certificate", detail }));
         match self.leadership.get() {
-            None => obstacles.push(Obstacle { reason: "starting", detail: "the node is being started".to_owned() }),
+            None => obstacles.push(Obstacle { reason: "starting", detail: "the node is starting".to_owned() }),
             Some(known) => {
                 obstacles.extend(clock_obstacle(known.clocks.borrow().verdict));
                 obstacles.extend(cluster::obstacles(known));
@@ -154,11 +158,12 @@ impl Readiness for NodeReadiness {
 /// How much is to be freed, in full MiB.
 fn low_disk(free_bytes: u64, missing_bytes: u64) -> String {
     if missing_bytes == 0 {
-        return "the disk does not say how much is free, as the log tells; writes are refused meanwhile".to_owned();
+        return "cannot determine the free disk space (see the log); writes are rejected in the meantime".to_owned();
     }
     let (free, missing) = (free_bytes >> 20, missing_bytes.div_ceil(1 << 20));
     format!(
-        "the disk has {free} MiB free: free {missing} MiB more, or lower `storage.free_min_mib`; writes are refused meanwhile"
+        "the disk has {free} MiB free: free up {missing} MiB more, or lower `storage.free_min_mib`; writes are \
+         rejected in the meantime"
     )
 }
 
@@ -167,15 +172,15 @@ fn clock_obstacle(verdict: Verdict) -> Option<Obstacle> {
     let detail = match verdict {
         Verdict::Agrees => return None,
         Verdict::NotCompared => {
-            "the clock was not compared with those of a majority of the nodes yet: if this stays, see \
-                                 whether this node reaches their peer ports"
+            "the clock has not been compared with a majority of the nodes yet: if this persists, check that this node \
+             can reach their peer ports"
                 .to_owned()
         }
         Verdict::Differs(by) => {
             let (by, side) = (by.unsigned_abs().as_millis(), if by.is_positive() { "ahead of" } else { "behind" });
             format!(
-                "the clock is {by} ms {side} the median of the cluster's clocks, and 500 ms are allowed: check NTP on this \
-                 node; it leads no shard until the clock is right"
+                "the clock is {by} ms {side} the median of the cluster's clocks, and the limit is 500 ms: check NTP \
+                 on this node; it will not lead any shards until the clock is corrected"
             )
         }
     };

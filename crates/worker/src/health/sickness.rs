@@ -66,7 +66,7 @@ impl Watch {
         loop {
             sleep(LOOK_EVERY).await;
             let Some(trouble) = self.trouble().await.filter(|_| self.can_let_go()) else { continue };
-            tracing::error!(trouble, "this node gives the shards that it leads to others");
+            tracing::error!(trouble, "this node is unhealthy: transferring leadership of its shards to other nodes");
             self.readiness.set_trouble(Some(trouble));
             self.leadership.step_down().await;
             self.recover(well_for).await;
@@ -90,7 +90,7 @@ impl Watch {
             // One more look tells a moment from a state.
             sleep(READS_FAIL_MIN).await;
             if self.try_out(open_files).await.is_some_and(|tried| tried.is_err()) {
-                return Some(format!("no more files can be opened, nor connections taken: {error}"));
+                return Some(format!("cannot open any more files or accept connections: {error}"));
             }
         }
         let shards = self.leadership.shards.all();
@@ -101,7 +101,7 @@ impl Watch {
     fn trouble_of(&mut self, served: &ServedShard) -> Option<String> {
         let (shard, group, leads) = (served.shard, &served.group, leads(served));
         if let Some(reason) = group.read_trouble(READS_FAIL_MIN).filter(|_| leads) {
-            return Some(format!("rows of shard {shard} cannot be read: {reason}"));
+            return Some(format!("cannot read the data of shard {shard}: {reason}"));
         }
         // It may wait for documents, also while a backup is restored.
         let documents = self.leadership.system.group().gate().definitions_version;
@@ -111,7 +111,9 @@ impl Watch {
         }
         let since = *self.undecided.entry(shard).or_insert_with(Instant::now);
         let hangs = since.elapsed() >= DECIDES_WITHIN;
-        hangs.then(|| format!("nothing was decided in shard {shard} for {DECIDES_WITHIN:?}: does the disk answer?"))
+        hangs.then(|| format!(
+            "shard {shard} has made no progress for {DECIDES_WITHIN:?}: check that the disk is responding"
+        ))
     }
 
     /// Returns once everything that is tried has worked for so long.

@@ -45,7 +45,10 @@ impl ShardLeadership {
                 let comes = topology.arrives(served.shard, seat);
                 let member = topology.nodes.get(&seat.node).filter(|_| comes).map(member_of);
                 let member =
-                    member.ok_or_else(|| unavailable(format!("no replica comes to node {} here", seat.node)))?;
+                    member.ok_or_else(|| unavailable(format!(
+                        "no replica of this shard is being moved to node {}",
+                        seat.node
+                    )))?;
                 group.add_learner(seat.replica, member).await
             }
             Step::Vote(voters) => group.change_voters(voters).await,

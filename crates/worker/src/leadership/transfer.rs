@@ -25,7 +25,7 @@ pub(super) async fn transfer(
         return transfer_undecided(served, successor).await;
     }
     let Some(rest) = served.handle.rest(attempts_end_within).await else {
-        tracing::info!(%shard, "leadership is not transferred: the shard is too busy");
+        tracing::info!(%shard, "leadership transfer skipped: the shard is too busy");
         return false;
     };
     let (epoch, began) = (served.group.gate().epoch, Instant::now());
@@ -40,9 +40,9 @@ pub(super) async fn transfer(
             tracing::info!(%shard, replica = %to, stood_ms, "leadership of a shard was transferred");
             return true;
         }
-        Some(Some((_, Err(error)))) => tracing::info!(%shard, %error, "leadership is not transferred"),
-        Some(None) => tracing::info!(%shard, "leadership is not transferred: no follower can take over"),
-        None => tracing::info!(%shard, "leadership is not transferred: the shard is too busy"),
+        Some(Some((_, Err(error)))) => tracing::info!(%shard, %error, "leadership transfer failed"),
+        Some(None) => tracing::info!(%shard, "leadership transfer skipped: no follower can take over"),
+        None => tracing::info!(%shard, "leadership transfer skipped: the shard is too busy"),
     }
     false
 }
@@ -53,9 +53,9 @@ async fn transfer_undecided(served: &ServedShard, successor: impl FnOnce() -> Op
     let transferred = served.group.transfer_leadership(to).await;
     match &transferred {
         Ok(()) => {
-            tracing::info!(%shard, replica = %to, "leadership of a shard was transferred in which nothing was decided");
+            tracing::info!(%shard, replica = %to, "leadership of a stalled shard was transferred");
         }
-        Err(error) => tracing::info!(%shard, %error, "leadership is not transferred"),
+        Err(error) => tracing::info!(%shard, %error, "leadership transfer failed"),
     }
     transferred.is_ok()
 }

@@ -9,6 +9,7 @@ use baton_consensus::group::leadership::Leadership;
 use baton_control::system::SystemGroup;
 use baton_control::system::topology::Topology;
 use baton_model::ids::NodeId;
+use baton_model::plural::counted;
 use baton_ports::readiness::Obstacle;
 use baton_storage::records::NodeRecord;
 
@@ -31,8 +32,8 @@ pub(super) fn obstacles(known: &ShardLeadership) -> Vec<Obstacle> {
     let ShardLeadership { system, shards, clocks, .. } = known;
     let topology = system.topology();
     if system.is_removed() {
-        let detail = "this node was removed from the cluster, and refuses what it is asked: stop it. To take it back, start it with an \
-                      empty `storage.dir`";
+        let detail = "this node was removed from the cluster and rejects all requests: stop it. To add it again, \
+                      start it with an empty `storage.dir`";
         return vec![Obstacle { reason: "removed", detail: detail.to_owned() }];
     }
     if topology.shards.is_empty() {
@@ -88,11 +89,11 @@ fn replacing(system: &SystemGroup, topology: &Topology) -> Option<Obstacle> {
         None if is_moving => String::new(),
         // A leader of the previous release replaces no node.
         None => format!(
-            ", but no move has begun. If this lasts, as during an upgrade, run `baton cluster decommission {old} --wait` and \
-             `baton cluster remove {old}`"
+            ", but no move has started. If this persists, as it can during an upgrade, run \
+             `baton cluster decommission {old} --wait` and `baton cluster remove {old}`"
         ),
     };
-    let detail = format!("this node replaces node {old}: {left} replicas are still to be copied{advice}");
+    let detail = format!("this node is replacing node {old}: {} still to be copied{advice}", counted(left, "replica"));
     Some(Obstacle { reason: "replacing", detail })
 }
 
@@ -115,21 +116,21 @@ fn told(system: Standing, shards: &[Standing], silent: &BTreeSet<NodeId>) -> Vec
         let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
         let silent = match silent.len() {
             0 => String::new(),
-            1 => format!(": node {} does not answer", silent[0]),
-            _ => format!(": nodes {} do not answer", silent.join(", ")),
+            1 => format!(": node {} is unreachable", silent[0]),
+            _ => format!(": nodes {} are unreachable", silent.join(", ")),
         };
-        let detail = format!("no leader of the cluster is heard that a majority follows{silent}");
+        let detail = format!("no cluster leader with a quorum is reachable{silent}");
         obstacles.push(Obstacle { reason: "no_quorum", detail });
     }
     let count = |wanted| shards.iter().filter(|standing| **standing == wanted).count();
     let stopped = count(Standing::Stopped) + usize::from(system == Standing::Stopped);
     if stopped > 0 {
-        let detail = format!("{stopped} groups have stopped on this node, as the log says: restart the node");
+        let detail = format!("{} stopped on this node (see the log): restart the node", counted(stopped, "Raft group"));
         obstacles.push(Obstacle { reason: "groups_stopped", detail });
     }
     let leaderless = count(Standing::Leaderless);
     if leaderless > 0 {
-        let detail = format!("{leaderless} of {} shards have no leader that decides", shards.len());
+        let detail = format!("no active leader for {leaderless} of {}", counted(shards.len(), "shard"));
         obstacles.push(Obstacle { reason: "shards_without_leader", detail });
     }
     obstacles
@@ -153,21 +154,21 @@ mod tests {
             Led,
             &[Led, Leaderless, Leaderless],
             &[],
-            &[("shards_without_leader", "2 of 3 shards have no leader that decides")],
+            &[("shards_without_leader", "no active leader for 2 of 3 shards")],
         );
         check(
             Stopped,
             &[Stopped, Led],
             &[],
-            &[("groups_stopped", "2 groups have stopped on this node, as the log says: restart the node")],
+            &[("groups_stopped", "2 Raft groups stopped on this node (see the log): restart the node")],
         );
         check(
             Leaderless,
             &[Leaderless],
             &[2, 3],
             &[
-                ("no_quorum", "no leader of the cluster is heard that a majority follows: nodes 2, 3 do not answer"),
-                ("shards_without_leader", "1 of 1 shards have no leader that decides"),
+                ("no_quorum", "no cluster leader with a quorum is reachable: nodes 2, 3 are unreachable"),
+                ("shards_without_leader", "no active leader for 1 of 1 shard"),
             ],
         );
     }
