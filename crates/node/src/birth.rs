@@ -50,7 +50,8 @@ pub(crate) async fn identity(
         Birth::Alone => Ok(found(config, &FoundRequest { nodes: 1, cluster: None, by: BY_ITSELF.to_owned() })?.0),
         Birth::AsConfigured if config.cluster.join_token.is_some() => {
             let detail = format!(
-                "this node joins its cluster, and no seed has taken it yet: {} (cluster.seeds). {IF_CLUSTER_IS_GONE}",
+                "this node is joining its cluster, but no seed has accepted it yet: {} (cluster.seeds). \
+                 {IF_CLUSTER_IS_GONE}",
                 config.cluster.seeds.join(", ")
             );
             let (guard, obstacle) = (waiting::guard(config, certificates), Obstacle { reason: "no_cluster", detail });

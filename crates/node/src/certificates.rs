@@ -42,10 +42,10 @@ pub(crate) async fn keep_certificates(
         let reading = Arc::clone(&certificates);
         let Ok(read) = spawn_blocking(move || reading.reload()).await else { continue };
         match &read {
-            Ok(true) => tracing::info!("the certificates were read again"),
+            Ok(true) => tracing::info!("reloaded the TLS certificates"),
             // The first time somebody may be between two files.
             Err(error) if has_failed => {
-                tracing::error!(%error, "the certificates have changed and cannot be used: the old ones go on");
+                tracing::error!(%error, "the TLS certificates changed but cannot be used; keeping the previous ones");
             }
             Ok(false) | Err(_) => {}
         }

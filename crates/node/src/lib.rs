@@ -1,4 +1,9 @@
-//! Starts a node and stops it: opens the disk, puts the parts together and listens. How each part works is in its own crate.
+//! Starts and stops a node: opens the data directory, wires the components together and starts the listeners.
+//!
+//! [`Node`] is a running node. [`Birth`] selects what a node with an empty data directory does, and [`StartError`]
+//! describes why startup failed.
+//!
+//! This crate contains only wiring. The logic of each component belongs in that component's own crate.
 
 mod birth;
 mod certificates;

@@ -117,7 +117,7 @@ impl Node {
             self.background.stop();
             for server in self.servers.running {
                 if let Err(error) = server.await {
-                    tracing::error!(%error, "a server did not end in order");
+                    tracing::error!(%error, "a server did not shut down gracefully");
                 }
             }
             self.background.ended().await;

@@ -16,7 +16,7 @@ pub enum StartError {
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// A folder cannot be used.
-    #[error("the folder {} cannot be used", folder.display())]
+    #[error("cannot use the directory {}", folder.display())]
     Folder {
         /// The folder.
         folder: PathBuf,
@@ -35,11 +35,15 @@ pub enum StartError {
     Tls(#[from] baton_net::TlsError),
     /// No other node would talk to this one.
     #[error(
-        "the cluster is closed, and this node has no certificate: write the section `tls`; `baton cert node` makes its files"
+        "the cluster is secured, but this node has no certificate: create one with `baton cert node` and add a `tls` \
+         section to the configuration"
     )]
     NoCertificate,
     /// A cluster that is closed from birth would have no keys.
-    #[error("a cluster that is founded with TLS has keys, which format {0} has not: leave cluster.format_max out")]
+    #[error(
+        "a cluster initialised with TLS needs API keys, which data format {0} does not support: remove \
+         `cluster.format_max`"
+    )]
     NoKeys(Format),
     /// The Raft log cannot be used.
     #[error(transparent)]
@@ -55,7 +59,8 @@ pub enum StartError {
     Groups(#[from] baton_consensus::group::error::OpenError),
     /// The system lets this process open too few files.
     #[error(
-        "this process may open {files} files, and a node needs {needed}: set `ulimit -n 65536`, or LimitNOFILE=65536 in its systemd unit"
+        "the open file limit is {files}, but a node needs {needed}: set `ulimit -n 65536`, or LimitNOFILE=65536 in \
+         its systemd unit"
     )]
     OpenFiles {
         /// So many.
@@ -64,7 +69,7 @@ pub enum StartError {
         needed: u64,
     },
     /// The threads of Raft do not start.
-    #[error("the threads of Raft cannot be started")]
+    #[error("cannot start the Raft threads")]
     Raft(#[source] io::Error),
     /// A group does not start.
     #[error(transparent)]
@@ -91,19 +96,19 @@ pub enum StartError {
     #[error(transparent)]
     Http(#[from] baton_http::BindError),
     /// The fallback zone does not exist.
-    #[error("cluster.fallback_zone: `{name}` is no zone: write an IANA name such as `Europe/Berlin`")]
+    #[error("cluster.fallback_time_zone: unknown time zone `{name}`: expected an IANA name such as `Europe/Berlin`")]
     Zone {
         /// As configured.
         name: String,
     },
     /// Something ended before it should.
-    #[error("a part of the start ended early: {reason}")]
+    #[error("a startup task ended unexpectedly: {reason}")]
     Ended {
         /// What.
         reason: String,
     },
     /// No free port can be taken.
-    #[error("no free port can be taken on {address}")]
+    #[error("cannot reserve a free port on {address}")]
     Port {
         /// Where.
         address: std::net::SocketAddr,

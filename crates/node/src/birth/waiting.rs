@@ -28,17 +28,18 @@ pub(super) async fn founded(config: &Config, guard: &Arc<Guard>) -> Result<Ident
     let folder = &config.storage.dir;
     std::fs::create_dir_all(folder).map_err(|source| StartError::Folder { folder: folder.clone(), source })?;
     let server = FoundingServer::bind(config.node.grpc, found_once(config.clone(), born), guard.entrance(config))?;
-    tracing::info!(grpc = %config.node.grpc, "no cluster here: waiting for `baton cluster init`");
+    tracing::info!(grpc = %config.node.grpc, "this node is not part of a cluster: waiting for `baton cluster init`");
     let mut seen = birth.clone();
     let was_founded = Box::pin(async move {
         // Ends as well when the server is gone.
         let _ = seen.wait_for(Option::is_some).await;
     });
-    let detail = "no cluster here: baton cluster init, or configure cluster.id, cluster.join_token and cluster.seeds";
+    let detail = "this node is not part of a cluster: run `baton cluster init`, or configure cluster.id, \
+                  cluster.join_token and cluster.seeds";
     let obstacle = Obstacle { reason: "no_cluster", detail: detail.to_owned() };
     Box::pin(alive(config, guard, obstacle, async { server.run(was_founded).await.map_err(StartError::from) })).await?;
     let identity = birth.borrow_and_update().clone();
-    identity.ok_or_else(|| StartError::Ended { reason: "the server ended before a cluster was founded".to_owned() })
+    identity.ok_or_else(|| StartError::Ended { reason: "the server stopped before cluster initialisation".to_owned() })
 }
 
 /// Says over HTTP that this process lives and is not ready, and why, as long as `waiting` lasts.

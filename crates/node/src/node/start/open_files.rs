@@ -17,7 +17,7 @@ pub(super) fn allow() -> Result<(), StartError> {
     if files < ADVISED {
         tracing::warn!(
             files,
-            "this process may open few files: set `ulimit -n 65536`, or LimitNOFILE=65536 in systemd"
+            "the open file limit is low: set `ulimit -n 65536`, or LimitNOFILE=65536 in systemd"
         );
     }
     Ok(())
@@ -35,6 +35,6 @@ mod tests {
     fn a_limit_that_is_too_low_is_refused_with_the_number_to_set() {
         assert!(check(NEEDED).is_ok());
         let refused = check(NEEDED - 1).unwrap_err().to_string();
-        assert!(refused.contains("511 files") && refused.contains("`ulimit -n 65536`"), "{refused}");
+        assert!(refused.contains("limit is 511") && refused.contains("`ulimit -n 65536`"), "{refused}");
     }
 }

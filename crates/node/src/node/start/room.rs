@@ -25,15 +25,16 @@ pub(super) async fn wait(config: &StorageConfig, web: &Web) -> Result<(), StartE
     let mut has_waited = false;
     while let Some(free_bytes) = lacking(&guard, &config.dir).await? {
         if !has_waited {
-            tracing::error!(free_bytes, "the disk is full: this node starts once {FREE_MIN_BYTES} bytes are free");
+            tracing::error!(free_bytes, "the disk is full: this node will start once {FREE_MIN_BYTES} bytes are free");
         }
         has_waited = true;
-        let detail = format!("the disk has {free_bytes} bytes free: this node starts once there are {FREE_MIN_BYTES}");
+        let detail =
+            format!("the disk has {free_bytes} bytes free: this node will start once {FREE_MIN_BYTES} are free");
         web.waits_for(Some(Obstacle { reason: "disk_full", detail }));
         tokio::time::sleep(LOOK_EVERY).await;
     }
     if has_waited {
-        tracing::info!("the disk has room again: this node starts");
+        tracing::info!("the disk has enough free space again: starting");
         web.waits_for(None);
     }
     Ok(())

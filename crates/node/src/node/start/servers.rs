@@ -102,6 +102,6 @@ fn world(context: &Context, api: &Api, sources: &Arc<Sources>) -> Result<Option<
 
 async fn ended(what: &'static str, server: impl Future<Output = Result<(), ServerError>>) {
     if let Err(error) = server.await {
-        tracing::error!(%error, "{what} ended");
+        tracing::error!(%error, "{what} stopped with an error");
     }
 }

@@ -42,7 +42,7 @@ pub(super) async fn open(context: &Context, disk: &Disk, raft: &Raft) -> Result<
         tracing::warn!(
             configured,
             joined_with = peer_address,
-            "the peer address of this node has changed, but the other nodes connect to the one that it joined with"
+            "this node's peer address has changed, but the other nodes still connect to the address that it joined with"
         );
     }
     context.guard.read_from(&system);

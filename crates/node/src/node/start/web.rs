@@ -58,7 +58,7 @@ pub(super) fn run(server: HttpServer, background: &Background) -> impl Future<Ou
     let answering = server.run(Box::pin(background.stopped()));
     async move {
         if let Err(error) = answering.await {
-            tracing::error!(%error, "the HTTP server ended");
+            tracing::error!(%error, "the HTTP server stopped with an error");
         }
     }
 }
@@ -74,7 +74,7 @@ struct Progress {
 
 impl Readiness for Progress {
     fn obstacles(&self) -> Vec<Obstacle> {
-        let starting = || Obstacle { reason: "starting", detail: "the node is being started".to_owned() };
+        let starting = || Obstacle { reason: "starting", detail: "the node is starting".to_owned() };
         let starts = || vec![self.waits_for.borrow().clone().unwrap_or_else(starting)];
         self.serves.get().map_or_else(starts, |readiness| readiness.obstacles())
     }
