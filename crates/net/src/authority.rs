@@ -29,7 +29,7 @@ pub struct Issued {
 #[derive(Debug, thiserror::Error)]
 pub enum IssueError {
     /// A certificate cannot name that.
-    #[error("`{0}` is no host: write a DNS name or an IP address, without a port")]
+    #[error("invalid host `{0}`: expected a DNS name or an IP address, without a port")]
     Host(String),
     /// A key cannot be made or read.
     #[error(transparent)]

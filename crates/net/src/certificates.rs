@@ -217,9 +217,9 @@ pub fn host_of(address: &str) -> &str {
 /// Why a certificate is refused, and what to do.
 pub(crate) fn explain(error: &Error) -> String {
     match error {
-        Error::InconsistentKeys(_) => "the certificate does not belong to the private key".to_owned(),
+        Error::InconsistentKeys(_) => "the certificate does not match the private key".to_owned(),
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            "the certificate is not signed by a trusted authority (tls.authority of a node, --ca of a command)"
+            "the certificate is not signed by a trusted CA (tls.ca for a node, --ca for a command)"
                 .to_owned()
         }
         Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) => {
@@ -227,7 +227,7 @@ pub(crate) fn explain(error: &Error) -> String {
         }
         Error::InvalidCertificate(
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. },
-        ) => "the certificate of a node needs the extended key usages serverAuth and clientAuth".to_owned(),
+        ) => "a node certificate needs the extended key usages serverAuth and clientAuth".to_owned(),
         Error::InvalidCertificate(error) => error.to_string(),
         error => error.to_string(),
     }

@@ -104,7 +104,9 @@ impl PeerTls {
             Err(error) if error.kind() == io::ErrorKind::Unsupported && !is_required() => {
                 let plain = Connection::new(tcp(address).await?, Origin::by(Transport::Plain));
                 Ok(plain.reviewed(
-                    move |_| if is_required() { Review::End("the cluster is closed") } else { Review::Again },
+                    move |_| if is_required() { Review::End(
+                        "the cluster is secured and requires TLS",
+                    ) } else { Review::Again },
                 ))
             }
             Err(error) => Err(error),
@@ -119,10 +121,10 @@ fn while_trusted(certificates: Arc<Certificates>) -> impl FnMut(&Origin) -> Revi
         let trusts = |ahead| origin.certificate.as_ref().is_some_and(|chain| certificates.trusts(chain, ahead));
         // On a connection from before, a node would go on leading that nobody can call any more.
         if certificates.fault().is_some() {
-            return Review::End("the certificate of this node is not valid any more");
+            return Review::End("this node's certificate is no longer valid");
         }
         if is_outdated && !trusts(Duration::ZERO) {
-            return Review::End("the certificate of the node is not valid any more");
+            return Review::End("the other node's certificate is no longer valid");
         }
         if !is_outdated && !trusts(RENEW_AHEAD) {
             certificates.outdate_connections();
@@ -144,7 +146,10 @@ async fn handshake(stream: TcpStream, config: Arc<ClientConfig>, address: &str) 
     let stream = TlsConnector::from(config).connect(name, stream).await.map_err(|error| {
         match error.get_ref().and_then(|cause| cause.downcast_ref()) {
             None | Some(rustls::Error::InvalidMessage(_)) => {
-                io::Error::new(io::ErrorKind::Unsupported, "it does not answer in TLS: has it a section `tls`?")
+                io::Error::new(
+                    io::ErrorKind::Unsupported,
+                    "the server did not respond with TLS: check that its configuration has a `tls` section",
+                )
             }
             Some(cause) => io::Error::other(explain(cause)),
         }

@@ -1,12 +1,15 @@
-//! Connections, plain and over TLS (rustls), for servers and clients alike. Who may do what on them is not decided here.
+//! Plaintext and TLS (rustls) connections, for both servers and clients.
 //!
 //! ```text
 //! files ─▶ Certificates ─┬─▶ Listener ─▶ Connection, with its Origin ─▶ tonic, axum
-//!          (read again)  └─▶ Dialer   ─▶ Connection ─▶ a tonic channel
+//!           (reloaded)   └─▶ Dialer   ─▶ Connection ─▶ a tonic channel
 //! ```
 //!
-//! A listener tells TLS from plain text by the first byte, so one port takes both. Connections between nodes are reviewed while they last,
-//! and end when the other side's certificate would be refused in a new handshake.
+//! A listener detects TLS from the first byte of a connection, so one port accepts both TLS and plaintext. Open
+//! connections between nodes are rechecked periodically, and are closed if a new handshake would reject the peer's
+//! certificate. [`Authority`] is a certificate authority that issues node certificates.
+//!
+//! This crate must not make authorisation decisions.
 
 mod authority;
 mod certificates;

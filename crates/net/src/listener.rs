@@ -105,7 +105,7 @@ impl Listening {
                 return Review::Again;
             }
             (self.count)("connections");
-            Review::End("the port is full")
+            Review::End("the port has reached its connection limit")
         }))
     }
 
@@ -123,7 +123,7 @@ impl Listening {
         Ok(Some(Connection::new(stream, origin).reviewed(move |origin| match &origin.certificate {
             None => Review::Settled,
             Some(chain) if certificates.trusts(chain, Duration::ZERO) => Review::Again,
-            Some(_) => Review::End("the certificate of the caller is not valid any more"),
+            Some(_) => Review::End("the caller's certificate is no longer valid"),
         })))
     }
 }
@@ -154,7 +154,7 @@ async fn accept(listener: &TcpListener, places: &Arc<Semaphore>) -> (TcpStream, 
             Ok((stream, from)) => return (stream, from, place),
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
             Err(error) => {
-                tracing::warn!(%error, "a connection cannot be taken");
+                tracing::warn!(%error, "failed to accept a connection");
                 sleep(ACCEPT_AGAIN_AFTER).await;
             }
         }

@@ -35,7 +35,9 @@ impl Pem {
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let all = CertificateDer::pem_slice_iter(self.text.as_bytes()).collect::<Result<Vec<_>, _>>().ok();
         all.filter(|all| !all.is_empty())
-            .ok_or_else(|| self.wrong("holds no whole certificate: give it as PEM, `-----BEGIN CERTIFICATE-----`"))
+            .ok_or_else(|| self.wrong(
+                "contains no complete certificate: expected PEM that starts with `-----BEGIN CERTIFICATE-----`",
+            ))
     }
 
     pub(crate) fn authorities(&self) -> Result<RootCertStore, TlsError> {
@@ -49,7 +51,7 @@ impl Pem {
 
     pub(crate) fn key(&self) -> Result<PrivateKeyDer<'static>, TlsError> {
         let key = PrivateKeyDer::from_pem_slice(self.text.as_bytes());
-        key.map_err(|_| self.wrong("holds no private key: give it as PEM, without a passphrase"))
+        key.map_err(|_| self.wrong("contains no private key: expected PEM without a passphrase"))
     }
 
     pub(crate) fn wrong(&self, reason: impl Display) -> TlsError {

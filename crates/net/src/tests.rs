@@ -88,14 +88,14 @@ fn files_that_no_node_would_accept_are_refused_with_the_cause() {
     let (ours, folder) = (authority(), TempDir::new().unwrap());
     let good = || issue(&ours, HOST, DAY);
     for (own, expected) in [
-        (issue(&authority(), HOST, DAY), "not signed by a trusted authority"),
+        (issue(&authority(), HOST, DAY), "not signed by a trusted CA"),
         (issue(&ours, HOST, -60), "expired at"),
         (issue(&ours, "other.example", DAY), "not valid for name"),
-        (Issued { key: good().key, ..good() }, "does not belong to the private key"),
-        (Issued { key: String::new(), ..good() }, "node.key: holds no private key"),
+        (Issued { key: good().key, ..good() }, "does not match the private key"),
+        (Issued { key: String::new(), ..good() }, "node.key: contains no private key"),
         (
             Issued { certificate: good().certificate[..100].to_owned(), ..good() },
-            "node.pem: holds no whole certificate",
+            "node.pem: contains no complete certificate",
         ),
     ] {
         let error = Certificates::load(files(&folder, &own.certificate, &own.key, &ours.certificate)).unwrap_err();
@@ -165,7 +165,7 @@ async fn a_node_without_tls_is_called_in_plain_text_until_the_cluster_is_closed(
     let plain = talk(dialer.clone(), address).await.unwrap();
     tls.is_required.store(true, Ordering::Relaxed);
     ends(plain).await;
-    assert!(talk(dialer, address).await.err().unwrap().contains("does not answer in TLS"));
+    assert!(talk(dialer, address).await.err().unwrap().contains("did not respond with TLS"));
 }
 
 #[tokio::test]
