@@ -13,7 +13,7 @@ pub(crate) struct AnnualDay {
 
 /// A text that names no day of the year.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("write a date such as `1990-03-10`, or `03-10` if nobody knows the year")]
+#[error("expected a date such as `1990-03-10`, or `03-10` if the year is unknown")]
 pub(crate) struct ParseAnnualDayError;
 
 /// A year that has every day.

@@ -49,7 +49,7 @@ impl Document {
     /// A warning if the id has curly quotes or invisible characters, as a word processor adds them. YAML keeps those as part of the id.
     pub fn id_warning(&self) -> Option<String> {
         let (kind, id, advice) = (self.kind, &self.id, crate::text::look_alikes::advice(&self.id)?);
-        Some(format!("{}: the id of this {kind} is `{id}`, exactly as written: {advice}", self.source.name))
+        Some(format!("{}: the id of this {kind} is `{id}`, exactly as written ({advice})", self.source.name))
     }
 }
 

@@ -43,7 +43,7 @@ impl Faults {
         if self.0.len() < Self::MAX {
             // What an error repeats may look right, and not be.
             if let Some(advice) = look_alikes::advice(&error.message) {
-                error.message = format!("{}; {advice}", error.message);
+                error.message = format!("{} ({advice})", error.message);
             }
             self.0.push(error);
         }

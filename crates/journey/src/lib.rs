@@ -1,13 +1,19 @@
-//! The documents a team writes, and what they mean to the machine: parsed with positions, validated as one set, compiled.
+//! Parses, validates and compiles the YAML documents that users publish: journeys, segments, policies, templates,
+//! topics, purposes, channels, sources and catalogs.
 //!
 //! ```text
 //! text ──parse──► documents ──publish──► definitions of one version ──Library──► customers
 //!        │            │
-//!        └────────────┴── errors: file, line, column, field, and what to write instead
+//!        └────────────┴── errors: file, line, column, field, and how to fix it
 //! ```
 //!
-//! Only what compiles is ever handed on: a [`Definitions`] names no step, template, segment or policy that is not in it.
-//! The crate runs nothing; how an enrolment moves over the steps is the customer's own matter.
+//! [`parse()`] reads a file into [`Document`](document::Document)s, and [`publish()`] validates them as one set and
+//! compiles them into [`Definitions`](definitions::Definitions). Both report problems as [`DocumentError`]s. Compiled
+//! definitions never refer to a step, template, segment or policy that they do not contain. A
+//! [`Library`](library::Library) provides the current version and loads older ones on demand.
+//!
+//! This crate does not run journeys: `baton-customer` moves enrolments through their steps. It is pure, and must not
+//! depend on an async runtime, a clock, randomness or I/O.
 
 mod annual_day;
 pub mod binding;

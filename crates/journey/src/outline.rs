@@ -23,8 +23,8 @@ impl Journey {
     pub fn entry_in_words(&self) -> String {
         match (&self.entry.on, self.entry.schedule.as_ref().map(|schedule| &schedule.calendar)) {
             (Trigger::Event(name), _) => name.to_string(),
-            (Trigger::Started(_), _) => "Started by a call".to_owned(),
-            (Trigger::Scheduled, Some(Calendar::Own(_))) => "A date of the customer".to_owned(),
+            (Trigger::Started(_), _) => "Started through the API".to_owned(),
+            (Trigger::Scheduled, Some(Calendar::Own(_))) => "A customer-specific date".to_owned(),
             (Trigger::Scheduled, _) => "A schedule".to_owned(),
             (Trigger::Segment { segment, entered }, _) => {
                 format!("{} {segment}", if *entered { "Enters" } else { "Leaves" })
@@ -43,7 +43,7 @@ impl Step {
             }
             StepKind::Delay(delay) => match &delay.deadline {
                 Deadline::For(span) => format!("wait {}", span.words()),
-                Deadline::SinceEntry(span) => format!("until {} after entry", span.words()),
+                Deadline::SinceEntry(span) => format!("wait until {} after entry", span.words()),
                 Deadline::At(_) => "wait for a date".to_owned(),
                 Deadline::LocalTime { time, .. } => format!("wait until {}", time.strftime("%H:%M")),
                 Deadline::Random { min, max } => format!("wait {} to {}", min.words(), max.words()),
@@ -59,17 +59,17 @@ impl Step {
                     split.variants.iter().map(|variant| format!("{:.0}", variant.weight * 100.0)).collect();
                 format!("split {}", shares.join(" : "))
             }
-            StepKind::UpdateProfile(_) => "change the profile".to_owned(),
-            StepKind::Consent(_) => "state a consent".to_owned(),
-            StepKind::Subscription(_) => "state a subscription".to_owned(),
-            StepKind::List(change) => if change.add { "add to a list" } else { "take off a list" }.to_owned(),
+            StepKind::UpdateProfile(_) => "update the profile".to_owned(),
+            StepKind::Consent(_) => "update consent".to_owned(),
+            StepKind::Subscription(_) => "update a subscription".to_owned(),
+            StepKind::List(change) => if change.add { "add to a list" } else { "remove from a list" }.to_owned(),
             StepKind::Emit(_) => "emit an event".to_owned(),
-            StepKind::Digest(_) => "gather a digest".to_owned(),
-            StepKind::Throttle(throttle) => format!("{} in {}", throttle.limit, throttle.window.words()),
+            StepKind::Digest(_) => "collect a digest".to_owned(),
+            StepKind::Throttle(throttle) => format!("at most {} in {}", throttle.limit, throttle.window.words()),
             StepKind::Approval(approval) => format!("ask {}", approval.who),
-            StepKind::Recommend(recommend) => format!("{} chooses", recommend.model),
+            StepKind::Recommend(recommend) => format!("recommendation from {}", recommend.model),
             StepKind::Call(_) => "call a service".to_owned(),
-            StepKind::Goto(_) => "go on elsewhere".to_owned(),
+            StepKind::Goto(_) => "go to another step".to_owned(),
             StepKind::Exit(exit) => format!("{}: {}", if exit.goal { "goal" } else { "end" }, exit.reason),
         }
     }

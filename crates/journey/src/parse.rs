@@ -35,7 +35,7 @@ fn parse_within(sources: &[Source], mut size: Option<Size>) -> Result<Vec<Docume
     for source in sources {
         if source.text.len() > Source::BYTES_MAX {
             let message = format!(
-                "the file has {} bytes: write at most {} and put the rest into another",
+                "the file has {} bytes, but the limit is {}: split it into several files",
                 source.text.len(),
                 Source::BYTES_MAX
             );
@@ -80,21 +80,21 @@ fn document(source: &Source, tree: Node, faults: &mut Faults) -> Option<Document
 /// What `kind` says.
 fn kind(tree: &Node, reporter: &mut Reporter<'_>) -> Option<Kind> {
     let known = Kind::ALL.map(Kind::name);
-    let all = format!("write one of {}", known.join(", "));
+    let all = format!("expected one of {}", known.join(", "));
     let path = Path::root().field("kind");
     let Data::Map(_) = tree.data else {
-        reporter.add(&Path::root(), "a document is a map of fields: write `kind: ..`, `id: ..` and what belongs to it");
+        reporter.add(&Path::root(), "expected a document: a map with `kind`, `id` and the fields of that kind");
         return None;
     };
     let Some(name) = tree.get("kind").and_then(Node::as_str) else {
-        reporter.add(&path, format!("the document does not say what it is: {all}"));
+        reporter.add(&path, format!("the document has no `kind`: {all}"));
         return None;
     };
     let found = Kind::named(name);
     if found.is_none() && KINDS_TO_COME.contains(&name) {
-        reporter.add(&path, format!("`{name}` is not supported in this version: {all}"));
+        reporter.add(&path, format!("kind `{name}` is not supported in this release: {all}"));
     } else if found.is_none() {
-        reporter.add(&path, format!("there is no kind `{name}`: {all}"));
+        reporter.add(&path, format!("unknown kind `{name}`: {all}"));
     }
     found
 }
@@ -120,10 +120,12 @@ fn journey(tree: &Node, reporter: &mut Reporter<'_>) -> Option<JourneyDocument> 
     let head = typed::<JourneyDocument>(&tree.without(&["steps"]), &Path::root(), reporter);
     let path = Path::root().field("steps");
     match tree.get("steps").map(|steps| &steps.data) {
-        None => reporter.add(&path, "the field `steps` is missing: write a list of at least one step"),
-        Some(Data::List(items)) if items.is_empty() => reporter.add(&path, "there is no step: write at least one"),
+        None => reporter.add(&path, "missing field `steps`: a journey needs a list of at least one step"),
+        Some(Data::List(items)) if items.is_empty() => {
+            reporter.add(&path, "the list is empty: a journey needs at least one step");
+        }
         Some(Data::List(_)) => (),
-        Some(_) => reporter.add(&path, "steps are a list: write `- {id: .., ..}` for each"),
+        Some(_) => reporter.add(&path, "expected a list of steps, each written as `- {id: ..., ...}`"),
     }
     let items = tree.get("steps").map(Node::items).unwrap_or_default();
     let steps: Vec<_> =
@@ -138,16 +140,16 @@ fn step(item: &Node, path: &Path, reporter: &mut Reporter<'_>) -> Option<StepDoc
     let keys: Vec<_> = TYPE_KEYS.into_iter().filter(|key| item.field(key).is_some()).collect();
     match keys.as_slice() {
         [key] if item.get(key).is_some_and(|value| value.data == Data::Null) => {
-            reporter.add(&path.field(key), format!("`{key}` is empty: write what the step does"));
+            reporter.add(&path.field(key), format!("`{key}` has no value: add the settings of the step"));
             None
         }
         [_] => Some(step),
         [] => {
-            reporter.add(path, format!("the step does not say what it does: write one of {}", TYPE_KEYS.join(", ")));
+            reporter.add(path, format!("the step has no type: expected one of the fields {}", TYPE_KEYS.join(", ")));
             None
         }
         [first, second, ..] => {
-            let message = format!("a step does one thing: put `{first}` and `{second}` into steps of their own");
+            let message = format!("a step can have only one type: move `{first}` and `{second}` into separate steps");
             reporter.add(path, message);
             None
         }

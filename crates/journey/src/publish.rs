@@ -126,13 +126,16 @@ fn check_set(documents: &[Document], faults: &mut Faults) {
     for (index, document) in documents.iter().enumerate() {
         let mut reporter = reporter(document, faults);
         if index == DOCUMENTS_MAX {
-            reporter.add(&Path::root(), format!("the set has more than {DOCUMENTS_MAX} documents: remove some"));
+            reporter.add(
+                &Path::root(),
+                format!("too many documents: at most {DOCUMENTS_MAX} can be published in total, so delete some"),
+            );
         }
         let path = Path::root().field("id");
         if let Some(other) = first.get(&(document.kind, document.id.as_str())) {
             let place = format!("{}:{}", other.source.name, other.tree.locate(&path));
             let Document { kind, id, .. } = document;
-            reporter.add(&path, format!("{kind} `{id}` is there already, at {place}: choose another id"));
+            reporter.add(&path, format!("{kind} `{id}` is already defined at {place}: choose a different id"));
         } else {
             first.insert((document.kind, document.id.as_str()), document);
         }

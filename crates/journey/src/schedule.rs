@@ -99,9 +99,9 @@ impl Recurrence {
     /// Reads the five fields of a crontab. The error says what to write.
     pub(crate) fn cron(text: &str) -> Result<Self, String> {
         if text.split_whitespace().count() != 5 {
-            return Err(
-                "a crontab has five fields, such as `0 9 * * mon`: minute, hour, day, month, weekday".to_owned()
-            );
+            let message = "a cron expression needs five fields (minute, hour, day, month, weekday), such as \
+                           `0 9 * * mon`";
+            return Err(message.to_owned());
         }
         let crontab = parse_crontab(&format!("{text} UTC")).map_err(|error| error.to_string())?;
         Self::Cron(Box::new(crontab)).checked(DateTime::constant(2024, 1, 1, 0, 0, 0, 0))
@@ -114,7 +114,9 @@ impl Recurrence {
             format!("DTSTART:{start}\nRRULE:{text}").parse().map_err(|error: rrule::RRuleError| error.to_string())?;
         let is_short = |rule: &RRule| rule.get_freq() > Frequency::Daily;
         if rule.get_rrule().iter().any(is_short) {
-            return Err("it would take long to go through: write `FREQ=DAILY` or longer, or a `cron`".to_owned());
+            let message = "a frequency higher than daily is too slow to evaluate: use `FREQ=DAILY` or a lower \
+                           frequency, or use `cron`";
+            return Err(message.to_owned());
         }
         let found = Mutex::new(Found { since: i64::MAX, next: None });
         Self::Rule(Arc::new(Dates { all: rule.limit(), found }))
@@ -123,13 +125,13 @@ impl Recurrence {
 
     /// Refuses what comes too often, or never.
     fn checked(self, from: DateTime) -> Result<Self, String> {
-        let mut last = self.after(from).ok_or("it never happens: write a day that comes")?;
+        let mut last = self.after(from).ok_or("the schedule never fires: choose a date that occurs")?;
         for _ in 0..LOOKED_AT {
             let Some(next) = self.after(last) else { break };
             if next.duration_since(last) < APART_MIN {
-                return Err(
-                    "it comes more often than once an hour, and wakes everybody each time: write one minute".to_owned()
-                );
+                let message = "the schedule fires more than once an hour, and every run wakes all of its customers: \
+                               specify a single minute of the hour";
+                return Err(message.to_owned());
             }
             last = next;
         }

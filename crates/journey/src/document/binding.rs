@@ -23,7 +23,9 @@ impl<'de> Deserialize<'de> for BindingDocument {
             Value::String(source) => Ok(Self::Expression(source)),
             Value::Map(mut fields) => match fields.remove("value") {
                 Some(value) if fields.is_empty() => Ok(Self::Literal(value)),
-                _ => Err(D::Error::custom("a map stands here: write `{value: ..}` around it")),
+                _ => Err(D::Error::custom(
+                    "expected a value or an expression, found a map: for a literal map, wrap it in `{value: ...}`",
+                )),
             },
             value => Ok(Self::Literal(value)),
         }

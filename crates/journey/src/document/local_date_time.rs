@@ -13,7 +13,7 @@ impl<'de> Deserialize<'de> for LocalDateTime {
         let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
         let local = text.parse().map_err(|_| {
             D::Error::custom(format!(
-                "`{text}` is no date and time: write it without offset, such as `2026-01-31T09:00`"
+                "invalid date and time `{text}`: expected a local time without a UTC offset, such as `2026-01-31T09:00`"
             ))
         })?;
         Ok(Self(local))

@@ -37,7 +37,8 @@ impl Size {
         ];
         counts.into_iter().find(|(count, max, _)| count > max).map_or(Ok(()), |(count, max, what)| {
             Err(format!(
-                "with this document and its aliases expanded, the files have {count} {what}: send at most {max} in one request"
+                "with YAML aliases expanded, this document brings the request to {count} {what}: send at most {max} in \
+                 one request"
             ))
         })
     }

@@ -46,13 +46,16 @@ fn service(
     let path = Path::root().field("http");
     if !names_host(url) || !url.contains(Service::ID) || url.replace(Service::ID, "").contains(['{', '}']) {
         let example = "https://shop.example/api/products/{id}";
-        reporter
-            .add(&path.field("url"), format!("needs a host, and `{{id}}` behind it: write one such as `{example}`"));
+        let message = format!("invalid URL: expected a fixed host with `{{id}}` after it, such as `{example}`");
+        reporter.add(&path.field("url"), message);
     }
     let length = |span: &Span| Duration::try_from_secs_f64(span.nominal_seconds()).unwrap_or_default();
     let timeout = timeout.as_ref().map_or(TIMEOUT, length);
     if timeout.is_zero() || timeout > TIMEOUT_MAX {
-        reporter.add(&path.field("timeout"), format!("write more than nothing, and at most {TIMEOUT_MAX:?}"));
+        reporter.add(
+            &path.field("timeout"),
+            format!("invalid timeout: expected a positive duration of at most {TIMEOUT_MAX:?}"),
+        );
     }
     let (providers, cache) = (provider.iter().cloned().collect(), cache.as_ref().map_or(CACHE, length));
     Service { url: url.clone(), providers, cache, timeout }

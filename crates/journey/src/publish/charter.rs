@@ -32,7 +32,8 @@ pub(crate) fn check(documents: &[Document], faults: &mut Faults) {
             }
             for (path, text) in &texts {
                 if let Some(term) = charter.banned(text) {
-                    let message = format!("says `{term}`, which policy `{}` bans: write something else", policy.id);
+                    let message =
+                        format!("the term `{term}` is banned by policy `{}`: remove or replace it", policy.id);
                     reporter(document, faults).add(path, message);
                 }
             }

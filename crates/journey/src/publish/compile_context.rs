@@ -110,7 +110,7 @@ impl<'a> CompileContext<'a> {
                 Err(errors) => {
                     for error in errors {
                         let literal = Value::from(source.as_str());
-                        let hint = format!("{}; for the text itself write `{{value: {literal}}}`", error.message);
+                        let hint = format!("{} (for a literal string, write `{{value: {literal}}}`)", error.message);
                         self.fault(&path.join(&error.path), hint);
                     }
                     None
@@ -125,8 +125,8 @@ impl<'a> CompileContext<'a> {
             return Target::Step(*index);
         }
         let message = match nearest(id.as_str(), &self.step_names()) {
-            Some(meant) => format!("there is no step `{id}` in this journey: write `{meant}`"),
-            None => format!("there is no step `{id}` in this journey: write the id of one of its steps"),
+            Some(meant) => format!("unknown step `{id}`: did you mean `{meant}`?"),
+            None => format!("unknown step `{id}`: expected the id of a step in this journey"),
         };
         self.fault(path, message);
         Target::End
@@ -164,7 +164,7 @@ impl<'a> CompileContext<'a> {
     /// Notes a list that is empty or too long. `what` is what it holds, in the plural.
     pub(crate) fn check_len(&mut self, path: &Path, len: usize, what: &str, len_max: usize) {
         if len == 0 {
-            self.fault(path, format!("there are no {what}: write at least one"));
+            self.fault(path, format!("no {what} are specified: add at least one"));
         }
         self.check_at_most(path, len, what, len_max);
     }
@@ -172,16 +172,16 @@ impl<'a> CompileContext<'a> {
     /// Notes a list that is too long.
     pub(crate) fn check_at_most(&mut self, path: &Path, len: usize, what: &str, len_max: usize) {
         if len > len_max {
-            self.fault(path, format!("there are {len} {what}: write at most {len_max}"));
+            self.fault(path, format!("too many {what}: found {len}, but the limit is {len_max}"));
         }
     }
 
     /// Notes a word that is empty or too long to stand in every record.
     pub(crate) fn check_word(&mut self, path: &Path, word: &str) {
         if word.trim().is_empty() {
-            self.fault(path, "nothing stands here: write a word");
+            self.fault(path, "the value must not be empty");
         } else if word.len() > WORD_BYTES_MAX {
-            self.fault(path, format!("the text has {} bytes: write at most {WORD_BYTES_MAX}", word.len()));
+            self.fault(path, format!("the value has {} bytes, but the limit is {WORD_BYTES_MAX}", word.len()));
         }
     }
 }

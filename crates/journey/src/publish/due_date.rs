@@ -69,7 +69,10 @@ pub fn check_dates(documents: &[Document], next: &Definitions) -> Result<(), Vec
 pub(crate) fn fault(date: &DueDate) -> Option<String> {
     let Binding::Expression(expression) = &date.date else { return None };
     let may_be = expression.may_be_date(|text| is_date(text, date.yearly));
-    (!may_be).then(|| format!("`{}` is no date: write one such as `2026-01-31`", expression.source()))
+    (!may_be).then(|| {
+        let source = expression.source();
+        format!("`{source}` is not a date: expected a date such as `2026-01-31`, or an expression that returns one")
+    })
 }
 
 /// Whether a text is a date.
@@ -81,7 +84,7 @@ fn expression(source: &str, place: RulePlace, path: &Path, cx: &mut CompileConte
     let compiled = Expression::compile(source, place);
     let faults = compiled.map_err(|errors| {
         for error in errors {
-            let message = format!("{}; a date is written `2026-01-31`", error.message);
+            let message = format!("{} (for a fixed date, use the format `2026-01-31`)", error.message);
             cx.fault(&path.join(&error.path), message);
         }
     });

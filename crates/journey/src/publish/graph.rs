@@ -16,7 +16,7 @@ pub(crate) fn check(steps: &[Step], max_visits: bool, cx: &mut CompileContext<'_
     let reached = reach(&edges);
     for (index, step) in steps.iter().enumerate().filter(|(index, _)| !reached.contains(index)) {
         let path = Path::root().field("steps").item(index);
-        let message = format!("no step leads to `{}`: name it as a target, or take it out", step.id);
+        let message = format!("step `{}` is unreachable: make another step lead to it, or remove it", step.id);
         cx.fault(&path, message);
     }
     let Some(circle) = circle(steps, &edges).filter(|_| !max_visits) else {
@@ -24,8 +24,8 @@ pub(crate) fn check(steps: &[Step], max_visits: bool, cx: &mut CompileContext<'_
     };
     let names: Vec<_> = circle.iter().chain(circle.first()).map(|index| format!("`{}`", steps[*index].id)).collect();
     let message = format!(
-        "the steps {} form a circle in which nothing is sure to wait: write `limits: {{max_visits: ..}}` in the journey, or \
-         put a `delay` with `for` between them",
+        "the steps {} form a loop that could repeat without waiting: add `limits: {{max_visits: ...}}` to the journey, \
+         or add a `delay` step with `for` to the loop",
         names.join(" → ")
     );
     cx.fault(&Path::root().field("steps").item(circle[0]), message);

@@ -35,7 +35,7 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
     let before = cx.faults();
     let root = Path::root();
     cx.check_len(&root.field("steps"), body.steps.len(), "steps", STEPS_MAX);
-    cx.check_at_most(&root.field("exit"), body.exit.len(), "ways out", EXITS_MAX);
+    cx.check_at_most(&root.field("exit"), body.exit.len(), "exit rules", EXITS_MAX);
     if cx.faults() > before {
         return None;
     }
@@ -86,11 +86,14 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
 fn check_head(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
     let root = Path::root();
     if !(0.0..=1.0).contains(&body.holdout.share) {
-        let message = format!("`{}` is no share: write 0 to 1, such as 0.05", body.holdout.share);
+        let message = format!("invalid share `{}`: expected a number from 0 to 1, such as 0.05", body.holdout.share);
         cx.fault(&root.field("holdout").field("share"), message);
     }
     if body.priority.is_some_and(|priority| priority > PRIORITY_MAX) {
-        cx.fault(&root.field("priority"), format!("the priority is above {PRIORITY_MAX}: write 0 to {PRIORITY_MAX}"));
+        cx.fault(
+            &root.field("priority"),
+            format!("the priority is too high: expected a number from 0 to {PRIORITY_MAX}"),
+        );
     }
     check_names(body, cx);
     let spans = [
@@ -106,13 +109,13 @@ fn check_head(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
         [("limits.max_visits", body.limits.max_visits), ("reentry.max_concurrent", body.reentry.max_concurrent)]
     {
         if count == Some(0) {
-            cx.fault(&root.join(path), "0 lets nobody through: write 1 or more, or leave it out");
+            cx.fault(&root.join(path), "a limit of 0 would block every customer: use 1 or more, or remove the field");
         }
     }
     if let (Some(from), Some(until)) = (body.valid.from, body.valid.until)
         && from.instant(&TimeZone::UTC) >= until.instant(&TimeZone::UTC)
     {
-        cx.fault(&root.join("valid.until"), "`until` is not after `from`: nobody could enter");
+        cx.fault(&root.join("valid.until"), "`until` must be later than `from`, or no customer could enter");
     }
 }
 
@@ -130,7 +133,7 @@ fn check_names(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
             cx.absent(&path, "purpose", purpose.as_str(), taxonomy.purposes.keys().map(PurposeId::as_str));
         }
         if body.category != Category::Marketing {
-            let message = "only marketing asks for consent: write `category: marketing`, or leave `purpose` out";
+            let message = "only marketing journeys check consent: set `category: marketing`, or remove `purpose`";
             cx.fault(&path, message);
         }
     }
@@ -145,7 +148,7 @@ fn check_names(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
 /// A span that must be longer than nothing.
 pub(crate) fn check_positive(span: Option<Span>, path: &Path, cx: &mut CompileContext<'_>) {
     if let Some(span) = span.filter(|span| !span.is_positive()) {
-        cx.fault(path, format!("`{span}` is no time at all: write a duration longer than nothing, such as `1d`"));
+        cx.fault(path, format!("invalid duration `{span}`: expected a positive duration such as `1d`"));
     }
 }
 
@@ -154,7 +157,7 @@ pub(crate) fn timezone(name: Option<&str>, path: &Path, cx: &mut CompileContext<
     let name = name?;
     let zone = baton_model::time::zone(name);
     if zone.is_none() {
-        cx.fault(path, format!("there is no time zone `{name}`: write an IANA name such as `Europe/Berlin`"));
+        cx.fault(path, format!("unknown time zone `{name}`: expected an IANA name such as `Europe/Berlin`"));
     }
     zone
 }
@@ -180,7 +183,11 @@ fn exit_rule(exit: &ExitRuleDocument, path: &Path, cx: &mut CompileContext<'_>) 
             (ExitTrigger::Event(pattern::compile(&pattern, cx)?), event.as_str())
         }
         (None, Some(_)) if exit.filter.is_some() || exit.matching.is_some() => {
-            cx.fault(path, "`where` and `match` belong to an event: write `event`, or put everything into `when`");
+            cx.fault(
+                path,
+                "`where` and `match` can only be used with `event`: use `event`, or move the whole condition into \
+                 `when`",
+            );
             return None;
         }
         (None, Some(when)) => {
@@ -188,7 +195,7 @@ fn exit_rule(exit: &ExitRuleDocument, path: &Path, cx: &mut CompileContext<'_>) 
             (ExitTrigger::When(rule), ReasonCode::ExitRule.as_str())
         }
         (None, None) | (Some(_), Some(_)) => {
-            cx.fault(path, "a way out is opened by one thing: write either `event` or `when`");
+            cx.fault(path, "an exit rule needs exactly one of `event` or `when`");
             return None;
         }
     };

@@ -5,15 +5,22 @@ use crate::nearest::{nearest, one_of};
 /// How an error says that something is not in one of a few.
 pub(crate) fn unknown<'a>(what: &str, id: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let known: Vec<_> = known.into_iter().collect();
-    let instead = nearest(id, &known).map_or_else(|| one_of(&known), |meant| format!("`{meant}`"));
-    format!("there is no {what} `{id}`: write {instead}")
+    match nearest(id, &known) {
+        Some(meant) => format!("unknown {what} `{id}`: did you mean `{meant}`?"),
+        None if known.is_empty() => format!("unknown {what} `{id}`: no {what} is declared"),
+        None => format!("unknown {what} `{id}`: expected {}", one_of(&known)),
+    }
 }
 
-/// `there is no <what> <id>`, and what to write: the nearest known id, or the document that is missing.
+/// `unknown <what> <id>`, and what to write: the nearest known id, or the document that is missing.
+///
+/// `baton-control` finds references to a deleted document by the kind and the first quoted word of this message.
 pub(crate) fn absent<'a>(what: &str, id: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let known: Vec<_> = known.into_iter().collect();
     match nearest(id, &known) {
-        Some(meant) => format!("there is no {what} `{id}`: write `{meant}`, or add it to the set"),
-        None => format!("there is no {what} `{id}`: add it to the set, or name one that is there"),
+        Some(meant) => {
+            format!("unknown {what} `{id}`: did you mean `{meant}`? If not, publish a document that defines it")
+        }
+        None => format!("unknown {what} `{id}`: publish a document that defines it, or use an existing {what}"),
     }
 }

@@ -28,8 +28,8 @@ pub fn check_links(
             let is_new = is_changed(Kind::Journey, &document.id) || is_changed(Kind::Template, template.as_str());
             if is_new && message.topic.is_none() && prints_link(template) {
                 let message = format!(
-                    "the template `{template}` prints `unsubscribe_url`, which only messages with a topic have: write `topic`, or \
-                     `{{% if unsubscribe_url %}}` in the template"
+                    "template `{template}` uses `unsubscribe_url`, which is set only for messages with a topic: add a \
+                     `topic`, or wrap the link in `{{% if unsubscribe_url %}}` in the template"
                 );
                 reporter(document, &mut faults).add(&Path::root().field("steps").item(index).join("message"), message);
             }

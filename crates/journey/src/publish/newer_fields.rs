@@ -11,17 +11,19 @@ use crate::publish::reporter;
 use crate::text::node::Node;
 use crate::text::path::Path;
 
-const NOT_YET: &str = "is not known to nodes of an earlier release: publish it when every node runs this one";
-
 /// Checks documents that are to be published in a cluster whose nodes read that format.
 pub fn check_format(documents: &[Document], format: Format) -> Result<(), Vec<DocumentError>> {
     let mut faults = Faults::default();
     for document in documents {
         let status = newer_status(&document.tree, &Path::root()).map(|path| (path, Format::PROVIDER_OUTCOMES));
-        if let Some((path, _)) =
+        if let Some((path, since)) =
             newest_word(&document.body).into_iter().chain(status).find(|(_, since)| format < *since)
         {
-            reporter(document, &mut faults).add(&path, NOT_YET);
+            let message = format!(
+                "this feature needs data format {since}, which nodes of an earlier release cannot read: publish it \
+                 after every node has been upgraded"
+            );
+            reporter(document, &mut faults).add(&path, message);
         }
     }
     faults.finish(())

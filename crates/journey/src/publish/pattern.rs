@@ -22,14 +22,14 @@ pub(crate) fn compile(pattern: &Pattern<'_>, cx: &mut CompileContext<'_>) -> Opt
     match pattern.matching {
         None if has_key => {
             let message = format!(
-                "several enrolments of a customer may look for `{}`: write `match: key` for the one whose key the event \
-                 carries, or `match: any` for all of them",
+                "`match` is required because a customer can have several enrolments waiting for `{}`: add `match: key` \
+                 for the enrolment whose correlation key the event carries, or `match: any` for all of them",
                 pattern.event
             );
             cx.fault(pattern.path, message);
         }
         Some(Matching::Key) if !has_key => {
-            let message = "the entry has no key: write `entry: {key: ..}`, or leave `match` out";
+            let message = "`match: key` needs a correlation key: add `key` to the journey's `entry`, or remove `match`";
             cx.fault(&pattern.path.field("match"), message);
         }
         None | Some(_) => (),

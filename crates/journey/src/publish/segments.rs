@@ -45,7 +45,8 @@ fn compile_rule(document: &Document, body: &SegmentDocument, shared: &Shared<'_>
     match Rule::compile(&body.rule, RulePlace::SEGMENT, &shared.names) {
         Ok(rule) if rule.reads().all_segments => {
             let message =
-                "a segment must not look at `customer.segments`: write `segment: <id>` for each it depends on";
+                "a segment's rule cannot read `customer.segments`: use `segment: <id>` for each segment that it \
+                 depends on";
             reporter.add(&path, message);
             None
         }
@@ -89,7 +90,8 @@ fn report_circle(documents: &[Document], circle: &BTreeMap<SegmentId, BTreeSet<S
     }
     way.drain(..way.iter().position(|step| *step == id).unwrap_or(0));
     let names: Vec<_> = way.iter().chain([&id]).map(|id| format!("`{id}`")).collect();
-    let message = format!("segments depend on each other in a circle, {}: take one of them out", names.join(" → "));
+    let message =
+        format!("the segments {} depend on each other in a cycle: remove one of the references", names.join(" → "));
     let is_first = |document: &&Document| matches!(&document.body, Body::Segment(body) if body.id == *id);
     if let Some(document) = documents.iter().find(is_first) {
         reporter(document, faults).add(&Path::root().field("rule"), message);

@@ -51,7 +51,10 @@ fn check_ids(documents: &[StepDocument], cx: &mut CompileContext<'_>) {
     for (index, document) in documents.iter().enumerate() {
         if let Some(first) = documents[..index].iter().position(|other| other.id == document.id) {
             let path = Path::root().field("steps").item(index).field("id");
-            cx.fault(&path, format!("`{}` is the id of steps[{first}] already: choose another", document.id));
+            cx.fault(
+                &path,
+                format!("step id `{}` is already used by steps[{first}]: choose a different id", document.id),
+            );
         }
     }
 }
@@ -149,14 +152,14 @@ fn act(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -> Opt
 /// Fields that would mean nothing beside what the step does.
 fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, cx: &mut CompileContext<'_>) {
     let leaves_by = match kind {
-        StepKind::Branch(_) => Some("goes where its cases and `else` say"),
-        StepKind::Split(_) => Some("goes where its variants say"),
-        StepKind::Goto(_) => Some("goes where it says"),
+        StepKind::Branch(_) => Some("continues at the target of a case or of `else`"),
+        StepKind::Split(_) => Some("continues at the target of a variant"),
+        StepKind::Goto(_) => Some("continues at the target of `goto`"),
         StepKind::Exit(_) => Some("ends the enrolment"),
         _ => None,
     };
     if let Some(ways) = leaves_by.filter(|_| document.next.is_some()) {
-        cx.fault(&path.field("next"), format!("the step {ways}: leave `next` out"));
+        cx.fault(&path.field("next"), format!("`next` has no effect because this step {ways}: remove `next`"));
     }
     if !matches!(kind, StepKind::WaitFor(_)) {
         let beside = [
@@ -165,7 +168,7 @@ fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, cx: &mut 
             ("grace", document.grace.is_some()),
         ];
         for (field, _) in beside.into_iter().filter(|(_, present)| *present) {
-            cx.fault(&path.field(field), format!("`{field}` belongs to a `wait_for`: leave it out"));
+            cx.fault(&path.field(field), format!("a step-level `{field}` can only be used with `wait_for`: remove it"));
         }
     }
     let fails = matches!(
@@ -183,11 +186,11 @@ fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, cx: &mut 
     );
     if document.on_error.is_some() && !fails {
         let instead = match kind {
-            StepKind::Message(_) => "write `on_failed`",
-            StepKind::Call(_) => "write `on_4xx` and `on_timeout`",
-            _ => "leave it out",
+            StepKind::Message(_) => "use `on_failed` instead",
+            StepKind::Call(_) => "use `on_4xx` and `on_timeout` instead",
+            _ => "remove it",
         };
-        let message = format!("a `{}` has nothing that `on_error` could catch: {instead}", kind.name());
+        let message = format!("`on_error` does not apply to `{}` steps: {instead}", kind.name());
         cx.fault(&path.field("on_error"), message);
     }
 }
@@ -197,10 +200,14 @@ fn on_error(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -
     let retries = matches!(document.on_error, Some(OnErrorDocument::Retry));
     match &document.retry {
         Some(_) if !retries => {
-            cx.fault(&path.field("retry"), "`retry` needs `on_error: retry`: write it, or leave `retry` out");
+            cx.fault(
+                &path.field("retry"),
+                "`retry` can only be used with `on_error: retry`: add that, or remove `retry`",
+            );
         }
         None if retries => {
-            let message = "`retry` says how: write `retry: {max: 3, backoff: 1h}` beside it";
+            let message = "`on_error: retry` needs retry settings: add a field such as `retry: {max: 3, backoff: 1h}` \
+                           to the step";
             cx.fault(&path.field("on_error"), message);
         }
         None | Some(_) => (),
@@ -217,10 +224,16 @@ fn on_error(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -
 fn retry(document: &RetryDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Retry> {
     let factor = document.factor.unwrap_or(1.0);
     if !(1..=RETRIES_MAX).contains(&document.max) {
-        cx.fault(&path.field("max"), format!("`{}` tries: write 1 to {RETRIES_MAX}", document.max));
+        cx.fault(
+            &path.field("max"),
+            format!("invalid number of retries `{}`: expected 1 to {RETRIES_MAX}", document.max),
+        );
     }
     if factor < 1.0 {
-        cx.fault(&path.field("factor"), format!("`{factor}` would shorten the wait: write 1 or more"));
+        cx.fault(
+            &path.field("factor"),
+            format!("a factor of `{factor}` would shorten the wait between retries: expected 1 or more"),
+        );
     }
     check_positive(Some(document.backoff), &path.field("backoff"), cx);
     check_positive(document.max_backoff, &path.field("max_backoff"), cx);
@@ -237,7 +250,10 @@ pub(crate) fn one_place<'a, T>(
     cx: &mut CompileContext<'_>,
 ) -> Option<&'a T> {
     if inside.is_some() && beside.is_some() {
-        cx.fault(&path.field(field), format!("`{field}` stands twice: keep the one beside `wait_for`"));
+        cx.fault(
+            &path.field(field),
+            format!("`{field}` is set both on the step and inside `wait_for`: keep only the one on the step"),
+        );
     }
     beside.or(inside)
 }

@@ -52,11 +52,12 @@ fn compile_channel(channel: &ChannelDocument) -> Channel {
 /// A chat names the trait with its address, and no other channel does.
 fn wrong_trait(channel: &ChannelDocument) -> Option<&'static str> {
     match (channel.address, channel.chat_trait.as_deref()) {
-        (ChannelKind::Chat, None | Some("")) => {
-            Some("is missing: write the trait that has a customer's id in this chat, such as `telegram_id`")
-        }
+        (ChannelKind::Chat, None | Some("")) => Some(
+            "a chat channel needs `trait`: name the trait that contains the customer's id in this chat service, such \
+             as `telegram_id`",
+        ),
         (ChannelKind::Chat, Some(_)) | (_, None) => None,
-        (_, Some(_)) => Some("is for `type: chat`: leave it out"),
+        (_, Some(_)) => Some("`trait` can only be used with `type: chat`: remove it"),
     }
 }
 

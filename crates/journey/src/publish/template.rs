@@ -33,12 +33,13 @@ pub(crate) fn compile(
         };
         let mut reporter = reporter(document, faults);
         for name in body.vars.keys().filter(|name| !is_variable(name)) {
-            let message = format!("`{name}` is no name of a variable: write letters, digits and `_`, a letter first");
+            let message =
+                format!("invalid variable name `{name}`: expected a letter followed by letters, digits or `_`");
             reporter.add(&Path::root().field("vars").field(name), message);
         }
         for (path, texts) in body.all_texts() {
             if texts.html.is_some() && texts.mjml.is_some() {
-                reporter.add(&path.field("mjml"), "makes the HTML, and there is an `html`, too: keep one");
+                reporter.add(&path.field("mjml"), "`mjml` and `html` both define the HTML body: remove one of them");
             }
             if let Some(held) = &texts.held {
                 check_held(held, &path.field("held"), &mut reporter);
@@ -66,11 +67,11 @@ fn languages(body: &TemplateDocument, reporter: &mut Reporter<'_>) -> BTreeMap<L
     for (name, document) in &body.languages {
         let path = Path::root().field("languages").field(name);
         let Some(language) = Language::new(name) else {
-            reporter.add(&path, format!("`{name}` is no language: write its code, such as `de` or `fr-CA`"));
+            reporter.add(&path, format!("invalid language `{name}`: expected a language code such as `de` or `fr-CA`"));
             continue;
         };
         if let Some(other) = languages.get(&language) {
-            reporter.add(&path, format!("`{name}` is the same language as `{}`: keep one", other.name));
+            reporter.add(&path, format!("`{name}` is the same language as `{}`: remove one of them", other.name));
             continue;
         }
         let texts = Texts::from(document.clone());
@@ -83,7 +84,7 @@ fn languages(body: &TemplateDocument, reporter: &mut Reporter<'_>) -> BTreeMap<L
         ];
         for (field, _) in needed.into_iter().filter(|(_, is_missing)| *is_missing) {
             let message =
-                format!("has no `{field}`, and the template has one for everybody: write it in `{name}`, too");
+                format!("missing `{field}`: the template has one, so the `{name}` translation needs one too");
             reporter.add(&path, message);
         }
         languages.insert(language, Variant { name: name.clone(), texts });
@@ -98,25 +99,34 @@ fn check_tracking(body: &TemplateDocument, taxonomy: &Taxonomy, reporter: &mut R
         reporter.add(&path.field("consent"), absent("purpose", tracking.consent.as_str(), known));
     }
     if !tracking.opens && !tracking.clicks {
-        reporter.add(&path, "tracks nothing: write `opens: true`, `clicks: true`, or leave it out");
+        reporter.add(&path, "nothing is tracked: set `opens: true` or `clicks: true`, or remove `track`");
     } else if body.html.is_none() && body.mjml.is_none() {
-        reporter.add(&path, "only the HTML of a mail is tracked: write `html` or `mjml`, or leave it out");
+        reporter.add(&path, "tracking needs an HTML email: add `html` or `mjml`, or remove `track`");
     }
 }
 
 fn check_held(held: &Held, path: &Path, reporter: &mut Reporter<'_>) {
     let Held { name, language, parameters } = held;
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte)) {
-        let message =
-            format!("`{name}` is no name of a template: write it as the provider does, such as `order_shipped`");
+        let message = format!(
+            "invalid provider template name `{name}`: expected the name that the provider uses, such as \
+             `order_shipped`"
+        );
         reporter.add(&path.field("name"), message);
     }
     if Language::new(language).is_none() {
-        let message = format!("`{language}` is no language: write its code as the provider does, such as `en_US`");
+        let message =
+            format!("invalid language `{language}`: expected the code that the provider uses, such as `en_US`");
         reporter.add(&path.field("language"), message);
     }
     if parameters.len() > PARAMETERS_MAX {
-        reporter.add(&path.field("parameters"), format!("are more than {PARAMETERS_MAX}: write one for each place"));
+        reporter.add(
+            &path.field("parameters"),
+            format!(
+                "too many parameters: expected one for each placeholder of the provider template, and at most \
+                 {PARAMETERS_MAX}"
+            ),
+        );
     }
 }
 

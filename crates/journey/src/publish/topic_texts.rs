@@ -34,7 +34,10 @@ pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> BTreeMap<T
             let Some(text) = text else { continue };
             let characters = text.chars().count();
             if text.trim().is_empty() || characters > max {
-                let message = format!("has {characters} characters: write up to {max} for customers, or leave it out");
+                let message = format!(
+                    "the {field} is shown to customers, so it must not be blank or longer than {max} characters (it \
+                     has {characters}): change it, or remove it"
+                );
                 reporter(document, faults).add(&Path::root().field(field), message);
             }
         }
@@ -70,9 +73,9 @@ mod tests {
         let whole = "{kind: Topic, id: a, default: subscribed, name: Offers, description: Each Friday}";
         assert_eq!(check(whole), (texts("Offers", Some("Each Friday")), None));
         let (_, fault) = check("{kind: Topic, id: a, default: subscribed, name: ' '}");
-        assert!(fault.unwrap().contains("write up to 100 for customers"));
+        assert!(fault.unwrap().contains("must not be blank or longer than 100 characters"));
         let (_, fault) =
             check(&format!("{{kind: Topic, id: a, default: subscribed, description: {}}}", "x".repeat(501)));
-        assert!(fault.unwrap().contains("has 501 characters: write up to 500"));
+        assert!(fault.unwrap().contains("longer than 500 characters (it has 501)"));
     }
 }

@@ -50,7 +50,7 @@ fn own_edges(step: &Step) -> Vec<(String, Target)> {
             ("timeout", approval.on_timeout),
         ]),
         StepKind::Call(call) => named(&[
-            ("answered", Some(call.on_success)),
+            ("succeeded", Some(call.on_success)),
             ("refused", Some(call.on_refusal)),
             ("timeout", Some(call.on_timeout)),
         ]),
@@ -70,7 +70,7 @@ fn own_edges(step: &Step) -> Vec<(String, Target)> {
 fn awaited(condition: &Condition) -> String {
     match condition {
         Condition::Event(pattern) => pattern.event.to_string(),
-        Condition::When(_) => "its rule holds".to_owned(),
+        Condition::When(_) => "condition met".to_owned(),
         Condition::Message { statuses, .. } => {
             statuses.iter().map(|status| status.name()).collect::<Vec<_>>().join(" or ")
         }

@@ -148,7 +148,8 @@ impl<'de> Deserializer<'de> for Reader<'de> {
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         match &self.node.data {
             Data::Digits(digits) => {
-                self.here(Err(ReadError::new(format!("the number `{digits}` stands here: write text, in quotes"))))
+                let message = format!("expected a string, found the number `{digits}`: put it in quotes");
+                self.here(Err(ReadError::new(message)))
             }
             _ => self.deserialize_any(visitor),
         }
@@ -253,13 +254,13 @@ impl<'de> VariantAccess<'de> for Variant<'de> {
     fn unit_variant(self) -> Result<(), ReadError> {
         match self.content {
             Content::None => Ok(()),
-            Content::Word(_) | Content::Node(_) => Err(self.wrong("takes nothing", "`", "` alone")),
+            Content::Word(_) | Content::Node(_) => Err(self.wrong("does not take a value", "`", "` alone")),
         }
     }
 
     fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, ReadError> {
         match self.content {
-            Content::None => Err(self.wrong("needs more", "`{", ": ...}`")),
+            Content::None => Err(self.wrong("needs a value", "`{", ": ...}`")),
             Content::Word(word) => {
                 let word = BorrowedStrDeserializer::<ReadError>::new(word);
                 seed.deserialize(word).map_err(|error| error.placed(self.at))
@@ -285,7 +286,7 @@ impl<'de> VariantAccess<'de> for Variant<'de> {
                 let result = Reader { node }.deserialize_struct("", fields, visitor);
                 result.map_err(|error| error.in_field(self.name))
             }
-            Content::None | Content::Word(_) => Err(self.wrong("needs fields", "`{", ": {...}}`")),
+            Content::None | Content::Word(_) => Err(self.wrong("needs a map of fields", "`{", ": {...}}`")),
         }
     }
 }

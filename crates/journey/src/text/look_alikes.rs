@@ -49,13 +49,13 @@ fn odd_space(character: char) -> String {
     let code = u32::from(character);
     match character {
         '\u{a0}' | '\u{202f}' | '\u{2007}' => {
-            format!("a no-break space (U+{code:04X}) stands there: write an ordinary one")
+            format!("found a no-break space, U+{code:04X}: replace it with a regular space")
         }
-        _ if is_unseen(character) => format!("a character that nobody sees (U+{code:04X}) stands there: take it out"),
-        _ => format!("an odd space (U+{code:04X}) stands there: write an ordinary one"),
+        _ if is_unseen(character) => format!("found an invisible character, U+{code:04X}: remove it"),
+        _ => format!("found a non-standard space, U+{code:04X}: replace it with a regular space"),
     }
 }
 
 fn curly_quote(character: char) -> String {
-    format!("`{character}` is no quotation mark here: write `\"`")
+    format!("`{character}` is a typographic quotation mark: replace it with `\"`")
 }

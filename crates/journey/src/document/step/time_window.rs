@@ -33,7 +33,7 @@ pub struct ClosedDate(pub Date);
 impl<'de> Deserialize<'de> for ClosedDate {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
-        let wrong = |_| D::Error::custom(format!("`{text}` is not a date: write one such as `2026-12-25`"));
+        let wrong = |_| D::Error::custom(format!("invalid date `{text}`: expected a date such as `2026-12-25`"));
         text.parse().map(Self).map_err(wrong)
     }
 }

@@ -46,7 +46,7 @@ pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
             Some(Trigger::Segment { segment: segment.clone(), entered })
         }
         _ => {
-            let message = "the entry does not say what lets customers in: write one of `event`, `segment`, `schedule` and `api: true`";
+            let message = "the entry needs exactly one trigger: `event`, `segment`, `schedule` or `api: true`";
             cx.fault(&path, message);
             None
         }
@@ -62,11 +62,14 @@ fn check_existing(entry: &EntryDocument, path: &Path, cx: &mut CompileContext<'_
     if entry.existing.is_some() && !matches!(entry.segment, Some(SegmentChange::Enters(_))) {
         cx.fault(
             &path.field("existing"),
-            "`existing` is about a segment: write `segment: {enters: ..}`, or leave it out",
+            "`existing` can only be used with `segment: {enters: ...}`: use that trigger, or remove `existing`",
         );
     }
     if entry.spread.is_some() && entry.existing.is_none() {
-        cx.fault(&path.field("spread"), "`spread` belongs to `existing: enter`: write that too, or leave it out");
+        cx.fault(
+            &path.field("spread"),
+            "`spread` can only be used with `existing: enter`: add that, or remove `spread`",
+        );
     }
     check_positive(entry.spread, &path.field("spread"), cx);
 }
@@ -108,7 +111,11 @@ fn compile_calendar(document: &ScheduleDocument, path: &Path, cx: &mut CompileCo
     let ScheduleDocument { cron, rrule, from, at, every, offset, local_time, audience: _ } = document;
     if let Some(at) = at {
         if cron.is_some() || rrule.is_some() || from.is_some() {
-            cx.fault(path, "the schedule says twice when: write `at` for a date of the customer, or `cron` or `rrule`");
+            cx.fault(
+                path,
+                "`at` cannot be combined with `cron`, `rrule` or `from`: use `at` for a customer-specific date, or \
+                 `cron` or `rrule` for a recurring schedule",
+            );
         }
         let date = DateDocument { at, every: *every, offset: *offset, local_time: *local_time };
         let date = due_date::compile(&date, RulePlace::SEGMENT, path, cx)?;
@@ -120,16 +127,19 @@ fn compile_calendar(document: &ScheduleDocument, path: &Path, cx: &mut CompileCo
     if every.is_some() || offset.is_some() || local_time.is_some() {
         cx.fault(
             path,
-            "`every`, `offset` and `local_time` belong to `at`: write the date of the customer, or leave them out",
+            "`every`, `offset` and `local_time` can only be used with `at`: add `at` with the customer's date, or \
+             remove them",
         );
     }
     let (field, recurrence) = match (cron, rrule) {
         (Some(cron), None) if from.is_none() => ("cron", Recurrence::cron(cron)),
         (None, Some(rule)) => ("rrule", Recurrence::rule(rule, from.map_or(RULE_FROM, |from| from.0))),
         (Some(_), None) => {
-            ("from", Err("`from` belongs to `rrule`: leave it out, or write `valid: {from: ..}`".to_owned()))
+            let message = "`from` can only be used with `rrule`: remove it, or set the journey's start with \
+                           `valid: {from: ...}`";
+            ("from", Err(message.to_owned()))
         }
-        _ => ("", Err("the schedule does not say when: write `cron`, `rrule` or `at`".to_owned())),
+        _ => ("", Err("the schedule needs exactly one of `cron`, `rrule` or `at`".to_owned())),
     };
     let recurrence = recurrence.map_err(|message| {
         cx.fault(&if field.is_empty() { path.clone() } else { path.field(field) }, message);

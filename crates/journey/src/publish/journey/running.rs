@@ -14,11 +14,13 @@ pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Ru
     }
     if *policy == RunningPolicy::Pin && !redirects.is_empty() {
         let message =
-            "enrolments that stay on their version go nowhere: write `policy: follow`, or leave `redirects` out";
+            "`redirects` has no effect on enrolments that are pinned to their version: set `policy: follow`, or remove \
+             `redirects`";
         cx.fault(&path.field("redirects"), message);
     }
     if *policy != RunningPolicy::Pin && drain_by.is_some() {
-        let message = "`drain_by` ends enrolments that stay on their version: write `policy: pin`, or leave it out";
+        let message =
+            "`drain_by` only ends enrolments that are pinned to their version: set `policy: pin`, or remove `drain_by`";
         cx.fault(&path.field("drain_by"), message);
     }
     Running { policy: *policy, redirects: redirects.clone(), drain_by: *drain_by }

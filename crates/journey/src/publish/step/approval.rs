@@ -45,7 +45,7 @@ pub(crate) fn compile(
     cx.check_word(&path.field("who"), who);
     check_positive(*timeout, &path.field("timeout"), cx);
     if on_timeout.is_some() && timeout.is_none() {
-        cx.fault(&path.field("on_timeout"), "`on_timeout` needs a `timeout`: write one, or leave `on_timeout` out");
+        cx.fault(&path.field("on_timeout"), "`on_timeout` needs a `timeout`: add one, or remove `on_timeout`");
     }
     cx.check_at_most(&path.field("show"), show.len(), "values", SHOWN_MAX);
     let on_approve = cx.target_or(on_approve.as_ref(), next, &path.field("on_approve"));

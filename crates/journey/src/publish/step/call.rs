@@ -26,10 +26,13 @@ pub(crate) fn compile(document: &CallDocument, next: Target, path: &Path, cx: &m
         cx.check_word(&path.field("output"), output);
     }
     for name in headers.keys().filter(|name| RESERVED.contains(&name.to_ascii_lowercase().as_str())) {
-        cx.fault(&path.field("headers").field(name), format!("`{name}` is written by Baton: leave it out"));
+        cx.fault(&path.field("headers").field(name), format!("the header `{name}` is set by Baton: remove it"));
     }
     if *method == MethodDocument::Get && !body.is_empty() {
-        cx.fault(&path.field("body"), "a GET has no body: put the values into `url`, or write `method: POST`");
+        cx.fault(
+            &path.field("body"),
+            "a GET request cannot have a body: pass the values in `url`, or set `method: POST`",
+        );
     }
     let url = split_url(url, document, &path.field("url"), cx);
     let mut target = |id: &Option<StepId>, field| cx.target_or(id.as_ref(), next, &path.field(field));
@@ -61,17 +64,23 @@ pub(crate) fn names_host(url: &str) -> bool {
 /// The URL in pieces.
 fn split_url(url: &str, document: &CallDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Vec<UrlPart>> {
     if !names_host(url) {
-        cx.fault(path, format!("`{url}` names no host: write a URL such as `https://api.example.com/score/{{id}}`"));
+        cx.fault(
+            path,
+            format!(
+                "invalid URL `{url}`: expected an HTTP or HTTPS URL with a fixed host, such as \
+                 `https://api.example.com/score/{{id}}`"
+            ),
+        );
         return None;
     }
     let (mut parts, mut left) = (Vec::new(), url);
     while let Some((text, rest)) = left.split_once('{') {
         let Some((name, rest)) = rest.split_once('}') else {
-            cx.fault(path, "a `{` has no `}`: write `{name}`, with `name` in `params`");
+            cx.fault(path, "unclosed `{` in the URL: write a placeholder as `{name}`, and define `name` in `params`");
             return None;
         };
         if !document.params.contains_key(name) {
-            cx.fault(path, format!("nothing stands for `{{{name}}}`: write `params: {{{name}: ..}}`"));
+            cx.fault(path, format!("the placeholder `{{{name}}}` has no value: add `params: {{{name}: ...}}`"));
         }
         parts.extend([UrlPart::Text(text.to_owned()), UrlPart::Param(name.to_owned())]);
         left = rest;

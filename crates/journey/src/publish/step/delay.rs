@@ -24,12 +24,15 @@ pub(crate) fn compile(document: &DelayDocument, path: &Path, cx: &mut CompileCon
         (None, Some(until), None) => until_deadline(until, &path.field("until"), cx)?,
         (None, None, Some(random)) => random_deadline(random, &path.field("random"), cx),
         _ => {
-            cx.fault(path, "a delay ends in one way: write one of `for`, `until` or `random`");
+            cx.fault(path, "a delay needs exactly one of `for`, `until` or `random`");
             return None;
         }
     };
     if document.from.is_some() && document.length.is_none() {
-        cx.fault(&path.field("from"), "`from` belongs to `for`: write how long after the entry, or leave it out");
+        cx.fault(
+            &path.field("from"),
+            "`from` can only be used with `for`: set `for` to the time to wait after entry, or remove `from`",
+        );
     }
     Some(Delay { deadline, past })
 }
@@ -39,7 +42,10 @@ fn until_deadline(until: &UntilDocument, path: &Path, cx: &mut CompileContext<'_
     match (&until.at, until.local_time) {
         (Some(at), time) => {
             if until.days.is_some() {
-                cx.fault(&path.field("days"), "`days` belong to `local_time` without `at`: leave them out");
+                cx.fault(
+                    &path.field("days"),
+                    "`days` cannot be combined with `at`: use it with `local_time` alone, or remove it",
+                );
             }
             let date = DateDocument { at, every: until.every, offset: until.offset, local_time: time };
             due_date::compile(&date, RulePlace::STEP, path, cx).map(Deadline::At)
@@ -47,20 +53,23 @@ fn until_deadline(until: &UntilDocument, path: &Path, cx: &mut CompileContext<'_
         (None, Some(time)) => {
             for (field, stands) in [("offset", until.offset.is_some()), ("every", until.every.is_some())] {
                 if stands {
-                    cx.fault(&path.field(field), format!("`{field}` belongs to `at`: write the date, or leave it out"));
+                    cx.fault(
+                        &path.field(field),
+                        format!("`{field}` can only be used with `at`: add `at` with a date, or remove `{field}`"),
+                    );
                 }
             }
             let days = until.days.unwrap_or(Weekdays::EVERY);
             if days.is_empty() {
                 cx.fault(
                     &path.field("days"),
-                    "there are no days: write at least one, or leave `days` out for every day",
+                    "the list is empty: add at least one day, or remove `days` to allow every day",
                 );
             }
             Some(Deadline::LocalTime { time: time.0, days })
         }
         (None, None) => {
-            cx.fault(path, "`until` does not say when: write `at`, `local_time`, or both");
+            cx.fault(path, "`until` needs `at`, `local_time`, or both");
             None
         }
     }
@@ -71,7 +80,7 @@ fn random_deadline(random: &RandomDocument, path: &Path, cx: &mut CompileContext
     if random.max.nominal_seconds() < random.min.nominal_seconds() {
         cx.fault(
             &path.field("max"),
-            format!("`{}` is shorter than `min`: write at least `{}`", random.max, random.min),
+            format!("`{}` is shorter than `min`: expected at least `{}`", random.max, random.min),
         );
     }
     Deadline::Random { min: random.min, max: random.max }

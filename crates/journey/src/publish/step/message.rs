@@ -9,6 +9,7 @@ use baton_rules::RulePlace;
 use crate::document::step::message::{
     AdvanceDocument, MessageDocument, OnRefusalDocument, SendTimeDocument, StrategyDocument,
 };
+use crate::nearest::one_of;
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::message::{Advance, Message, OnRefusal, Strategy};
@@ -39,7 +40,7 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
     if matches!(document.on_failed, Some(OnRefusalDocument::Defer)) {
         cx.fault(
             &path.field("on_failed"),
-            "what failed for good cannot wait: write `drop`, `alternate`, `exit` or `goto`",
+            "a message that failed permanently cannot be deferred: expected `drop`, `alternate`, `exit` or `goto`",
         );
     }
     Some(Message {
@@ -70,7 +71,7 @@ fn channels(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>
     match (&document.channel, &document.channels) {
         (Some(channel), None) => {
             if document.strategy.is_some() {
-                cx.fault(&path.field("strategy"), "`strategy` belongs to several `channels`: leave it out");
+                cx.fault(&path.field("strategy"), "`strategy` can only be used with `channels`: remove it");
             }
             vec![(path.field("channel"), channel.clone())]
         }
@@ -80,13 +81,14 @@ fn channels(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>
             if document.strategy.is_none() && channels.len() > 1 {
                 cx.fault(
                     path,
-                    "several channels need a `strategy`: write `first_reachable`, `preferred`, `affinity` or `all`",
+                    "a message with several channels needs a `strategy`: `first_reachable`, `preferred`, `affinity` or \
+                     `all`",
                 );
             }
             channels.iter().enumerate().map(|(index, channel)| (list.item(index), channel.clone())).collect()
         }
         (None, None) | (Some(_), Some(_)) => {
-            cx.fault(path, "the message does not say where it goes: write either `channel` or `channels`");
+            cx.fault(path, "a message needs exactly one of `channel` or `channels`");
             Vec::new()
         }
     }
@@ -106,7 +108,7 @@ fn check_channels(
             continue;
         };
         if channels[..index].iter().any(|(_, other)| other == id) {
-            cx.fault(at, format!("the channel `{id}` stands twice: keep one"));
+            cx.fault(at, format!("channel `{id}` is listed twice: remove the duplicate"));
         }
         if let Some(message) = role_fault(channel, document.role.as_deref()) {
             cx.fault(path, message);
@@ -118,9 +120,14 @@ fn check_channels(
 fn role_fault(channel: &Channel, role: Option<&str>) -> Option<String> {
     let carried = channel.roles.is_empty() || role.is_some_and(|role| channel.roles.iter().any(|known| known == role));
     (!carried).then(|| {
-        let roles = channel.roles.join(", ");
-        let has = role.map_or("the message has none".to_owned(), |role| format!("`{role}` is none of them"));
-        format!("the channel `{}` carries only the roles {roles}, and {has}: write one of them as `role`, or take another channel", channel.id)
+        let roles = one_of(&channel.roles.iter().map(String::as_str).collect::<Vec<_>>());
+        let has =
+            role.map_or("the message has no role".to_owned(), |role| format!("the message has the role `{role}`"));
+        format!(
+            "channel `{}` only carries messages with certain roles, but {has}: set `role` to {roles}, or use another \
+             channel",
+            channel.id
+        )
     })
 }
 
@@ -141,8 +148,11 @@ fn check_template(
     for name in
         template.variables.iter().filter(|(name, variable)| variable.default.is_none() && !given.contains_key(*name))
     {
-        let message =
-            format!("the template needs `{0}`: write `vars: {{{0}: ..}}`, or give it a default there", name.0);
+        let message = format!(
+            "the template needs the variable `{0}`: add `vars: {{{0}: ...}}`, or give the variable a default in \
+             the template",
+            name.0
+        );
         cx.fault(&at, message);
     }
     for name in given.keys().filter(|name| !template.variables.contains_key(*name)) {
@@ -152,7 +162,7 @@ fn check_template(
     let is_email =
         |(_, id): &&(Path, ChannelId)| known.get(id).is_some_and(|channel| channel.kind == ChannelKind::Email);
     if template.texts.subject.is_none() && channels.iter().any(|channel| is_email(&channel)) {
-        cx.fault(&at, format!("an email needs a subject: write `subject` in the template `{}`", template.id));
+        cx.fault(&at, format!("an email needs a subject: add `subject` to template `{}`", template.id));
     }
 }
 
@@ -170,10 +180,10 @@ fn topic(
     }
     if cx.journey.category == Category::Marketing {
         if topic.is_none() {
-            cx.fault(path, "a marketing message has a topic: write `topic` here or in the journey");
+            cx.fault(path, "a marketing message needs a topic: add `topic` to the message or to the journey");
         }
         if cx.journey.purpose.is_none() {
-            cx.fault(path, "a marketing message has a purpose: write `purpose` in the journey");
+            cx.fault(path, "a marketing message needs a purpose: add `purpose` to the journey");
         }
     }
     let known = topic.as_ref().and_then(|topic| taxonomy.topics.get(topic));
@@ -182,7 +192,8 @@ fn topic(
             cx.fault(
                 at,
                 format!(
-                    "the topic `{}` is not sent on `{id}`: write one of its channels, or add this one there",
+                    "topic `{}` does not allow channel `{id}`: use one of the topic's channels, or add this one to its \
+                     `channels`",
                     topic.id
                 ),
             );
@@ -196,7 +207,8 @@ fn send_within(document: &MessageDocument, path: &Path, cx: &mut CompileContext<
     let Some(SendTimeDocument::Optimise { within }) = document.send_time else { return None };
     check_positive(Some(within), &path.join("send_time.optimise.within"), cx);
     if cx.journey.category != Category::Marketing {
-        let message = "what is not marketing goes out at once: write `category: marketing`, or leave `send_time` out";
+        let message =
+            "only marketing messages can wait for a better send time: set `category: marketing`, or remove `send_time`";
         cx.fault(&path.field("send_time"), message);
     }
     Some(within)

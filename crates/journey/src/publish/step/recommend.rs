@@ -25,13 +25,19 @@ pub(crate) fn compile(document: &RecommendDocument, path: &Path, cx: &mut Compil
         cx.unknown(&path.field("fallback"), "candidate", fallback, candidates.iter().map(String::as_str));
     }
     if !(0.0..=1.0).contains(confidence_min) {
-        cx.fault(&path.field("confidence_min"), format!("`{confidence_min}` is no share: write 0 to 1, such as 0.6"));
+        cx.fault(
+            &path.field("confidence_min"),
+            format!("invalid confidence `{confidence_min}`: expected a number from 0 to 1, such as 0.6"),
+        );
     }
     if let Some(who) = requires_approval {
         let path = path.field("requires_approval");
         cx.check_word(&path, who);
         if who == model {
-            cx.fault(&path, format!("`{who}` is the model itself: write a person or a team"));
+            cx.fault(
+                &path,
+                format!("the model `{who}` cannot approve its own recommendation: name a person or a team"),
+            );
         }
     }
     Some(Recommend {

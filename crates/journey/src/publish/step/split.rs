@@ -18,14 +18,14 @@ pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileCon
     let control = control(document, path, cx);
     let coverage = document.coverage.unwrap_or(1.0);
     if !(0.0..=1.0).contains(&coverage) {
-        cx.fault(&path.field("coverage"), format!("`{coverage}` is no share: write 0.0 to 1.0"));
+        cx.fault(&path.field("coverage"), format!("invalid coverage `{coverage}`: expected a number from 0 to 1"));
     }
     cx.check_word(&path.field("experiment"), &document.experiment);
     let hash_version = match document.hash_version {
         None | Some(2) => HashVersion::V2,
         Some(1) => HashVersion::V1,
         Some(other) => {
-            cx.fault(&path.field("hash_version"), format!("there is no version {other}: write 1 or 2"));
+            cx.fault(&path.field("hash_version"), format!("unknown hash version {other}: expected 1 or 2"));
             HashVersion::V2
         }
     };
@@ -52,23 +52,23 @@ pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileCon
 fn check_weights(document: &SplitDocument, path: &Path, cx: &mut CompileContext<'_>) {
     let list = path.field("variants");
     if document.variants.len() < 2 {
-        cx.fault(&list, "a split has at least two variants: write another one");
+        cx.fault(&list, "a split needs at least two variants");
     }
     cx.check_at_most(&list, document.variants.len(), "variants", VARIANTS_MAX);
     for (index, variant) in document.variants.iter().enumerate() {
         cx.check_word(&list.item(index).field("id"), &variant.id);
         if !(0.0..=1.0).contains(&variant.weight) {
-            let message = format!("`{}` is no share: write 0.0 to 1.0", variant.weight);
+            let message = format!("invalid weight `{}`: expected a number from 0 to 1", variant.weight);
             cx.fault(&list.item(index).field("weight"), message);
         }
         if document.variants[..index].iter().any(|other| other.id == variant.id) {
-            let message = format!("the variant `{}` is there already: choose another id", variant.id);
+            let message = format!("duplicate variant `{}`: choose a different id", variant.id);
             cx.fault(&list.item(index).field("id"), message);
         }
     }
     let sum: f64 = document.variants.iter().map(|variant| variant.weight).sum();
     if (sum - 1.0).abs() > WEIGHT_SLACK && document.variants.len() >= 2 {
-        cx.fault(&list, format!("the weights sum to {sum:.4}: change them so that they sum to 1"));
+        cx.fault(&list, format!("the weights add up to {sum:.4}, but must add up to 1"));
     }
 }
 
@@ -92,7 +92,7 @@ fn namespace(document: &NamespaceDocument, path: &Path, cx: &mut CompileContext<
     if !share.contains(&from) || !share.contains(&to) || from >= to {
         cx.fault(
             path,
-            format!("`{from}` to `{to}` is no part of a namespace: write `from` and `to` so that 0 ≤ from < to ≤ 1"),
+            format!("invalid namespace range `{from}` to `{to}`: expected 0 ≤ `from` < `to` ≤ 1"),
         );
     }
     Namespace { id, from, to }

@@ -29,21 +29,23 @@ pub(crate) fn compile(document: &StartJourneyDocument, path: &Path, cx: &mut Com
         let known = cx.shared.names.journeys.keys().map(JourneyId::as_str);
         cx.absent(&path.field("journey"), "journey", journey.as_str(), known);
     } else if !cx.shared.started.contains(journey) {
-        let message = format!("`{journey}` is not entered so: write `entry: {{api: true}}` there");
+        let message = format!("`{journey}` cannot be started by a step: set `entry: {{api: true}}` in that journey");
         cx.fault(&path.field("journey"), message);
     }
     if document.context.contains_key(STARTED_JOURNEY) {
-        let message = format!("`{STARTED_JOURNEY}` is the journey itself: choose another name");
+        let message = format!(
+            "the name `{STARTED_JOURNEY}` is reserved for the id of the started journey: choose a different name"
+        );
         cx.fault(&path.field("context").field(STARTED_JOURNEY), message);
     }
     let mut context = document.context.clone();
     if let Some(key) = &document.key
         && context.insert(KEY.to_owned(), key.clone()).is_some()
     {
-        cx.fault(&path.field("key"), format!("`{KEY}` is in `context` already: keep one"));
+        cx.fault(&path.field("key"), format!("`{KEY}` is set both here and in `context`: remove one of them"));
     }
     if document.wait == WaitDocument::UntilExit && *journey == cx.journey.id {
-        cx.fault(&path.field("wait"), "the journey would wait for its own end: leave `wait` out");
+        cx.fault(&path.field("wait"), "a journey cannot wait for its own exit: remove `wait`");
     }
     let mut properties = cx.bindings(&context, &path.field("context"))?;
     properties.insert(STARTED_JOURNEY.to_owned(), Binding::Literal(Value::from(journey.as_str())));
@@ -65,7 +67,8 @@ pub(crate) fn wait(
     if taken {
         cx.fault(
             &path.field("wait"),
-            "the ids of the steps that wait would be too long, or are taken: choose another `id`",
+            "`wait: until_exit` adds the steps `<id>/begun` and `<id>/ended`, whose ids would be too long or are \
+             already in use: choose a different `id` for this step",
         );
     }
     let (begun, ended) = (begun?, ended?);

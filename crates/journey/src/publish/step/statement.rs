@@ -14,13 +14,13 @@ pub(crate) fn compile_list(
     cx: &mut CompileContext<'_>,
 ) -> Option<ListChange> {
     if document.source.is_some() {
-        cx.fault(&path.field("source"), "lists keep no source: leave it out");
+        cx.fault(&path.field("source"), "a `list` step does not record a `source`: remove it");
     }
     let (add, field, list) = match (&document.add, &document.remove) {
         (Some(list), None) => (true, "add", list),
         (None, Some(list)) => (false, "remove", list),
         _ => {
-            cx.fault(path, "write either `add` or `remove` with the name of a list");
+            cx.fault(path, "expected exactly one of `add` or `remove`, with the name of a list");
             return None;
         }
     };
@@ -40,7 +40,7 @@ pub(crate) fn compile<T: Clone + Display>(
         (Some(about), None) => (true, "add", about),
         (None, Some(about)) => (false, "remove", about),
         _ => {
-            cx.fault(path, format!("write either `add` or `remove` with the id of a {what}"));
+            cx.fault(path, format!("expected exactly one of `add` or `remove`, with the id of a {what}"));
             return None;
         }
     };

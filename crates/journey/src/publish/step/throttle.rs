@@ -21,7 +21,7 @@ pub(crate) fn compile(
 ) -> Option<Throttle> {
     let ThrottleDocument { key, limit, window, over } = document;
     if !(1..=LIMIT_MAX).contains(limit) {
-        cx.fault(&path.field("limit"), format!("`{limit}` is no limit: write 1 to {LIMIT_MAX}"));
+        cx.fault(&path.field("limit"), format!("invalid limit `{limit}`: expected 1 to {LIMIT_MAX}"));
     }
     check_positive(Some(*window), &path.field("window"), cx);
     let over = match over {
@@ -36,13 +36,16 @@ pub(crate) fn compile(
 /// Where an enrolment goes on that passes over `next`.
 fn behind(next: Target, path: &Path, cx: &mut CompileContext<'_>) -> Target {
     let Target::Step(StepIndex(index)) = next else {
-        cx.fault(path, "no step follows that could be passed over: write `exit` or `defer`");
+        cx.fault(path, "there is no next step to skip: set `over` to `exit` or `defer`");
         return Target::End;
     };
     let step = &cx.journey.steps[usize::from(index)];
     if step.branch.is_some() || step.split.is_some() || step.goto.is_some() || step.exit.is_some() {
-        let message =
-            format!("`{}` has no single way behind it: write `exit` or `defer`, or put another step between", step.id);
+        let message = format!(
+            "step `{}` cannot be skipped because it has no single next step: set `over` to `exit` or `defer`, or \
+             insert another step before it",
+            step.id
+        );
         cx.fault(path, message);
     }
     let is_last = usize::from(index) + 1 == cx.journey.steps.len();

@@ -15,12 +15,12 @@ const CLOSED_MAX: usize = 366;
 pub(crate) fn compile(document: &TimeWindowDocument, path: &Path, cx: &mut CompileContext<'_>) -> TimeWindow {
     let days = document.days.unwrap_or(Weekdays::EVERY);
     if days.is_empty() {
-        cx.fault(&path.field("days"), "there are no days: write at least one, or leave `days` out for every day");
+        cx.fault(&path.field("days"), "the list is empty: add at least one day, or remove `days` to allow every day");
     }
     if document.from == document.to {
         cx.fault(
             &path.field("to"),
-            "the window closes when it opens: write a later time, or an earlier one for the next day",
+            "`to` must differ from `from`: use a later time, or an earlier one for a window that ends on the next day",
         );
     }
     cx.check_at_most(&path.field("closed"), document.closed.len(), "dates", CLOSED_MAX);

@@ -30,9 +30,9 @@ pub(crate) fn compile(
         for name in names {
             let at = path.field(field);
             if name.is_empty() || name.contains('.') {
-                cx.fault(&at, format!("`{name}` is no trait: write the name of one, without dots"));
+                cx.fault(&at, format!("invalid trait name `{name}`: expected a non-empty name without dots"));
             } else if !seen.insert(name.as_str()) {
-                cx.fault(&at, format!("the trait `{name}` is changed twice: keep one of the changes"));
+                cx.fault(&at, format!("trait `{name}` is changed twice in this step: remove one of the changes"));
             }
         }
     }

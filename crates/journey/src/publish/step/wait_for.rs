@@ -32,14 +32,14 @@ pub(crate) fn compile(
     let grace = one_place(document.grace.as_ref(), step.grace.as_ref(), "grace", path, cx).copied();
     let on_timeout = one_place(document.on_timeout.as_ref(), step.on_timeout.as_ref(), "on_timeout", path, cx);
     if on_timeout.is_some() && timeout.is_none() {
-        cx.fault(path, "`on_timeout` needs a `timeout`: write one, or leave `on_timeout` out");
+        cx.fault(path, "`on_timeout` needs a `timeout`: add one, or remove `on_timeout`");
     }
     let place = if step.on_timeout.is_some() { path } else { &inside };
     let on_timeout = cx.target_or(on_timeout, next, &place.field("on_timeout"));
     let branches = branches(document, next, &inside, cx)?;
     let resets = branches.iter().any(|branch| branch.on_repeat == OnRepeat::Reset);
     if resets && timeout.is_none() {
-        cx.fault(&inside, "`on_repeat: reset` needs a `timeout` that it starts anew: write one");
+        cx.fault(&inside, "`on_repeat: reset` restarts the timeout, but there is none: add a `timeout`");
     }
     Some(WaitFor { branches, timeout, on_timeout, grace })
 }
@@ -68,7 +68,10 @@ fn branches(
         return branch(&own, next, path, cx).map(|branch| vec![branch]);
     };
     if own.says_something() {
-        cx.fault(path, "a wait has either one condition or `branches`: put the condition into `branches` as well");
+        cx.fault(
+            path,
+            "`wait_for` cannot have both its own condition and `branches`: move the condition into `branches`",
+        );
     }
     let at = path.field("branches");
     cx.check_len(&at, list.len(), "branches", BRANCHES_MAX);
@@ -98,7 +101,7 @@ fn condition(document: &WaitBranchDocument, path: &Path, cx: &mut CompileContext
         (None, None, Some(step), None) => message_condition(document, step, path, cx),
         (None, None, None, Some(change)) => segment_condition(change, path, cx),
         _ => {
-            cx.fault(path, "a wait looks for one thing: write one of `event`, `when`, `message` or `segment`");
+            cx.fault(path, "a wait needs exactly one condition: `event`, `when`, `message` or `segment`");
             None
         }
     }
@@ -116,11 +119,11 @@ fn message_condition(
         return None;
     };
     if cx.journey.steps[usize::from(index.0)].message.is_none() {
-        cx.fault(&at, format!("the step `{step}` sends nothing: write the id of a `message` step"));
+        cx.fault(&at, format!("step `{step}` does not send a message: expected the id of a `message` step"));
     }
     let statuses = document.status.as_ref().map(|status| status.0.clone()).unwrap_or_default();
     if statuses.is_empty() {
-        cx.fault(path, "the wait does not say for what: write `status: [opened, clicked]` or another one");
+        cx.fault(path, "waiting for a message needs a `status`, such as `status: [opened, clicked]`");
     }
     Some(Condition::Message { step: index, statuses })
 }
@@ -147,19 +150,20 @@ fn check_event_fields(document: &WaitBranchDocument, path: &Path, cx: &mut Compi
     ];
     if document.event.is_none() {
         for (field, _) in of_event.into_iter().filter(|(_, present)| *present) {
-            cx.fault(&path.field(field), format!("`{field}` belongs to an `event`: leave it out"));
+            cx.fault(&path.field(field), format!("`{field}` can only be used with `event`: remove it"));
         }
     }
     if document.status.is_some() && document.message.is_none() {
-        cx.fault(&path.field("status"), "`status` belongs to a `message`: leave it out");
+        cx.fault(&path.field("status"), "`status` can only be used with `message`: remove it");
     }
     if document.edge.is_some() && document.when.is_none() && document.message.is_none() {
-        cx.fault(&path.field("edge"), "`edge` belongs to a `when` or a `message`: leave it out");
+        cx.fault(&path.field("edge"), "`edge` can only be used with `when` or `message`: remove it");
     }
     if document.on_repeat == Some(OnRepeat::Reset) && document.then.is_some() {
         cx.fault(
             &path.field("then"),
-            "`on_repeat: reset` keeps the enrolment here: leave `then` out, or write `on_timeout`",
+            "`then` has no effect because `on_repeat: reset` keeps the enrolment at this step: remove `then`, or use \
+             `on_timeout`",
         );
     }
 }

@@ -110,5 +110,5 @@ fn a_journey_has_a_bounded_number_of_steps() {
     let head = "kind: Journey\nid: j\ncategory: service\nentry: {event: E}\nsteps:\n";
     assert_eq!(definitions(&format!("{head}{}", steps(200))).journeys["j"].steps.len(), 200);
     let errors = publish_texts(&[("t", &format!("{head}{}", steps(201)))]).unwrap_err();
-    assert_eq!(errors[0].to_string(), "t:6:3: steps: there are 201 steps: write at most 200");
+    assert_eq!(errors[0].to_string(), "t:6:3: steps: too many steps: found 201, but the limit is 200");
 }

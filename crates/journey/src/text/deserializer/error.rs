@@ -39,7 +39,7 @@ impl ReadError {
 
     /// Something else than one of a few names.
     pub fn none_of(variants: &[&str]) -> Self {
-        Self::new(format!("write {}", one_of(variants)))
+        Self::new(format!("expected {}", one_of(variants)))
     }
 
     /// This error at `at`, unless it has a place already.
@@ -72,25 +72,25 @@ impl de::Error for ReadError {
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
         let expected = expected.to_string();
         let expected = wanted(&expected);
-        let quotes = if expected == "text" && is_scalar(found) { ", in quotes" } else { "" };
-        Self::new(format!("{} stands here: write {expected}{quotes}", named(found)))
+        let quotes = if expected == "a string" && is_scalar(found) { ": put it in quotes" } else { "" };
+        Self::new(format!("expected {expected}, found {}{quotes}", named(found)))
     }
 
     fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
-        Self::new(format!("{} does not fit: write {}", named(found), wanted(&expected.to_string())))
+        Self::new(format!("{} is out of range: expected {}", named(found), wanted(&expected.to_string())))
     }
 
     fn unknown_variant(variant: &str, expected: &'static [&'static str]) -> Self {
-        Self::new(format!("`{variant}` is not known here: {}", choice(variant, expected)))
+        Self::new(format!("unknown value `{variant}`: {}", choice(variant, expected)))
     }
 
     fn unknown_field(field: &str, expected: &'static [&'static str]) -> Self {
-        let error = Self::new(format!("there is no field `{field}` here: {}", choice(field, expected)));
+        let error = Self::new(format!("unknown field `{field}`: {}", choice(field, expected)));
         Self { field: Some(WrongField::Unknown(field.to_owned())), ..error }
     }
 
     fn missing_field(field: &'static str) -> Self {
-        let error = Self::new(format!("the field `{field}` is missing: write `{field}: ..`"));
+        let error = Self::new(format!("missing field `{field}`"));
         Self { field: Some(WrongField::Missing(field)), ..error }
     }
 }
@@ -107,8 +107,8 @@ fn named(found: Unexpected<'_>) -> String {
         Unexpected::Signed(number) => format!("the number `{number}`"),
         Unexpected::Unsigned(number) => format!("the number `{number}`"),
         Unexpected::Float(number) => format!("the number `{number}`"),
-        Unexpected::Str(text) => format!("the text `{text}`"),
-        Unexpected::Unit | Unexpected::Option => "nothing".to_owned(),
+        Unexpected::Str(text) => format!("the string `{text}`"),
+        Unexpected::Unit | Unexpected::Option => "no value".to_owned(),
         Unexpected::Seq => "a list".to_owned(),
         Unexpected::Map => "a map".to_owned(),
         other => other.to_string(),
@@ -118,13 +118,13 @@ fn named(found: Unexpected<'_>) -> String {
 /// What was expected, in the words of documents.
 fn wanted(expected: &str) -> &str {
     match expected {
-        "a string" | "str" | "a borrowed string" | "a character" => "text",
-        "a boolean" => "true or false",
+        "a string" | "str" | "a borrowed string" | "a character" => "a string",
+        "a boolean" => "`true` or `false`",
         "a sequence" => "a list",
-        "u8" | "u16" | "u32" | "u64" | "usize" => "a whole number, 0 or more",
-        "i8" | "i16" | "i32" | "i64" | "isize" => "a whole number",
+        "u8" | "u16" | "u32" | "u64" | "usize" => "a non-negative integer",
+        "i8" | "i16" | "i32" | "i64" | "isize" => "an integer",
         "f32" | "f64" => "a number",
-        "unit" => "nothing",
+        "unit" => "no value",
         other if other == "a map" || other.starts_with("struct ") => "a map of fields",
         other => other,
     }
@@ -133,7 +133,7 @@ fn wanted(expected: &str) -> &str {
 /// What to write instead of a name: the one that was probably meant, or any that is known.
 fn choice(name: &str, known: &[&str]) -> String {
     match nearest(name, known) {
-        Some(meant) => format!("write `{meant}`"),
-        None => format!("write {}", one_of(known)),
+        Some(meant) => format!("did you mean `{meant}`?"),
+        None => format!("expected {}", one_of(known)),
     }
 }

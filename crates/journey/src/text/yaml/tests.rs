@@ -57,8 +57,8 @@ fn json_is_read_with_its_escapes() {
 /// `(text, line, column, the message has this)`.
 const BROKEN: &[(&str, u32, u32, &str)] = &[
     ("a: [1, 2\nb: 3\n", 2, 2, ""),
-    ("a: 1\na: 2\n", 2, 1, "twice"),
-    ("a: \"open\n", 1, 4, "quotes"),
+    ("a: 1\na: 2\n", 2, 1, "duplicate"),
+    ("a: \"open\n", 1, 4, "quoted string"),
     ("a: .inf\n", 1, 4, "finite"),
     ("a: !Program {}\n", 1, 13, "type"),
 ];

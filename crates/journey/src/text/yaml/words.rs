@@ -49,7 +49,7 @@ impl<'t> Place<'t> {
         let template = || {
             let is_template = |(_, value): &(usize, &str)| ["{{", "{%"].iter().any(|sign| value.starts_with(sign));
             let (_, value) = values(self.here).find(is_template)?;
-            let message = format!("`{}` begins a map in YAML: write the text in quotes", &value[..2]);
+            let message = format!("`{}` starts a map in YAML: put the whole string in quotes", &value[..2]);
             Some(Said { line: self.line, column: self.column, message })
         };
         let no_field = |(line, number): (&str, usize)| {
@@ -78,7 +78,7 @@ impl<'t> Place<'t> {
         let found = |quote| Some((lines.iter().rposition(|line| is_open(line, quote))?, quote));
         let (index, quote) = found('"').or_else(|| found('\''))?;
         let column = 1 + lines[index].chars().collect::<Vec<_>>().iter().rposition(|letter| *letter == quote)?;
-        let message = format!("the text in quotes that begins here does not end: write `{quote}` behind it");
+        let message = format!("the quoted string that starts here is not closed: add the closing `{quote}`");
         Some(Said { line: index + 1, column, message })
     }
 
@@ -113,9 +113,11 @@ fn message(error: &Error, place: &Place<'_>) -> String {
         Error::AliasError { error, .. } => return message(error, place),
         Error::DuplicateMappingKey { key, .. } => return stands_twice(key.as_deref(), place),
         Error::NonFiniteFloat { value, .. } => {
-            return format!("`{value}` is no finite number: write one, or a text in quotes");
+            return format!(
+                "`{value}` is not a finite number: use a finite number, or put it in quotes to make it a string"
+            );
         }
-        Error::Unexpected { .. } | Error::NullIntoString { .. } => "the name of a field is a text: write it in quotes",
+        Error::Unexpected { .. } | Error::NullIntoString { .. } => "a field name must be a string: put it in quotes",
         Error::UnknownAnchor { .. } | Error::RecursiveReferencesRequireWeakTypes { .. } => ANCHOR,
         Error::UnsupportedTag { .. }
         | Error::InvalidScalar { .. }
@@ -123,30 +125,31 @@ fn message(error: &Error, place: &Place<'_>) -> String {
         | Error::BinaryNotUtf8 { .. }
         | Error::TaggedScalarCannotDeserializeIntoString { .. } => TAG,
         Error::MergeValueNotMapOrSeqOfMaps { .. } => {
-            "`<<` takes the fields of another map: write `<<: *name`, or `\"<<\"` for a name"
+            "`<<` merges the fields of another map: write `<<: *name`, or `\"<<\"` for a field with that name"
         }
-        Error::MultipleDocuments { .. } => "`...` ends the document: write a line `---` before the next one",
+        Error::MultipleDocuments { .. } => "`...` ends the document: add a `---` line before the next one",
         Error::Budget { .. }
         | Error::AliasReplayLimitExceeded { .. }
         | Error::AliasExpansionLimitExceeded { .. }
         | Error::AliasReplayStackDepthExceeded { .. } => {
-            "the document is too large or too deeply nested: write several smaller ones"
+            "the document is too large or too deeply nested: split it into smaller documents"
         }
-        other => return format!("this is not YAML: {}", other.render_with_formatter(&UserMessageFormatter)),
+        other => return format!("invalid YAML: {}", other.render_with_formatter(&UserMessageFormatter)),
     };
     said.to_owned()
 }
 
-const ANCHOR: &str = "`*` and `&` refer to other values in YAML: write a text that begins with them in quotes";
-const TAG: &str = "`!` says of which type a value is in YAML: write a text that begins with it in quotes";
-const TAB: &str = "a tab stands here: indent with spaces";
-const INDENTED: &str = "this line begins in another column than those that it belongs to: indent them alike";
-const NO_FIELD: &str = "this line is no field: write `name: value`, with a space behind the colon";
-const COLON: &str = "a `: ` makes a name of what stands before it: write a text that has one in quotes";
-const ENDED: &str = "the value has ended before this: write the whole text in quotes";
-const BLOCK: &str = "behind `|` and `>` a text begins on the next line, indented: put it there, or write it in quotes";
-const ESCAPE: &str = "`\\` begins a special character within `\"`: write `\\\\`, or put the text between `'`";
-const DIRECTIVE: &str = "a line that begins with `%` is an instruction to YAML: leave it out";
+const ANCHOR: &str = "`*` and `&` mark aliases and anchors in YAML: put a string that starts with either in quotes";
+const TAG: &str = "`!` starts a type tag in YAML: put a string that starts with it in quotes";
+const TAB: &str = "YAML does not allow a tab here: indent with spaces";
+const INDENTED: &str = "inconsistent indentation: align this line with the others in its block";
+const NO_FIELD: &str = "expected a field: write `name: value`, with a space after the colon";
+const COLON: &str = "`: ` separates a field name from its value in YAML: put a string that contains it in quotes";
+const ENDED: &str = "unexpected characters after the end of the value: put the whole string in quotes";
+const BLOCK: &str =
+    "after `|` or `>`, the string must start on the next line, indented: move it there, or put it in quotes";
+const ESCAPE: &str = "invalid escape sequence in double quotes: write `\\\\` for a backslash, or use single quotes";
+const DIRECTIVE: &str = "a line that starts with `%` is a YAML directive: remove it";
 
 /// What the scanner says about signs and columns; `None` for what no text that people write brings about.
 fn of_scanner(kind: &ErrorKind, place: &Place<'_>) -> Option<String> {
@@ -154,16 +157,20 @@ fn of_scanner(kind: &ErrorKind, place: &Place<'_>) -> Option<String> {
     let said = match kind {
         Kind::UnexpectedCharacter { character } if character.is_control() => {
             return Some(format!(
-                "a character that nobody sees (U+{:04X}) stands here: take it out",
+                "found an invisible character, U+{:04X}: remove it",
                 u32::from(*character)
             ));
         }
-        Kind::UnexpectedCharacter { character: '`' } => "no text begins with a backtick in YAML: write it in quotes",
+        Kind::UnexpectedCharacter { character: '`' } => {
+            "an unquoted string cannot start with a backtick in YAML: put it in quotes"
+        }
         Kind::UnexpectedCharacter { character } => {
-            return Some(format!("no text begins with `{character}` in YAML: write it in quotes"));
+            return Some(format!("an unquoted string cannot start with `{character}` in YAML: put it in quotes"));
         }
         Kind::UnclosedFlowCollection { open } | Kind::MismatchedFlowCollectionEnd { open, .. } => {
-            return Some(format!("`{open}` is not closed: close it, or write a text that has it in quotes"));
+            return Some(format!(
+                "`{open}` is not closed: add the closing bracket, or put the value in quotes if it is a string"
+            ));
         }
         Kind::TabNotAllowed
         | Kind::TabInBlockIndentation
@@ -179,33 +186,33 @@ fn of_scanner(kind: &ErrorKind, place: &Place<'_>) -> Option<String> {
         | Kind::InvalidTrailingDoubleQuotedScalar
         | Kind::InvalidDocumentEnd => ENDED,
         Kind::InvalidTrailingSingleQuotedScalar => {
-            "`'` ends the text: write `''` for an apostrophe, or put the text between `\"`"
+            "`'` ends a single-quoted string: write `''` for an apostrophe, or use double quotes"
         }
         Kind::SimpleKeyExpected | Kind::InvalidSimpleKey => NO_FIELD,
         Kind::ExpectedFlowMappingSeparator
         | Kind::ExpectedFlowSequenceSeparator
         | Kind::InvalidColonPlacement
         | Kind::UnexpectedEofFlowSequence
-        | Kind::UnexpectedEofFlowMapping => "a bracket is not closed before this, or a comma is missing: write it",
+        | Kind::UnexpectedEofFlowMapping => "a closing bracket or a comma is missing before this point",
         Kind::UnexpectedEofImplicitFlowMapping | Kind::ExpectedNodeContent => {
-            "a value is missing here: write it, or take a comma out"
+            "expected a value: add one, or remove the extra comma"
         }
         Kind::MisplacedFlowCollectionEnd => {
-            "this bracket closes nothing: take it out, or write a text that has it in quotes"
+            "unmatched closing bracket: remove it, or put the value in quotes if it is a string"
         }
         Kind::BlockEntryInFlowCollection
         | Kind::BlockSequenceEntryNotAllowed
         | Kind::InvalidBlockEntryWhitespace
         | Kind::PlainScalarStartsWithDashFlowIndicator => {
-            "`-` begins an item of a list, on a line of its own: write a text that begins with it in quotes"
+            "`-` starts a list item, which needs its own line: put a string that starts with `-` in quotes"
         }
-        Kind::MappingKeyNotAllowed => "no text begins with `? ` in YAML: write it in quotes",
+        Kind::MappingKeyNotAllowed => "an unquoted string cannot start with `? ` in YAML: put it in quotes",
         Kind::ZeroBlockScalarIndent | Kind::InvalidBlockScalarHeader => BLOCK,
         Kind::CommentNotSeparated | Kind::CommentInterceptedScalar => {
-            "`#` begins a comment: write a space before it, or the text in quotes"
+            "`#` starts a comment: add a space before it, or put the whole string in quotes"
         }
-        Kind::BomInsideDocument => "a byte-order mark stands here, which nobody sees: write the line anew",
-        Kind::RecursionLimitExceeded => "the document is too deeply nested: write it with fewer brackets in each other",
+        Kind::BomInsideDocument => "found an invisible byte order mark: delete the line and type it again",
+        Kind::RecursionLimitExceeded => "the document is too deeply nested: use fewer levels of brackets",
         other => return of_special_signs(other).map(str::to_owned),
     };
     Some(said.to_owned())
@@ -253,11 +260,11 @@ fn of_special_signs(kind: &ErrorKind) -> Option<&'static str> {
 fn stands_twice(name: Option<&str>, place: &Place<'_>) -> String {
     let kinds = place.text.lines().filter(|line| line.starts_with("kind:")).count();
     if place.column == 1 && kinds > 1 {
-        return "a second document begins here: write a line `---` before it".to_owned();
+        return "a second document starts here: add a `---` line before it".to_owned();
     }
     match name {
-        Some(name) => format!("the field `{name}` stands twice: keep one of them"),
-        None => "a field stands twice: keep one of them".to_owned(),
+        Some(name) => format!("duplicate field `{name}`: remove one of them"),
+        None => "duplicate field: remove one of them".to_owned(),
     }
 }
 
