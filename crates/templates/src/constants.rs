@@ -79,7 +79,11 @@ fn check_comparison(comparison: &Comparison) -> Result<(), Fault> {
     };
     let have_kinds = matches!((left, right), (Value::Text(_), Value::Number(_)) | (Value::Number(_), Value::Text(_)));
     if have_kinds && order(left, right).is_none() {
-        let reason = format!("`{}` and `{}` cannot be compared: one is a text", left.to_text(), right.to_text());
+        let reason = format!(
+            "`{}` and `{}` cannot be compared: one is a string and the other is a number",
+            left.to_text(),
+            right.to_text()
+        );
         return Err(Fault::new(comparison.at, reason));
     }
     Ok(())

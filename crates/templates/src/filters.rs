@@ -90,20 +90,20 @@ impl Filter {
             return Ok(filter);
         }
         let names: Vec<&str> = FILTERS.iter().map(|filter| filter.name).collect();
-        let advice = nearest(name, &names).map(|meant| format!(": write `{meant}`")).unwrap_or_default();
-        Err(format!("there is no filter `{name}`{advice}"))
+        let advice = nearest(name, &names).map(|meant| format!(": did you mean `{meant}`?")).unwrap_or_default();
+        Err(format!("unknown filter `{name}`{advice}"))
     }
 
     pub(crate) fn check_count(&self, count: usize) -> Result<(), String> {
         let (fewest, most) = self.arguments;
         let wanted = match (fewest, most) {
             _ if (fewest..=most).contains(&count) => return Ok(()),
-            (_, 0) => "no argument".to_owned(),
+            (_, 0) => "no arguments".to_owned(),
             (1, 1) => "one argument".to_owned(),
             _ if fewest == most => format!("{most} arguments"),
             _ => format!("{fewest} to {most} arguments"),
         };
-        Err(format!("`{}` takes {wanted}, not {count}", self.name))
+        Err(format!("`{}` takes {wanted}, but was given {count}", self.name))
     }
 
     pub(crate) fn run(&self, input: Input<'_>, is_html: bool) -> Made {

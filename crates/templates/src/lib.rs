@@ -1,16 +1,19 @@
-//! Messages from templates, in the Liquid language.
+//! Compiles and renders message templates, which are written in Liquid with optional HTML or MJML.
 //!
-//! A set of documents is compiled when it is published ([`TemplateSet::compile`]); what is no Liquid, or would render for nobody, is refused
-//! with its place. Rendering ([`TemplateSet::render`]) is a function of the template and its variables: it reads no clock, no file and no network,
-//! printing a value that is missing is an error that names it, and time and memory are bounded.
+//! [`TemplateSet::compile`] runs when documents are published. It reports invalid Liquid, and anything that would fail
+//! for every customer, as a [`CompileError`] with a line and a column. [`TemplateSet::render`] depends only on the
+//! template and its variables: it must not read a clock, a file or the network. Printing a missing value is an error
+//! that names the variable, and the time and memory that rendering uses are bounded.
 //!
 //! ```text
-//! source ──syntax──▶ Body ──names, constants, sharing──▶ faults
-//!                      └────render, filters──▶ text ──html──▶ escaped, but for what its author wrote ──mjml──▶ laid out
+//! source ──syntax──▶ Body ──names, constants, sharing──▶ compile errors
+//!                      └────render, filters──▶ text ──html──▶ values escaped ──mjml──▶ email layout
 //! ```
 //!
-//! The language is an own one, because the published crates read half of Liquid in another way than Liquid does, and none keeps a place for
-//! each name, decimals, or bounds.
+//! HTML escaping applies to everything except the markup that a document's author wrote.
+//!
+//! The crate has its own Liquid implementation because the published crates differ from Liquid in much of the language,
+//! and none of them offers a source position for every name, decimal arithmetic or resource limits.
 
 mod constants;
 mod decimal;

@@ -16,7 +16,7 @@ pub(crate) fn refuse(body: &Body, faults: &mut Vec<Fault>) {
         {
             faults.push(Fault::new(
                 path.at,
-                format!("nobody can follow a link here: write `{LINK}` in `text` or `html`"),
+                format!("a link cannot be clicked in this field: move `{LINK}` to `text` or `html`"),
             ));
         }
     });

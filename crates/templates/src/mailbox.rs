@@ -16,7 +16,7 @@ pub fn mailbox(line: &str) -> Result<String, String> {
     let in_brackets = line.strip_suffix('>').and_then(|line| line.rsplit_once('<'));
     let (name, address) = in_brackets.map_or(("", line), |(name, address)| (name.trim(), address.trim()));
     if !is_address(address) {
-        return Err(format!("`{line}` is not a mailbox: write `Name <user@host>` or `user@host`"));
+        return Err(format!("invalid email address `{line}`: expected `Name <user@host>` or `user@host`"));
     }
     let name = unquoted(name);
     let is_plain = name.chars().all(|c| c == ' ' || is_word(c));

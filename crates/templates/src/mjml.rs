@@ -42,7 +42,7 @@ pub(crate) fn html(mjml: &str, shape: Shape) -> Result<String, Failure> {
     let mail = parse(&skeleton).map_err(|fault| fault.reason)?.element;
     // A fault of the library costs one message, not the shard that sends it.
     let layout = catch_unwind(|| mail.render(&RenderOptions::default()).ok()).ok().flatten();
-    Ok(skeleton.filled(&layout.ok_or_else(|| "cannot be laid out".to_owned())?)?)
+    Ok(skeleton.filled(&layout.ok_or_else(|| "the MJML could not be converted to HTML".to_owned())?)?)
 }
 
 /// Refuses what is no MJML in some branch of its Liquid.
@@ -58,9 +58,9 @@ fn check_outline(mjml: &str, shape: Shape) -> Result<(), Fault> {
     }
     parse(&skeleton)?.warnings.first().map_or(Ok(()), |warning| {
         let reason = match warning.kind {
-            WarningKind::UnexpectedAttribute => "has an attribute that it does not take: leave that out",
+            WarningKind::UnexpectedAttribute => "has an unsupported attribute: remove it",
             WarningKind::InlineStyleUnsupported => {
-                "cannot be inlined: leave `inline` out, or write `style` in the HTML"
+                "cannot be inlined: remove `inline`, or use `style` attributes in the HTML"
             }
         };
         Err(skeleton.fault(warning.span.start, reason))
@@ -70,10 +70,10 @@ fn check_outline(mjml: &str, shape: Shape) -> Result<(), Fault> {
 fn parse(skeleton: &Skeleton<'_>) -> Result<ParseOutput<Mjml>, Fault> {
     mrml::parse(&skeleton.mjml).map_err(|error| match error {
         Error::MissingAttribute { name, position, .. } => {
-            skeleton.fault(position.start, &format!("lacks an attribute: write `{name}=\"…\"`"))
+            skeleton.fault(position.start, &format!("is missing a required attribute: add `{name}=\"…\"`"))
         }
         // The skeleton has refused what is known to get here.
-        error => Fault::new(0, format!("is no MJML: {error}")),
+        error => Fault::new(0, format!("invalid MJML: {error}")),
     })
 }
 

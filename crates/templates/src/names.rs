@@ -67,10 +67,10 @@ fn check_path(root: &str, path: &Path, made: &BTreeSet<&str>, variables: &BTreeS
     if !ROOTS.contains(&root) {
         let known: Vec<&str> = ROOTS.into_iter().chain(made.iter().copied()).collect();
         let instead = match nearest(root, &known) {
-            Some(meant) => format!("`{meant}`"),
-            None => format!("one of {}", ROOTS.join(", ")),
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None => format!("expected one of {}", ROOTS.join(", ")),
         };
-        return Err(format!("there is no `{root}`: write {instead}"));
+        return Err(format!("unknown variable `{root}`: {instead}"));
     }
     let mut fields = path.steps.iter().map(|step| if let Step::Name(name) = step { Some(&**name) } else { None });
     let mut field = fields.next().flatten();
@@ -81,7 +81,7 @@ fn check_path(root: &str, path: &Path, made: &BTreeSet<&str>, variables: &BTreeS
     check_field(root, field, variables)?;
     let is_text = TEXTS.iter().any(|(of, texts)| *of == root && texts.contains(&field));
     match fields.next().flatten().filter(|inner| is_text && !OF_ALL.contains(inner)) {
-        Some(inner) => Err(format!("`{root}.{field}` is a text: it has no `{inner}`")),
+        Some(inner) => Err(format!("`{root}.{field}` is a string, so it has no field `{inner}`")),
         None => Ok(()),
     }
 }
@@ -98,11 +98,11 @@ fn check_field(root: &str, field: &str, variables: &BTreeSet<String>) -> Result<
     }
     let known: Vec<String> = there.iter().map(|field| format!("`{root}.{field}`")).collect();
     let advice = match (root, nearest(field, &there)) {
-        (_, Some(meant)) => format!("write `{root}.{meant}`"),
-        ("vars", None) if known.is_empty() => format!("declare it, `vars: {{{field}: {{}}}}`"),
-        ("vars", None) => format!("declare it under `vars`, or write one of {}", known.join(", ")),
-        ("event", None) => format!("write `event.properties.{field}`, or one of {}", known.join(", ")),
-        _ => format!("write one of {}", known.join(", ")),
+        (_, Some(meant)) => format!("did you mean `{root}.{meant}`?"),
+        ("vars", None) if known.is_empty() => format!("declare it in the template with `vars: {{{field}: {{}}}}`"),
+        ("vars", None) => format!("declare it under `vars`, or use one of {}", known.join(", ")),
+        ("event", None) => format!("use `event.properties.{field}`, or one of {}", known.join(", ")),
+        _ => format!("expected one of {}", known.join(", ")),
     };
-    Err(format!("there is no `{root}.{field}`: {advice}"))
+    Err(format!("unknown variable `{root}.{field}`: {advice}"))
 }

@@ -28,7 +28,7 @@ pub(crate) enum Operation {
     Modulo,
 }
 
-const TOO_LARGE: &str = "a number in it is too large to compute with";
+const TOO_LARGE: &str = "a number is too large for this calculation";
 
 impl Number {
     /// A number from a customer or a service.
@@ -56,7 +56,7 @@ impl Number {
             Value::Number(number) => Ok(*number),
             Value::Text(text) => match Self::read(text) {
                 Some(number) => Ok(number),
-                None if text.contains(|char: char| char.is_ascii_digit()) => Err(format!("`{text}` is no number")),
+                None if text.contains(|char: char| char.is_ascii_digit()) => Err(format!("`{text}` is not a number")),
                 None => Ok(Self::Whole(0)),
             },
             _ => Ok(Self::Whole(0)),
@@ -70,13 +70,13 @@ impl Number {
             Value::Text(text) => Self::read(text),
             _ => None,
         };
-        number.map(Self::cut).ok_or_else(|| format!("`{}` is no whole number", value.to_text()))
+        number.map(Self::cut).ok_or_else(|| format!("`{}` is not an integer", value.to_text()))
     }
 
     pub(crate) fn compute(self, operation: Operation, other: Self) -> Result<Self, String> {
         let divides = matches!(operation, Operation::DividedBy | Operation::Modulo);
         if divides && other.value() == 0.0 {
-            return Err("nothing can be divided by 0".to_owned());
+            return Err("division by zero".to_owned());
         }
         if let (Self::Whole(left), Self::Whole(right)) = (self, other) {
             return exact(operation, left, right).map(Self::Whole).ok_or_else(|| TOO_LARGE.to_owned());

@@ -16,8 +16,9 @@ use crate::render::scope::Roots;
 use crate::set::{TemplateSet, roots};
 use crate::value::Value;
 
-const NO_LINK: &str = "has no value: messages with a topic have one, once the nodes have `public.url`";
-const NO_SUBJECT: &str = "a mail needs one; write `subject`";
+const NO_LINK: &str =
+    "has no value: it is set only for messages with a topic, and only if `public.url` is configured on the nodes";
+const NO_SUBJECT: &str = "an email needs a subject; add `subject` to the template";
 
 pub(crate) struct Page<'a> {
     pub(crate) set: &'a TemplateSet,
@@ -161,7 +162,7 @@ impl Page<'_> {
 fn reason(error: RenderError) -> String {
     match error {
         RenderError::Failed { reason, .. } => reason,
-        RenderError::TooLong { bytes_max, .. } => format!("is longer than {bytes_max} bytes"),
+        RenderError::TooLong { bytes_max, .. } => format!("the rendered content is longer than {bytes_max} bytes"),
         error => error.to_string(),
     }
 }

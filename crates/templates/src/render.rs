@@ -229,10 +229,11 @@ impl<'r, 'a> Renderer<'r, 'a> {
     /// Another template. It sees what every template sees, and what it is given.
     fn other(&mut self, render: &Render, out: &mut Output) -> Result<(), Failure> {
         let Render { template, item, arguments, .. } = render;
-        let body =
-            (self.shared)(template).ok_or_else(|| format!("template `{template}` has no such part to render"))?;
+        let body = (self.shared)(template).ok_or_else(|| {
+            format!("cannot render template `{template}`: it has no matching part (`text`, `html` or `mjml`)")
+        })?;
         if self.renders == RENDERS_MAX {
-            return Err(Failure::Other(format!("more than {RENDERS_MAX} templates render one another")));
+            return Err(Failure::Other(format!("`render` tags are nested more than {RENDERS_MAX} levels deep")));
         }
         let mut given = Vec::new();
         for (name, value) in arguments {

@@ -79,12 +79,14 @@ fn check_render<'a>(
     let mut next = vec![template];
     while let Some(id) = next.pop() {
         if *id == source.id {
-            return Err(format!("template `{id}` would render itself for ever"));
+            return Err(format!("template `{id}` would render itself in an endless loop"));
         }
-        let needs = others(id).ok_or_else(|| format!("there is no template `{id}`"))?;
+        let needs = others(id).ok_or_else(|| format!("unknown template `{id}`"))?;
         let needs = needs.ok_or_else(|| format!("template `{id}` has no `{}`", part.shared()[0]))?;
         if let Some(variable) = needs.variables.iter().find(|variable| !source.variables.contains(**variable)) {
-            return Err(format!("template `{id}` needs `vars.{variable}`: declare it under `vars` here, too"));
+            return Err(format!(
+                "template `{id}` needs `vars.{variable}`: declare it under `vars` in this template too"
+            ));
         }
         if seen.insert(id.clone()) {
             next.extend(needs.renders.iter().map(|render| &render.template));

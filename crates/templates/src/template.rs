@@ -25,7 +25,8 @@ pub(crate) const LINE_BYTES_MAX: usize = 900;
 /// The most bytes of a part as it is written. A longer one is refused at publish.
 pub(crate) const SOURCE_BYTES_MAX: usize = 256 * 1024;
 
-const NO_PARAMETER: &str = "is empty, which providers refuse: write a text, or give its value a `default`";
+const NO_PARAMETER: &str =
+    "the parameter is empty, which providers reject: add some text, or give its variable a `default`";
 
 #[derive(Debug)]
 pub(crate) struct Compiled {
@@ -40,11 +41,12 @@ impl Compiled {
     /// Compiles a part, or says where it is no Liquid.
     pub(crate) fn new(part: Part, source: &str) -> Result<Self, Fault> {
         if source.len() > SOURCE_BYTES_MAX {
-            return Err(Fault::new(0, format!("is longer than {SOURCE_BYTES_MAX} bytes")));
+            return Err(Fault::new(0, format!("the content is longer than {SOURCE_BYTES_MAX} bytes")));
         }
         // A fault of the parser costs one template, not the call that publishes it.
         let read = || Parser::read(source, part.is_markup());
-        let (body, tolerated) = catch_unwind(read).unwrap_or_else(|_| Err(Fault::new(0, "cannot be read")))?;
+        let (body, tolerated) =
+            catch_unwind(read).unwrap_or_else(|_| Err(Fault::new(0, "internal error while parsing the template")))?;
         Ok(Self { part, body, tolerated, source_bytes: source.len() })
     }
 
@@ -81,7 +83,9 @@ impl Compiled {
         let render = || Renderer::new(roots, shared, self.part.is_markup(), holes_here).render(&self.body, &mut out);
         // A fault of the renderer costs one message, not the shard that sends it.
         let rendered = catch_unwind(AssertUnwindSafe(render));
-        rendered.unwrap_or_else(|_| Err(Failure::Other("cannot be rendered".to_owned()))).map_err(readable)?;
+        rendered
+            .unwrap_or_else(|_| Err(Failure::Other("internal error while rendering the template".to_owned())))
+            .map_err(readable)?;
         let text = out.finish();
         let has_holes = holes.is_some_and(|holes| !holes.is_empty());
         match self.part {
@@ -108,10 +112,13 @@ fn check_mailbox(body: &Body) -> Result<(), Fault> {
     let line = one_line(&texts.concat());
     let is_whole = texts.len() == body.nodes.len();
     if is_whole && line.is_empty() {
-        return Err(Fault::new(0, "is empty: write a mailbox such as `Shop <hello@shop.example>`, or leave it out"));
+        return Err(Fault::new(
+            0,
+            "the field is empty: add an address such as `Shop <hello@shop.example>`, or remove the field",
+        ));
     }
     if line.matches('<').count() > 1 {
-        return Err(Fault::new(0, "has more than one address: write one"));
+        return Err(Fault::new(0, "expected one address, found several"));
     }
     if is_whole { mailbox(&line).map(drop).map_err(|reason| Fault::new(0, reason)) } else { Ok(()) }
 }

@@ -72,7 +72,7 @@ fn field(item: &Value, name: &Value) -> Result<Option<Value>, String> {
             let is_there = !name.is_nil() && plain(text).contains(&*plain(&name.to_text()));
             Ok(Some(if is_there { name.clone() } else { Value::Nil }))
         }
-        Value::Number(number) => Err(format!("`{number}` has no field `{}`", name.to_text())),
+        Value::Number(number) => Err(format!("the number `{number}` has no field `{}`", name.to_text())),
         _ => Ok(None),
     }
 }

@@ -24,11 +24,13 @@ pub(super) fn date(input: &Input<'_>) -> Made {
     input.budget.each(1 + format.matches('%').count(), DIRECTIVE_BYTES)?;
     let zone = match input.argument(1) {
         Value::Nil => TimeZone::UTC,
-        name => time::zone(&name.to_text()).ok_or_else(|| format!("there is no zone `{}`", name.to_text()))?,
+        name => time::zone(&name.to_text()).ok_or_else(|| {
+            format!("unknown time zone `{}`: expected an IANA name such as `Europe/Berlin`", name.to_text())
+        })?,
     };
     let Some(instant) = instant(input, zone).filter(|_| !format.is_empty()) else { return Ok(input.value.clone()) };
     let text = strtime::format(&*format, &instant);
-    text.map(Value::text).map_err(|error| format!("date format `{format}`: {error}"))
+    text.map(Value::text).map_err(|error| format!("invalid date format `{format}`: {error}"))
 }
 
 fn instant(input: &Input<'_>, zone: TimeZone) -> Option<Zoned> {

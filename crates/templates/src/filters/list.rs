@@ -136,7 +136,7 @@ pub(super) fn sort(input: &Input<'_>) -> Made {
     let mut keyed: Vec<(Value, Value)> = items.into_iter().map(|item| (plain_key(&item), item)).collect();
     let has_order = |(key, _): &(Value, Value)| rank(key).is_some();
     if let Some((key, _)) = keyed.iter().find(|keyed| !has_order(keyed)).filter(|_| keyed.len() > 1) {
-        let advice = "name a field that is a number or a text, such as `sort: \"price\"`";
+        let advice = "name a field that is a number or a string, such as `sort: \"price\"`";
         return Err(format!("`{}` cannot be sorted: {advice}", key.to_text()));
     }
     keyed.sort_by(|(left, _), (right, _)| match (left, right) {

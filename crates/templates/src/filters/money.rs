@@ -18,7 +18,7 @@ pub(super) fn money(input: &Input<'_>) -> Made {
     let places = if WHOLE.contains(&&*currency) { 0 } else { 2 };
     let number = Number::of(&input.value)?;
     let written = number.decimal().and_then(|decimal| decimal.written(places));
-    let (is_negative, whole, fraction) = written.ok_or_else(|| format!("`{number}` is no price"))?;
+    let (is_negative, whole, fraction) = written.ok_or_else(|| format!("`{number}` cannot be formatted as a price"))?;
     let sign = match SIGNS.iter().find(|(code, _)| *code == currency) {
         Some((_, sign)) => (*sign).to_owned(),
         None if currency.is_empty() => String::new(),

@@ -73,13 +73,13 @@ pub(super) fn holds(name: &str) -> Result<Holds, String> {
         return Ok(*holds);
     }
     if name == "mj-include" {
-        let advice = "make a template of it, and write `{% render \"its-id\" %}`";
-        return Err(format!("`<mj-include>` reads no file and no URL: {advice}"));
+        let advice = "publish the content as a template, and insert it with `{% render \"template-id\" %}`";
+        return Err(format!("`<mj-include>` cannot load files or URLs: {advice}"));
     }
     let known: Vec<&str> = COMPONENTS.iter().map(|(known, _)| *known).collect();
     Err(match nearest(name, &known) {
-        Some(meant) => format!("there is no component `<{name}>`: write `<{meant}>`"),
-        None => format!("there is no component `<{name}>`: HTML stands in `<mj-text>` or `<mj-raw>`"),
+        Some(meant) => format!("unknown MJML component `<{name}>`: did you mean `<{meant}>`?"),
+        None => format!("unknown MJML component `<{name}>`: put HTML inside `<mj-text>` or `<mj-raw>`"),
     })
 }
 
@@ -88,9 +88,9 @@ pub(super) fn misplaced(name: &str, parent: &str) -> String {
     let has_it = |holds: &Holds| matches!(holds, Holds::Components(names) if names.contains(&name));
     let places = COMPONENTS.iter().filter(|(_, holds)| has_it(holds)).map(|(place, _)| format!("`<{place}>`"));
     let advice = match (name, places.collect::<Vec<_>>().join(" or ")) {
-        ("mjml", _) => "leave it out".to_owned(),
-        (_, places) if places.is_empty() => "put it into `<mj-attributes>`".to_owned(),
-        (_, places) => format!("put it into {places}"),
+        ("mjml", _) => "remove it".to_owned(),
+        (_, places) if places.is_empty() => "move it into `<mj-attributes>`".to_owned(),
+        (_, places) => format!("move it into {places}"),
     };
-    format!("`<{name}>` cannot stand in `<{parent}>`: {advice}")
+    format!("`<{name}>` is not allowed in `<{parent}>`: {advice}")
 }

@@ -27,7 +27,7 @@ const VALUE_BYTES_MAX: usize = 256;
 const MARK: char = '`';
 
 const NO_MAIL: &str =
-    "is no whole mail: write `<mjml><mj-body>` before its sections, and `</mj-body></mjml>` after them";
+    "incomplete MJML document: put `<mjml><mj-body>` before the sections and `</mj-body></mjml>` after them";
 
 #[derive(Debug, Default)]
 pub(super) struct Skeleton<'a> {
@@ -61,7 +61,9 @@ impl<'a> Skeleton<'a> {
                 }
                 Token::Close(name) => skeleton.close(at, name)?,
                 Token::Text if shape == Shape::MailWithHoles => {}
-                Token::Text => return Err(Fault::new(at, "a text stands between components: put it into `<mj-text>`")),
+                Token::Text => {
+                    return Err(Fault::new(at, "text is not allowed between components: move it into `<mj-text>`"));
+                }
             }
         }
         match skeleton.open.last() {
@@ -94,7 +96,7 @@ impl<'a> Skeleton<'a> {
         let refused = |reason: String| Fault::new(at, reason);
         let holds = components::holds(name).map_err(refused)?;
         if self.components.len() == COMPONENTS_MAX {
-            return Err(refused(format!("has more than {COMPONENTS_MAX} components: loop over fewer items")));
+            return Err(refused(format!("the email has more than {COMPONENTS_MAX} components: loop over fewer items")));
         }
         match self.open.last() {
             None if name != "mjml" && shape != Shape::Piece => return Err(Fault::new(at, NO_MAIL)),
@@ -116,9 +118,9 @@ impl<'a> Skeleton<'a> {
         let count = self.counts.entry(name).or_default();
         *count += 1;
         match name {
-            "mjml" | "mj-head" | "mj-body" if *count > 1 => Err(format!("`<{name}>` is there twice: keep one")),
+            "mjml" | "mj-head" | "mj-body" if *count > 1 => Err(format!("duplicate `<{name}>`: remove one of them")),
             "mj-carousel-image" if *count > CAROUSEL_IMAGES_MAX => {
-                Err(format!("has more than {CAROUSEL_IMAGES_MAX} images in carousels: loop over fewer items"))
+                Err(format!("the email has more than {CAROUSEL_IMAGES_MAX} images in carousels: loop over fewer items"))
             }
             _ => Ok(()),
         }
@@ -153,7 +155,7 @@ impl<'a> Skeleton<'a> {
                 Ok(())
             }
             Some(open) if self.open.iter().any(|outer| outer.name == name) => Err(open.not_closed()),
-            _ => Err(Fault::new(at, format!("`</{name}>` closes nothing that is open here"))),
+            _ => Err(Fault::new(at, format!("`</{name}>` has no matching opening tag"))),
         }
     }
 

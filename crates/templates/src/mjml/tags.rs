@@ -68,12 +68,16 @@ impl<'a> Tags<'a> {
             return Ok(Token::Text);
         }
         let is_close = self.takes("/");
-        let name = self.name().ok_or_else(|| Fault::new(at, "write the name of a component after `<`"))?;
+        let name = self.name().ok_or_else(|| Fault::new(at, "expected the name of a component after `<`"))?;
         if !is_close {
             return self.tag(name).map(Token::Open);
         }
         self.pass_spaces();
-        if self.takes(">") { Ok(Token::Close(name)) } else { Err(Fault::new(at, format!("write `</{name}>`"))) }
+        if self.takes(">") {
+            Ok(Token::Close(name))
+        } else {
+            Err(Fault::new(at, format!("invalid closing tag: expected `</{name}>`")))
+        }
     }
 
     fn tag(&mut self, name: &'a str) -> Result<Tag<'a>, Fault> {
@@ -84,7 +88,8 @@ impl<'a> Tags<'a> {
             if is_closed || self.takes(">") {
                 return Ok(Tag { name, attributes, is_closed });
             }
-            let advice = || format!("write `name=\"value\"` with both quotes here, or end `<{name}` with `>`");
+            let advice =
+                || format!("invalid attribute: expected `name=\"value\"` with both quotes, or `>` to end `<{name}`");
             attributes.push(self.attribute().ok_or_else(|| Fault::new(at, advice()))?);
         }
     }

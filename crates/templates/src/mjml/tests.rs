@@ -147,30 +147,39 @@ fn a_fault_is_told_at_publish_with_its_place() {
         let found = format!("{}:{} {}", error.line, error.column, error.reason);
         assert!(error.part == "mjml" && found.starts_with(expected), "{mjml}: {found}");
     };
-    check(in_column("<mj-text>é {{ custmer.name }}</mj-text>"), "2:15 there is no `custmer`");
-    check(in_column("{% assign a =\n 'é' -%} <mj-txt/>"), "3:10 there is no component `<mj-txt>`: write `<mj-text>`");
-    check(in_column("<p>Hi</p>"), "2:1 there is no component `<p>`: HTML stands in `<mj-text>`");
-    check(in_column(" Hi"), "2:2 a text stands between components");
-    check(in_section("<mj-text/>"), "2:1 `<mj-text>` cannot stand in `<mj-section>`: put it into `<mj-column>` or");
+    check(in_column("<mj-text>é {{ custmer.name }}</mj-text>"), "2:15 unknown variable `custmer`");
+    check(
+        in_column("{% assign a =\n 'é' -%} <mj-txt/>"),
+        "3:10 unknown MJML component `<mj-txt>`: did you mean `<mj-text>`?",
+    );
+    check(in_column("<p>Hi</p>"), "2:1 unknown MJML component `<p>`: put HTML inside `<mj-text>`");
+    check(in_column(" Hi"), "2:2 text is not allowed between components");
+    check(in_section("<mj-text/>"), "2:1 `<mj-text>` is not allowed in `<mj-section>`: move it into `<mj-column>` or");
     check(in_column("<mj-text>Hi\n<mj-divider/>"), "2:1 `<mj-text>` is not closed: `</mj-text>` is missing");
     check(in_column("<mj-image src='a'>"), "2:1 `<mj-image>` is not closed: end it with `/>`");
     check(in_section("<mj-column>\n<mj-column/>"), "2:1 `<mj-column>` is not closed");
-    check(in_column("</mj-text>"), "2:1 `</mj-text>` closes nothing");
-    check(in_column("<mj-image src={{ customer.name }} />"), "2:11 write `name=\"value\"`");
-    check(in_column("<mj-image src='a />\n<mj-image src='b'/>"), "2:11 write `name=\"value\"`");
-    check(in_column("<{{ customer.name }}/>"), "2:1 write the name of a component");
+    check(in_column("</mj-text>"), "2:1 `</mj-text>` has no matching opening tag");
+    check(in_column("<mj-image src={{ customer.name }} />"), "2:11 invalid attribute: expected `name=\"value\"`");
+    check(in_column("<mj-image src='a />\n<mj-image src='b'/>"), "2:11 invalid attribute: expected `name=\"value\"`");
+    check(in_column("<{{ customer.name }}/>"), "2:1 expected the name of a component");
     check(in_column("<!-- a"), "2:1 the comment is not closed");
-    check(in_body("<mj-include path='head.mjml'/>"), "2:1 `<mj-include>` reads no file and no URL");
-    check(in_body("<mj-raw><mj-include path='a'/></mj-raw>"), "2:9 `<mj-include>` reads no file and no URL");
-    check(in_body("</mj-body><mj-body>"), "2:11 `<mj-body>` is there twice");
-    check(in_head("<mj-attributes><mj-class/></mj-attributes>"), "2:16 `<mj-class>` lacks an attribute: write `name=");
+    check(in_body("<mj-include path='head.mjml'/>"), "2:1 `<mj-include>` cannot load files or URLs");
+    check(in_body("<mj-raw><mj-include path='a'/></mj-raw>"), "2:9 `<mj-include>` cannot load files or URLs");
+    check(in_body("</mj-body><mj-body>"), "2:11 duplicate `<mj-body>`");
+    check(
+        in_head("<mj-attributes><mj-class/></mj-attributes>"),
+        "2:16 `<mj-class>` is missing a required attribute: add `name=",
+    );
     check(in_head("<mj-style inline='inline'>a {}</mj-style>"), "2:1 `<mj-style>` cannot be inlined");
-    check("<mj-section/>".to_owned(), "1:1 is no whole mail");
-    check("<mjml/>".to_owned(), "1:1 is no whole mail");
+    check("<mj-section/>".to_owned(), "1:1 incomplete MJML document");
+    check("<mjml/>".to_owned(), "1:1 incomplete MJML document");
     let nested = "{% if customer.a %}{% for b in customer.b %}{% else %}\n<mj-a/>{% endfor %}{% else %}{% endif %}";
-    check(in_column(nested), "3:1 there is no component `<mj-a>`");
-    check(in_column("{% case customer.a %}{% when 1 %}{% when 2 %}\nHi{% else %}{% endcase %}"), "3:1 a text");
-    check(in_body("{% render 'card' %}"), "2:11 in template `card`: `<mj-column>` cannot stand in `<mj-body>`");
+    check(in_column(nested), "3:1 unknown MJML component `<mj-a>`");
+    check(
+        in_column("{% case customer.a %}{% when 1 %}{% when 2 %}\nHi{% else %}{% endcase %}"),
+        "3:1 text is not allowed",
+    );
+    check(in_body("{% render 'card' %}"), "2:11 in template `card`: `<mj-column>` is not allowed in `<mj-body>`");
     check(in_body("{% render 'plain' %}"), "2:11 template `plain` has no `mjml`");
     check(in_body("{% render 'mail' %}"), "2:11 template `mail` would render itself");
 }
@@ -182,9 +191,9 @@ fn a_message_fails_for_what_only_its_values_show() {
         assert!(error.starts_with("mjml of template `mail`") && error.contains(expected), "{error}");
         assert!(!error.contains("Ada"), "{error}");
     };
-    check(in_column("{{ customer.name }}"), "<mj-text>Ada</mj-text>", "a text stands between components");
+    check(in_column("{{ customer.name }}"), "<mj-text>Ada</mj-text>", "text is not allowed between components");
     check(in_column("<mj-image {{ customer.name }}/>"), "href='Ada'", "with both quotes");
-    check(in_body("{{ customer.name | raw }}"), "<mj-include path='Ada'/>", "reads no file");
+    check(in_body("{{ customer.name | raw }}"), "<mj-include path='Ada'/>", "cannot load files");
     check(in_body("{% for n in (1..5000) %}<mj-wrapper>{% endfor %}</mj-wrapper>"), "", "is not closed");
     check(in_column("{% for n in (1..5000) %}<mj-text/>{% endfor %}"), "", "more than 2000 components");
     let carousel = "<mj-carousel>{% for n in (1..51) %}<mj-carousel-image/>{% endfor %}</mj-carousel>";

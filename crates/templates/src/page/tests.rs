@@ -75,7 +75,7 @@ fn a_value_makes_no_other_mailbox_and_no_other_header() {
         "7",
         Ok([Some(r#""Eve <eve@evil.example> Bcc: all@shop.example," <a@shop.example>"#), Some("case-7@shop.example")]),
     );
-    let no_mailbox = "reply_to of template `hello`: `case-";
+    let no_mailbox = "reply_to of template `hello`: invalid email address `case-";
     check("Ada", "7@evil.example, x", Err(no_mailbox));
     check("Ada", "7\r\nBcc: all", Err(no_mailbox));
 }
@@ -87,10 +87,10 @@ fn what_is_a_mailbox_for_nobody_is_refused() {
         let errors: Vec<String> = set.errors().iter().map(ToString::to_string).collect();
         assert_eq!(errors, [format!("from of template `hello`, line 1, column {expected}")]);
     };
-    check("Shop", "1: `Shop` is not a mailbox: write `Name <user@host>` or `user@host`");
-    check("  ", "1: is empty: write a mailbox such as `Shop <hello@shop.example>`, or leave it out");
-    check("{{ customer.x }} <a@b.example>, {{ customer.y }} <c@d.example>", "1: has more than one address: write one");
-    check("{{ custmer.x }}@b.example", "4: there is no `custmer`: write `customer`");
+    check("Shop", "1: invalid email address `Shop`: expected `Name <user@host>` or `user@host`");
+    check("  ", "1: the field is empty: add an address such as `Shop <hello@shop.example>`, or remove the field");
+    check("{{ customer.x }} <a@b.example>, {{ customer.y }} <c@d.example>", "1: expected one address, found several");
+    check("{{ custmer.x }}@b.example", "4: unknown variable `custmer`: did you mean `customer`?");
 }
 
 #[test]
@@ -125,8 +125,14 @@ fn every_language_is_checked() {
     let set = TemplateSet::compile([template("hello", texts("", "", "S", "T"), &languages)]);
     let errors: Vec<String> = set.errors().iter().map(ToString::to_string).collect();
     let [sender, german, french] = &errors[..] else { panic!("{errors:?}") };
-    assert!(sender.starts_with("languages.de.from of template `hello`, line 1, column 1: `x` is"), "{sender}");
-    assert!(german.starts_with("languages.de.text of template `hello`, line 2, column 5: there is no"), "{german}");
+    assert!(
+        sender.starts_with("languages.de.from of template `hello`, line 1, column 1: invalid email address `x`"),
+        "{sender}"
+    );
+    assert!(
+        german.starts_with("languages.de.text of template `hello`, line 2, column 5: unknown variable"),
+        "{german}"
+    );
     assert!(french.starts_with("languages.fr.text of template `hello`, line 1, column 11: template"), "{french}");
     let set = compile([template("hello", texts("", "", "S", "T"), &[("de", texts("", "", "S", "{{ customer.x }}"))])]);
     let error = mail(&set, &request(&[], Some("de"))).unwrap_err();
@@ -174,7 +180,10 @@ fn a_preview_of_a_short_message_has_no_sender_and_one_of_a_mail_needs_a_subject(
     };
     let preview = set.preview(&RenderRequest { form: Form::Note, ..request.clone() }).unwrap();
     assert_eq!((preview.from.clone(), preview.text.clone(), holes(preview).len()), (None, None, 1));
-    assert_eq!(holes(set.preview(&request).unwrap())[0], "subject: a mail needs one; write `subject`");
+    assert_eq!(
+        holes(set.preview(&request).unwrap())[0],
+        "subject: an email needs a subject; add `subject` to the template"
+    );
 }
 
 fn holding(language: &str, parameters: &[&str]) -> Texts {
@@ -203,7 +212,7 @@ fn a_held_template_gets_its_parameters_in_one_line_each() {
     };
     check(" <A>\r\n\tda      L\u{2028}1\u{a0}€", None, "shipped en_US R&D|<A> da L 1\u{a0}€");
     check("Ada", Some("de-AT"), "shipped de Dein Laden");
-    check(" \n", None, "held.parameters[1] of template `hello`: is empty, which providers refuse");
+    check(" \n", None, "held.parameters[1] of template `hello`: the parameter is empty, which providers reject");
     check(&"a".repeat(5_000), None, "held.parameters[1] of template `hello`");
 
     // A mail has no parameters, so it lacks none.
@@ -220,7 +229,10 @@ fn parameters_are_checked_at_publish() {
     let set = TemplateSet::compile([template("hello", holding("en", &[""]), &[("de", german)])]);
     let errors: Vec<String> = set.errors().iter().map(ToString::to_string).collect();
     let [empty, german] = &errors[..] else { panic!("{errors:?}") };
-    assert!(empty.starts_with("held.parameters[0] of template `hello`, line 1, column 1: is empty"), "{empty}");
+    assert!(
+        empty.starts_with("held.parameters[0] of template `hello`, line 1, column 1: the parameter is empty"),
+        "{empty}"
+    );
     assert!(german.starts_with("languages.de.held.parameters[1] of template `hello`, line 1, column 10"), "{german}");
 }
 

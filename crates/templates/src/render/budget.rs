@@ -36,7 +36,7 @@ impl Budget {
     pub(crate) fn step(&mut self) -> Result<(), String> {
         self.steps += 1;
         if self.steps > STEPS_MAX {
-            return Err(format!("more than {STEPS_MAX} steps: loop over fewer items"));
+            return Err(format!("rendering takes more than {STEPS_MAX} steps: loop over fewer items"));
         }
         Ok(())
     }
@@ -51,7 +51,8 @@ impl Budget {
         let left = self.work_bytes_left.get().and_then(|left| left.checked_sub(count.checked_mul(bytes)?));
         self.work_bytes_left.set(left);
         left.map(drop).ok_or_else(|| {
-            "the template exceeds its work limit: use shorter texts and lists, and move filters out of loops".to_owned()
+            "the template exceeds its work limit: use shorter strings and lists, and move filters out of loops"
+                .to_owned()
         })
     }
 

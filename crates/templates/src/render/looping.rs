@@ -150,6 +150,8 @@ impl Renderer<'_, '_> {
             return Ok(None);
         }
         let count = Number::whole(&value)?;
-        usize::try_from(count).map(Some).map_err(|_| Failure::Other(format!("`{count}` is not a count")))
+        usize::try_from(count)
+            .map(Some)
+            .map_err(|_| Failure::Other(format!("invalid count `{count}`: expected 0 or more")))
     }
 }

@@ -95,7 +95,7 @@ fn what_cannot_be_rendered_is_named() {
     let check = |template: &str, expected: &str| {
         assert_eq!(set.render(&request(template, EMAIL)).unwrap_err().to_string(), expected);
     };
-    check("plain", "subject of template `plain`: a mail needs one; write `subject`");
+    check("plain", "subject of template `plain`: an email needs a subject; add `subject` to the template");
     check(
         "missing",
         "subject of template `missing`: `customer.first_name` has no value for customer `ada`: give it one, or write `| default: …` or `{% if %}`",
@@ -187,8 +187,12 @@ fn a_shared_part_that_cannot_be_rendered_is_refused() {
         let errors = set.errors();
         assert!(errors.iter().any(|error| error.reason == expected), "{text}: {errors:?}");
     };
-    check("{% render 'footr' %}", None, "there is no template `footr`");
-    check("{% render 'other' %}", None, "template `other` needs `vars.link`: declare it under `vars` here, too");
+    check("{% render 'footr' %}", None, "unknown template `footr`");
+    check(
+        "{% render 'other' %}",
+        None,
+        "template `other` needs `vars.link`: declare it under `vars` in this template too",
+    );
     check("x", Some("{% render 'round' %}"), "template `round` has no `html`");
-    check("{% render 'round' %}", None, "template `bare` would render itself for ever");
+    check("{% render 'round' %}", None, "template `bare` would render itself in an endless loop");
 }

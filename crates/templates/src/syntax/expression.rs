@@ -63,7 +63,8 @@ impl Expression {
             }
             Token::Number(digits) => {
                 tokens.take();
-                let number = Number::read(digits).ok_or_else(|| Fault::new(at, format!("`{digits}` is too large")))?;
+                let number =
+                    Number::read(digits).ok_or_else(|| Fault::new(at, format!("the number `{digits}` is too large")))?;
                 Ok(Self::Literal(Value::Number(number)))
             }
             Token::Name(name) => {
@@ -196,7 +197,7 @@ impl Call {
 
 /// `"item", "item.price > 3"`
 fn condition(tokens: &mut Tokens<'_>, is_html: bool) -> Result<(Arc<str>, Condition), Fault> {
-    let wanted = "the name of an item and a condition, such as `\"item\", \"item.price > 3\"`,";
+    let wanted = "an item name and a condition, such as `\"item\", \"item.price > 3\"`";
     let Token::Text(item) = tokens.peek() else { return Err(tokens.unexpected(wanted)) };
     tokens.take();
     tokens.expect(",")?;

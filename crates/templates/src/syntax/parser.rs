@@ -59,7 +59,7 @@ impl<'a> Parser<'a> {
     /// What is inside a block, and the tag that ends it: one of `ends`.
     pub(super) fn body(&mut self, block: &Tag<'a>, ends: &[&str]) -> Result<(Body, Tag<'a>), Fault> {
         if self.depth == DEPTH_MAX {
-            return Err(Fault::new(block.at, format!("has more than {DEPTH_MAX} blocks inside one another")));
+            return Err(Fault::new(block.at, format!("blocks are nested more than {DEPTH_MAX} levels deep")));
         }
         self.depth += 1;
         let mut nodes = Vec::new();
@@ -137,7 +137,7 @@ impl<'a> Parser<'a> {
     /// Each line is a tag. They stand where the `liquid` stands, so that `break` in them leaves the loop around it.
     fn liquid(&mut self, tag: &Tag<'a>, nodes: &mut Vec<Node>) -> Result<(), Fault> {
         if self.depth == DEPTH_MAX {
-            return Err(Fault::new(tag.at, format!("has more than {DEPTH_MAX} blocks inside one another")));
+            return Err(Fault::new(tag.at, format!("blocks are nested more than {DEPTH_MAX} levels deep")));
         }
         let pieces = Pieces::lines(self.source, tag.rest);
         let mut lines =
@@ -149,7 +149,7 @@ impl<'a> Parser<'a> {
     fn doc(&mut self, tag: &Tag<'a>) -> Result<(), Fault> {
         self.tokens(tag.rest)?.finish()?;
         let text = self.pieces.until("enddoc").ok_or_else(|| not_closed(tag))?;
-        if text.contains("{% doc") { Err(Fault::new(tag.at, "`doc` cannot stand inside `doc`")) } else { Ok(()) }
+        if text.contains("{% doc") { Err(Fault::new(tag.at, "`doc` blocks cannot be nested")) } else { Ok(()) }
     }
 
     pub(super) fn tokens(&self, markup: Markup<'a>) -> Result<Tokens<'a>, Fault> {
@@ -177,7 +177,7 @@ impl<'a> Parser<'a> {
         let at = tokens.at();
         let name: Arc<str> = tokens.name()?.into();
         if name.ends_with('?') {
-            return Err(Fault::new(at, format!("`{name}` is no name for a value: leave out the `?`")));
+            return Err(Fault::new(at, format!("invalid variable name `{name}`: remove the `?`")));
         }
         tokens.expect("=")?;
         Ok(Node::Assign(name, Filtered::read_rest(&mut tokens, self.is_html)?))
@@ -190,13 +190,13 @@ pub(super) fn not_closed(tag: &Tag<'_>) -> Fault {
 
 fn unknown(name: &str) -> String {
     match name {
-        "" => "a tag has no name".to_owned(),
-        "include" => "there is no tag `include`: write `render`".to_owned(),
-        "else" | "elsif" | "when" => format!("`{name}` stands in no block that it could belong to"),
-        _ if name.starts_with("end") => format!("`{name}` closes nothing that is open here"),
+        "" => "expected a tag name after `{%`".to_owned(),
+        "include" => "the `include` tag is not supported: use `render` instead".to_owned(),
+        "else" | "elsif" | "when" => format!("unexpected `{name}`: it is not inside a block that supports it"),
+        _ if name.starts_with("end") => format!("unexpected `{name}`: there is no matching block to close here"),
         _ => match nearest(name, &TAGS) {
-            Some(meant) => format!("there is no tag `{name}`: write `{meant}`"),
-            None => format!("there is no tag `{name}`"),
+            Some(meant) => format!("unknown tag `{name}`: did you mean `{meant}`?"),
+            None => format!("unknown tag `{name}`"),
         },
     }
 }

@@ -162,7 +162,9 @@ impl<'a> Pieces<'a> {
 
     fn line(&mut self) -> Result<Option<Piece<'a>>, Fault> {
         match self.next_line() {
-            Some((at, tag)) if tag.name.is_empty() => Err(Fault::new(at, "a line of `liquid` begins with a tag")),
+            Some((at, tag)) if tag.name.is_empty() => {
+                Err(Fault::new(at, "each line inside `liquid` must start with a tag name"))
+            }
             line => Ok(line.map(|(_, tag)| Piece::Tag(tag))),
         }
     }

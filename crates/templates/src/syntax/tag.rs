@@ -45,14 +45,14 @@ impl<'a> Parser<'a> {
         let mut tokens = self.tokens(tag.rest)?;
         let at = tokens.at();
         let Token::Text(name) = tokens.take() else {
-            return Err(Fault::new(at, "write the id of a template in quotes here"));
+            return Err(Fault::new(at, "expected the id of a template, in quotes"));
         };
         let template = TemplateId::new(name).map_err(|error| Fault::new(at, error.to_string()))?;
         let item = item(&mut tokens, name)?;
         let mut arguments = Vec::new();
         while tokens.peek() != Token::End {
             tokens.takes_sign(",");
-            let unexpected = tokens.unexpected("a name and its value, such as `link: vars.link`,");
+            let unexpected = tokens.unexpected("a name and a value, such as `link: vars.link`");
             let name: Arc<str> = tokens.key().ok_or(unexpected)?.into();
             arguments.push((name, Expression::read(&mut tokens)?));
         }

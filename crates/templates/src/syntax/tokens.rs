@@ -103,7 +103,7 @@ impl<'a> Tokens<'a> {
 
     /// Refuses what is left.
     pub(crate) fn finish(&self) -> Result<(), Fault> {
-        if self.peek() == Token::End { Ok(()) } else { Err(self.unexpected("nothing more")) }
+        if self.peek() == Token::End { Ok(()) } else { Err(self.unexpected("the end of the tag")) }
     }
 
     pub(crate) fn unexpected(&self, wanted: &str) -> Fault {
@@ -111,16 +111,16 @@ impl<'a> Tokens<'a> {
             Some((start, end, _)) => {
                 format!("`{}`", &self.markup.text[start - self.markup.at..end - self.markup.at])
             }
-            None => "the end".to_owned(),
+            None => "nothing".to_owned(),
         };
-        Fault::new(self.at(), format!("write {wanted} here, not {found}"))
+        Fault::new(self.at(), format!("expected {wanted}, found {found}"))
     }
 
     /// Reads what is inside brackets.
     pub(crate) fn inside<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T, Fault>) -> Result<T, Fault> {
         self.brackets += 1;
         if self.brackets > BRACKETS_MAX {
-            return Err(Fault::new(self.at(), format!("has more than {BRACKETS_MAX} brackets inside one another")));
+            return Err(Fault::new(self.at(), format!("brackets are nested more than {BRACKETS_MAX} levels deep")));
         }
         let value = read(self);
         self.brackets -= 1;
@@ -138,7 +138,8 @@ fn first(text: &str) -> Result<(usize, Token<'_>), String> {
     let first = text.chars().next().unwrap_or_default();
     if first == '"' || first == '\'' {
         let inside = &text[1..];
-        let length = inside.find(first).ok_or_else(|| format!("a text that begins with `{first}` must end with it"))?;
+        let length =
+            inside.find(first).ok_or_else(|| format!("the string is not closed: the closing `{first}` is missing"))?;
         return Ok((length + 2, Token::Text(&inside[..length])));
     }
     if let Some(length) = number(text) {
@@ -153,9 +154,11 @@ fn first(text: &str) -> Result<(usize, Token<'_>), String> {
     match SIGNS.into_iter().find(|sign| text.starts_with(sign)) {
         Some(sign) => Ok((sign.len(), Token::Sign(sign))),
         None => Err(match first {
-            '“' | '”' | '„' | '‘' | '’' | '«' | '»' => format!("`{first}` is no quote here: write `\"`"),
-            '&' => "`&` means nothing here: write `and`".to_owned(),
-            _ => format!("`{first}` means nothing here"),
+            '“' | '”' | '„' | '‘' | '’' | '«' | '»' => {
+                format!("`{first}` is a typographic quotation mark: replace it with `\"`")
+            }
+            '&' => "unexpected character `&`: use `and` to combine conditions".to_owned(),
+            _ => format!("unexpected character `{first}`"),
         }),
     }
 }

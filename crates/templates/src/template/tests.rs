@@ -194,28 +194,28 @@ fn a_template_that_is_no_liquid_is_refused_where_the_fault_is() {
         ("a\n{% if customer.name %}\nb", (2, 1), "`if` is not closed: `{% endif %}` is missing"),
         ("a\n{%comment%}{%if e%}", (2, 1), "`comment` is not closed"),
         ("a\n{% comment %}{% assign a = '1'{% endcomment %}", (2, 1), "`comment` is not closed"),
-        ("a\nb\n{{ customer.name | upcse }}\n", (3, 20), "there is no filter `upcse`: write `upcase`"),
-        ("{{ customer.name | upcase: 2 }}", (1, 20), "`upcase` takes no argument, not 1"),
-        ("{{ customer.name | date }}", (1, 20), "`date` takes 1 to 2 arguments, not 0"),
+        ("a\nb\n{{ customer.name | upcse }}\n", (3, 20), "unknown filter `upcse`: did you mean `upcase`?"),
+        ("{{ customer.name | upcase: 2 }}", (1, 20), "`upcase` takes no arguments, but was given 1"),
+        ("{{ customer.name | date }}", (1, 20), "`date` takes 1 to 2 arguments, but was given 0"),
         ("{{ customer.name | default: 'x', allow: true }}", (1, 34), "`default` has no argument `allow`"),
-        ("a\n{% include 'x' %}", (2, 1), "write `render`"),
-        ("{% unles true %}", (1, 1), "there is no tag `unles`: write `unless`"),
-        ("{% endif %}", (1, 1), "`endif` closes nothing"),
-        ("{% if true %}{% endfor %}", (1, 14), "`endfor` closes nothing"),
-        ("{% else %}", (1, 1), "`else` stands in no block"),
+        ("a\n{% include 'x' %}", (2, 1), "use `render` instead"),
+        ("{% unles true %}", (1, 1), "unknown tag `unles`: did you mean `unless`?"),
+        ("{% endif %}", (1, 1), "unexpected `endif`: there is no matching block"),
+        ("{% if true %}{% endfor %}", (1, 14), "unexpected `endfor`: there is no matching block"),
+        ("{% else %}", (1, 1), "unexpected `else`: it is not inside a block"),
         (
             "{% for x in customer.items step:2 %}{% endfor %}",
             (1, 28),
-            "write `limit: n`, `offset: n` or `reversed` here",
+            "expected `limit: n`, `offset: n` or `reversed`, found `step`",
         ),
-        ("{% assign = 3 %}", (1, 11), "write a name here, not `=`"),
-        ("{% if customer.name = 'Ada' %}{% endif %}", (1, 21), "write `==` here, not `=`"),
-        ("{% if customer.vip && true %}{% endif %}", (1, 20), "write `and`"),
-        ("{{ customer.name | default: “you” }}", (1, 29), "`“` is no quote here"),
-        ("{{ customer.name | default: 'it's }} it's", (1, 33), "not `s`"),
-        ("{{ 'a }}", (1, 4), "a text that begins with `'` must end with it"),
-        ("{{ customer.name customer.vip }}", (1, 18), "write nothing more here"),
-        ("é {{ }}", (1, 6), "write a value here, not the end"),
+        ("{% assign = 3 %}", (1, 11), "expected a name, found `=`"),
+        ("{% if customer.name = 'Ada' %}{% endif %}", (1, 21), "expected `==`, found `=`"),
+        ("{% if customer.vip && true %}{% endif %}", (1, 20), "use `and`"),
+        ("{{ customer.name | default: “you” }}", (1, 29), "`“` is a typographic quotation mark"),
+        ("{{ customer.name | default: 'it's }} it's", (1, 33), "found `s`"),
+        ("{{ 'a }}", (1, 4), "the closing `'` is missing"),
+        ("{{ customer.name customer.vip }}", (1, 18), "expected the end of the tag"),
+        ("é {{ }}", (1, 6), "expected a value, found nothing"),
     ] {
         check_fault(source, place, reason);
     }
@@ -226,14 +226,14 @@ fn a_template_that_is_no_liquid_is_refused_where_the_fault_is() {
 fn what_would_fail_for_everybody_is_refused() {
     for (source, place, reason) in [
         ("{{ customer.since | date: '%Ö' }}", (1, 21), "date format"),
-        ("{{ customer.since | date: '%F', 'Mars/Base' }}", (1, 21), "there is no zone `Mars/Base`"),
-        ("{{ customer.orders | divided_by: 0 }}", (1, 22), "divided by 0"),
-        ("{{ customer.orders | times: '12,50' }}", (1, 22), "`12,50` is no number"),
-        ("{{ 9223372036854775807 | times: 2 }}", (1, 26), "too large to compute with"),
+        ("{{ customer.since | date: '%F', 'Mars/Base' }}", (1, 21), "unknown time zone `Mars/Base`"),
+        ("{{ customer.orders | divided_by: 0 }}", (1, 22), "division by zero"),
+        ("{{ customer.orders | times: '12,50' }}", (1, 22), "`12,50` is not a number"),
+        ("{{ 9223372036854775807 | times: 2 }}", (1, 26), "too large for this calculation"),
         ("{{ customer.items | concat: 'a' }}", (1, 21), "`concat` takes a list"),
         ("{% if '2' > 1 %}{% endif %}", (1, 7), "cannot be compared"),
-        ("{{ customer.email.domain }}", (1, 4), "`customer.email` is a text: it has no `domain`"),
-        ("{{ customer.traits.email.domain }}", (1, 4), "`customer.email` is a text: it has no `domain`"),
+        ("{{ customer.email.domain }}", (1, 4), "`customer.email` is a string, so it has no field `domain`"),
+        ("{{ customer.traits.email.domain }}", (1, 4), "`customer.email` is a string, so it has no field `domain`"),
     ] {
         check_fault(source, place, reason);
     }
@@ -242,14 +242,14 @@ fn what_would_fail_for_everybody_is_refused() {
 
 #[test]
 fn a_name_that_cannot_be_meant_is_refused() {
-    check_fault("a\n{{ custmer.name }}", (2, 4), "there is no `custmer`: write `customer`");
+    check_fault("a\n{{ custmer.name }}", (2, 4), "unknown variable `custmer`: did you mean `customer`?");
     check_fault(
         "{{- name -}}",
         (1, 5),
-        "there is no `name`: write one of customer, event, context, vars, message, now",
+        "unknown variable `name`: expected one of customer, event, context, vars, message, now",
     );
-    check_fault("{% for i in customer.items %}{{ j }}{% endfor %}", (1, 33), "there is no `j`");
-    check_fault("{% raw %}{{ x }}{% endraw %}{{ y }}", (1, 32), "there is no `y`");
+    check_fault("{% for i in customer.items %}{{ j }}{% endfor %}", (1, 33), "unknown variable `j`");
+    check_fault("{% raw %}{{ x }}{% endraw %}{{ y }}", (1, 32), "unknown variable `y`");
     for (source, column) in [
         ("{% if custmer.vip %}x{% endif %}", 7),
         ("{% if customer.vip and custmer.vip %}x{% endif %}", 24),
@@ -262,18 +262,18 @@ fn a_name_that_cannot_be_meant_is_refused() {
         ("{{ customer[custmer.field] }}", 13),
         ("{{ customer.items | where_exp: 'i', 'i.price > custmer.total' }}", 48),
     ] {
-        check_fault(source, (1, column), "there is no `custmer`");
+        check_fault(source, (1, column), "unknown variable `custmer`");
     }
 }
 
 #[test]
 fn a_template_that_nests_without_end_is_refused() {
-    check_fault(&"\n{% if true %}".repeat(10_000), (66, 1), "more than 64 blocks inside one another");
-    check_fault(&format!("{{% {} %}}", "liquid ".repeat(200)), (1, 452), "more than 64 blocks inside one another");
-    check_fault(&format!("{{{{ a{} }}}}", "[a".repeat(1_000)), (1, 37), "more than 16 brackets inside one another");
+    check_fault(&"\n{% if true %}".repeat(10_000), (66, 1), "blocks are nested more than 64 levels");
+    check_fault(&format!("{{% {} %}}", "liquid ".repeat(200)), (1, 452), "blocks are nested more than 64 levels");
+    check_fault(&format!("{{{{ a{} }}}}", "[a".repeat(1_000)), (1, 37), "brackets are nested more than 16 levels");
     check_fault(&"{{".repeat(100_000), (1, 1), "is not closed");
     check_fault(&"{% comment %}".repeat(19_000), (1, 1), "is not closed");
-    check_fault(&"{{ x }}".repeat(30_000), (1, 4), "there is no `x`");
+    check_fault(&"{{ x }}".repeat(30_000), (1, 4), "unknown variable `x`");
     check(&"{% if true %}{% else it's %}{% endif ' %}".repeat(5_000), "");
     let chain = format!("{{% if false %}}{}{{% endif %}}", "{% elsif false or false %}".repeat(5_000));
     check(&chain, "");
@@ -284,23 +284,27 @@ fn a_template_that_nests_without_end_is_refused() {
 #[test]
 fn fields_that_can_never_have_a_value_are_refused_where_they_stand() {
     let table = [
-        ("{{ message.chanel }}", (1, 4), "no `message.chanel`: write `message.channel`"),
-        ("\n{{ event.total }}", (2, 4), "no `event.total`: write `event.properties.total`, or one of `event.name`"),
-        ("{{ vars.lnk }}", (1, 4), "no `vars.lnk`: write `vars.link`"),
+        ("{{ message.chanel }}", (1, 4), "unknown variable `message.chanel`: did you mean `message.channel`?"),
+        (
+            "\n{{ event.total }}",
+            (2, 4),
+            "unknown variable `event.total`: use `event.properties.total`, or one of `event.name`",
+        ),
+        ("{{ vars.lnk }}", (1, 4), "unknown variable `vars.lnk`: did you mean `vars.link`?"),
         (
             "{{ vars.other }}",
             (1, 4),
-            "no `vars.other`: declare it under `vars`, or write one of `vars.link`, `vars.list`",
+            "unknown variable `vars.other`: declare it under `vars`, or use one of `vars.link`, `vars.list`",
         ),
-        ("a\n\n{% if message.kind == 'x' %}{% endif %}", (3, 7), "no `message.kind`"),
-        ("{{ 'it is' | append: event.id }}", (1, 22), "no `event.id`"),
+        ("a\n\n{% if message.kind == 'x' %}{% endif %}", (3, 7), "unknown variable `message.kind`"),
+        ("{{ 'it is' | append: event.id }}", (1, 22), "unknown variable `event.id`"),
     ];
     for (source, place, reason) in table {
         check_fault(source, place, reason);
     }
     let (none, compiled) = (BTreeSet::new(), Compiled::new(Part::Text, "{{ vars.link }}").unwrap());
     let faults = compiled.check(Declared { variables: &none, given: &BTreeSet::new() });
-    assert_eq!(faults[0].reason, "there is no `vars.link`: declare it, `vars: {link: {}}`");
+    assert_eq!(faults[0].reason, "unknown variable `vars.link`: declare it in the template with `vars: {link: {}}`");
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn prices_are_computed_as_people_write_them() {
     ] {
         check(&format!("{{{{ {source} }}}}"), expected);
     }
-    check_failure("{{ customer.since | plus: 1 }}", "`2025-03-30T00:30:00Z` is no number");
+    check_failure("{{ customer.since | plus: 1 }}", "`2025-03-30T00:30:00Z` is not a number");
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn loops() {
     ] {
         check(source, expected);
     }
-    check_failure("{% for a in (1..2) limit: customer.name %}{% endfor %}", "`Ada` is no whole number");
+    check_failure("{% for a in (1..2) limit: customer.name %}{% endfor %}", "`Ada` is not an integer");
 }
 
 #[test]
