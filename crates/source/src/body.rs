@@ -30,7 +30,7 @@ pub fn read(body: &[u8], media_type: &str) -> Result<Value, String> {
     if media_type == "application/x-www-form-urlencoded" && !looks_like_json {
         return Ok(Value::Map(form(body)));
     }
-    let mut values = read_json(body).map_err(|error| format!("the body is not JSON in UTF-8: {error}"))?;
+    let mut values = read_json(body).map_err(|error| format!("the body is not valid UTF-8 JSON: {error}"))?;
     Ok(if values.len() > 1 { Value::List(values) } else { values.pop().unwrap_or_default() })
 }
 

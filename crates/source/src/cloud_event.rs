@@ -26,7 +26,7 @@ pub(crate) fn read(payload: &Payload) -> Result<CloudEvents, String> {
         return checked(binary(payload)?).map(CloudEvents::One);
     }
     if media_type.starts_with(STRUCTURED) && media_type.contains('+') && !media_type.ends_with("+json") {
-        return Err(format!("`{media_type}` is not read: send `{STRUCTURED}+json`"));
+        return Err(format!("unsupported content type `{media_type}`: send `{STRUCTURED}+json`"));
     }
     // NATS says no type.
     match body::read(&payload.body, "")? {
@@ -37,7 +37,7 @@ pub(crate) fn read(payload: &Payload) -> Result<CloudEvents, String> {
 
 pub(crate) fn structured(event: Value) -> Result<Body, String> {
     let Value::Map(mut fields) = event else {
-        return Err("this is no CloudEvent: send an object, or the attributes as `ce-` headers".to_owned());
+        return Err("invalid CloudEvent: send a JSON object, or send the attributes as `ce-` headers".to_owned());
     };
     fields.retain(|_, value| *value != Value::Null);
     let bytes = fields.get("data_base64").and_then(Value::as_str).and_then(|text| BASE64_STANDARD.decode(text).ok());
@@ -52,7 +52,9 @@ fn binary(payload: &Payload) -> Result<Fields, String> {
     let mut fields = Fields::new();
     for (name, text) in &payload.headers {
         let (name, text) = match name.split_at_checked(3) {
-            Some(("ce-", attribute)) => (attribute, unescaped(text).ok_or_else(|| format!("`{name}` is not UTF-8"))?),
+            Some(("ce-", attribute)) => {
+                (attribute, unescaped(text).ok_or_else(|| format!("the header `{name}` is not valid UTF-8"))?)
+            }
             Some(("ce_", attribute)) => (attribute, text.clone()),
             _ if name == "content-type" => ("datacontenttype", text.clone()),
             _ => continue,
@@ -96,12 +98,15 @@ fn checked(fields: Fields) -> Result<Body, String> {
     let text = |name| fields.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
     let [version, id, source, kind] = REQUIRED.map(|name| {
         text(name).ok_or_else(|| {
-            format!("this is no CloudEvent: `{name}` is missing or no text, in the body and as `ce-{name}`")
+            format!(
+                "invalid CloudEvent: `{name}` is missing or is not a string; send it in the body or in the header \
+                 `ce-{name}`"
+            )
         })
     });
     let (version, id, source, _) = (version?, id?, source?, kind?);
     if version != "1.0" {
-        return Err(format!("`specversion` is `{version}`: send 1.0"));
+        return Err(format!("unsupported `specversion` `{version}`: send 1.0"));
     }
     // A URI has no space.
     let name = format!("{source} {id}");

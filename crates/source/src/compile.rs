@@ -22,7 +22,10 @@ impl SourceDocument {
     pub fn compile(&self) -> Result<Source, Vec<RuleError>> {
         let mut cx = CompileContext { errors: Vec::new(), depth: 0 };
         if !self.id.as_str().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
-            cx.fault("id", "stands in a URL and in message ids: write letters, digits, `-` and `_`");
+            cx.fault(
+                "id",
+                "a source id is used in a URL and in message ids, so it may contain only letters, digits, `-` and `_`",
+            );
         }
         let origin = cx.origin(self);
         let each = cx.each(&self.each.0);
@@ -32,7 +35,7 @@ impl SourceDocument {
         };
         if !(1..=LINES_MAX).contains(&lines.len()) {
             let example = "`- {customer: item.user_id, event: Order Completed}`";
-            cx.fault("events", format!("has {} lines: write 1 to {LINES_MAX}, such as {example}", lines.len()));
+            cx.fault("events", format!("found {} entries: expected 1 to {LINES_MAX}, such as {example}", lines.len()));
         }
         let line = |(place, line)| cx.line(&format!("events[{place}]"), line, self.format);
         let lines = lines.iter().enumerate().map(line).collect();
@@ -67,8 +70,8 @@ impl CompileContext {
             }
             _ => {
                 let ways =
-                    "`webhook: {}`, `kafka: {connection: .., topic: ..}` and `nats: {connection: .., stream: ..}`";
-                self.fault("", format!("a source has one place that its payloads come from: write one of {ways}"));
+                    "`webhook: {}`, `kafka: {connection: ..., topic: ...}` or `nats: {connection: ..., stream: ...}`";
+                self.fault("", format!("a source needs exactly one of {ways}"));
                 None
             }
         }
@@ -85,28 +88,39 @@ impl CompileContext {
     fn check_name(&mut self, path: &str, name: &str, signs: &str) {
         let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c));
         if !is_plain || !(1..=NAME_BYTES_MAX).contains(&name.len()) {
-            self.fault(path, format!("is no name: write 1 to {NAME_BYTES_MAX} letters, digits and signs of `{signs}`"));
+            self.fault(
+                path,
+                format!(
+                    "invalid name: expected 1 to {NAME_BYTES_MAX} characters, each a letter, a digit or one of \
+                     `{signs}`"
+                ),
+            );
         }
     }
 
     fn signature(&mut self, webhook: &WebhookDocument) -> Option<Signature> {
-        const NAME_IT: &str = "write the name under which the nodes have it in `sources.secrets`";
+        const NAME_IT: &str = "use the name of an entry in `sources.secrets` in the node configuration";
         let (verify, secret) = match (&webhook.verify, &webhook.secret) {
             (None, None) => return None,
             (Some(verify), Some(secret)) => (verify, secret),
             (None, Some(_)) => {
-                self.fault("webhook.verify", "is missing: write how requests are signed, or leave `secret` out");
+                self.fault(
+                    "webhook.verify",
+                    "`secret` needs `verify`: specify how requests are signed, or remove `secret`",
+                );
                 return None;
             }
             (Some(_), None) => {
-                self.fault("webhook.secret", format!("is missing: {NAME_IT}"));
+                self.fault("webhook.secret", format!("`verify` needs `secret`: {NAME_IT}"));
                 return None;
             }
         };
         if secret.starts_with("whsec_") {
             self.fault(
                 "webhook.secret",
-                format!("is the secret itself, and whoever may read sees documents: {NAME_IT}"),
+                format!(
+                    "this looks like the secret itself, which anyone with read access to documents could see: {NAME_IT}"
+                ),
             );
         } else {
             self.check_name("webhook.secret", secret, "-_");
@@ -122,7 +136,7 @@ impl CompileContext {
 
     fn each(&mut self, lists: &[String]) -> Vec<Formula> {
         if lists.len() > DEPTH_MAX {
-            self.fault("each", format!("has {} lists in each other: write at most {DEPTH_MAX}", lists.len()));
+            self.fault("each", format!("too many nested lists: found {}, but the limit is {DEPTH_MAX}", lists.len()));
         }
         let mut each = Vec::new();
         for (place, list) in lists.iter().take(DEPTH_MAX).enumerate() {
@@ -147,7 +161,7 @@ impl CompileContext {
             None => {
                 self.fault(
                     &at("event"),
-                    "is missing: write what happened, such as `Order Completed`, or only `traits`",
+                    "missing field `event`: add an event name such as `Order Completed`, or set only `traits`",
                 );
                 None
             }
@@ -156,7 +170,10 @@ impl CompileContext {
         let ways = document.customer.as_ref().map_or(if is_cloud { &subject } else { &[][..] }, |ways| &ways.0);
         if ways.is_empty() {
             let examples = "`item.user_id` or `{trait: email, is: item.email}`";
-            self.fault(&at("customer"), format!("is missing: write whose event it is, such as {examples}"));
+            self.fault(
+                &at("customer"),
+                format!("missing field `customer`: specify how to identify the customer, such as {examples}"),
+            );
         }
         let timestamp = document.timestamp.as_deref().or(is_cloud.then_some("body.time"));
         let properties = match &document.properties {
@@ -186,7 +203,13 @@ impl CompileContext {
         let is_path = |variable: &&str| name.strip_prefix(variable).is_some_and(|rest| rest.starts_with(['.', '[']));
         if ["body", "item", "headers"].iter().any(is_path) {
             let (computed, literal) = (Value::from(name), Value::from(format!("'{name}'").as_str()));
-            self.fault(path, format!("is a name, not an expression: write `{{expr: {computed}}}`, or `{{expr: {literal}}}` for that very name"));
+            self.fault(
+                path,
+                format!(
+                    "`event` is a literal name, but this looks like an expression: write `{{expr: {computed}}}` to \
+                     evaluate it, or `{{expr: {literal}}}` to use it as the name"
+                ),
+            );
         }
         EventName::new(name.trim()).map(Name::Fixed).map_err(|error| self.fault(path, error.to_string())).ok()
     }
@@ -212,7 +235,7 @@ impl CompileContext {
                 Some(Shape::Object(fields.iter().filter_map(field).collect()))
             }
             _ => {
-                self.fault(path, "is no object: write `{total: item.total}`, or an expression that gives one");
+                self.fault(path, "expected an object such as `{total: item.total}`, or an expression that returns one");
                 None
             }
         }
@@ -230,7 +253,7 @@ impl CompileContext {
                 let known = self.errors.len();
                 let formula = self.formula(path, source, &[]);
                 for error in &mut self.errors[known..] {
-                    error.message = format!("{}; for the text itself write `{{value: {written}}}`", error.message);
+                    error.message = format!("{} (for a literal string, write `{{value: {written}}}`)", error.message);
                 }
                 formula.map(Shape::Computed)
             }
@@ -249,10 +272,10 @@ impl CompileContext {
         self.errors.extend(errors.map(|error| RuleError { path: path.to_owned(), message: error.message.clone() }));
         let formula = compiled.ok()?;
         if let Some((kind, meant)) = formula.kind().filter(|kind| !kinds.contains(kind)).zip(kinds.first()) {
-            self.fault(path, format!("`{source}` is {kind}: write what gives {meant}"));
+            self.fault(path, format!("`{source}` is {kind}: expected an expression that returns {meant}"));
         }
         if let Some(name) = header_with_capitals(source) {
-            self.fault(path, format!("headers have names in lower case: write `{}`", name.to_ascii_lowercase()));
+            self.fault(path, format!("header names must be in lower case: write `{}`", name.to_ascii_lowercase()));
         }
         Some(formula)
     }

@@ -61,7 +61,7 @@ impl Customers {
                 return Ok(id.clone());
             }
             let addresses = draft.addresses().map(named).collect::<Vec<_>>().join(" or ");
-            return Err(format!("{}.customer: nobody has {addresses}", draft.origin));
+            return Err(format!("{}.customer: no customer has {addresses}", draft.origin));
         };
         let mut holders: Vec<&CustomerId> = holders.iter().collect();
         for way in &draft.lookups {
@@ -73,7 +73,7 @@ impl Customers {
             return Ok(one.clone());
         }
         let names = holders.iter().take(NAMED_MAX).map(|id| id.as_str()).collect::<Vec<_>>().join("`, `");
-        Err(format!("{}.customer: several customers have {}, among them `{names}`", draft.origin, named(address)))
+        Err(format!("{}.customer: several customers have {}, including `{names}`", draft.origin, named(address)))
     }
 
     /// The customers of an opt-out whose address several have. It applies to all of them, since any of them could be sent messages there.

@@ -126,7 +126,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for TextOrVisitor<T> {
     type Value = TextOr<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a text or a map")
+        f.write_str("a string or a map")
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
@@ -154,7 +154,7 @@ impl<'de> Visitor<'de> for LookupsVisitor {
     type Value = Lookups;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an expression, `{trait: email, is: ..}`, or a list of them")
+        f.write_str("an expression, `{trait: email, is: ...}`, or a list of these")
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Lookups, E> {

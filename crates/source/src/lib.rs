@@ -1,14 +1,18 @@
-//! Sources: how what other systems send becomes events.
+//! Event sources: maps webhook requests and Kafka or NATS records from other systems to Baton events.
 //!
 //! ```text
 //! SourceDocument ──compile──▶ Source
 //!
 //! Payload ──Scheme::verify──▶ ──Source::map──▶ drafts ──Customers::whose──▶ events
-//!                                          └─▶ what is no event, and why
+//!                                          └─▶ items that produce no event, with reasons
 //! ```
 //!
-//! The same payload under the same source gives the same events, with the same message ids: that is what makes one that comes again a
-//! repeat.
+//! A [`SourceDocument`] compiles to a [`Source`], and a [`Scheme`] verifies the signature of a webhook request.
+//! [`Source::map`] turns a payload into [`Draft`] events, and [`Customers`] finds the customer of each draft.
+//!
+//! Mapping is deterministic: the same payload and source always produce the same events with the same message ids, so
+//! a payload that is delivered again is recognised as a duplicate. The crate is pure, and must not depend on an async
+//! runtime, a clock, randomness or I/O.
 
 mod body;
 mod cloud_event;

@@ -18,7 +18,7 @@ use crate::mapping::ItemPlace;
 use crate::shape::Shape;
 
 /// Why a text that [`is_damaged`] is no id.
-pub(crate) const NOT_UTF8: &str = "which has characters that were not UTF-8: send it in UTF-8";
+pub(crate) const NOT_UTF8: &str = "which contains bytes that are not valid UTF-8: send it in UTF-8";
 
 /// How much of the beginning and of the end of a reason is kept. A reason may quote a whole body, and each item may have one.
 const REASON_END_BYTES: usize = 256;
@@ -188,8 +188,11 @@ impl Line {
                 (None, _) => None,
             };
             let Some(lookup) = lookup else {
-                let unfit =
-                    format!("{} is {value}, which is no {}", formula.source(), address.map_or("id", AddressKind::name));
+                let unfit = format!(
+                    "{} is {value}, which is not a valid {}",
+                    formula.source(),
+                    address.map_or("id", AddressKind::name)
+                );
                 drafting.gaps.push(Gap::of("customer", &NoValue::Unfit(unfit)));
                 continue;
             };
@@ -209,7 +212,7 @@ impl Line {
         let id = id.map(|id| text(&id).unwrap_or_else(|| id.to_string())).filter(|id| !id.is_empty());
         let (message_id, former_message_id) = match id.as_deref() {
             Some(id) if is_damaged(id) => {
-                drafting.gaps.push(Gap::of("id", &NoValue::Unfit(format!("is `{id}`, {NOT_UTF8}"))));
+                drafting.gaps.push(Gap::of("id", &NoValue::Unfit(format!("the id is `{id}`, {NOT_UTF8}"))));
                 self.message_ids(subject, None)
             }
             id => self.message_ids(subject, id),
@@ -217,7 +220,9 @@ impl Line {
         let said = self.timestamp.as_ref().and_then(|timestamp| drafting.value("timestamp", timestamp));
         let said = said.and_then(|said| {
             let unfit = || {
-                NoValue::Unfit(format!("{said} is no time: RFC 3339 is, and so are seconds or milliseconds since 1970"))
+                NoValue::Unfit(format!(
+                    "invalid timestamp {said}: expected RFC 3339, or seconds or milliseconds since 1970"
+                ))
             };
             instant(&said).ok_or_else(|| drafting.gaps.push(Gap::of("timestamp", &unfit()))).ok()
         });
@@ -240,7 +245,7 @@ impl Line {
         };
         if drafting.copied > COPIED_WEIGHT_MAX || event.weight() > Event::WEIGHT_MAX {
             let max = Event::WEIGHT_MAX;
-            let reason = format!("the event takes more than {max} bytes: name the fields that rules read");
+            let reason = format!("the event is larger than {max} bytes: map only the fields that your rules read");
             return Err(("properties".to_owned(), reason));
         }
         Ok((event, id.is_some_and(|id| !is_damaged(&id))))
@@ -267,7 +272,7 @@ impl Line {
         };
         let known = drafting.gaps.len();
         let name = drafting.value("event", formula).ok_or_else(|| drafting.take_reasons(known))?;
-        let name = text(&name).ok_or_else(|| format!("{} is {}, and no text", formula.source(), name.kind()))?;
+        let name = text(&name).ok_or_else(|| format!("{} is {}, not a string", formula.source(), name.kind()))?;
         Ok((EventKind::Track, EventName::new(&name).map_err(|error| error.to_string())?))
     }
 }

@@ -174,7 +174,7 @@ impl Walk<'_> {
             Err(fault) => return self.leave(LeftoverKind::Unmatched, place, &format!("each: {fault}")),
         };
         let Some(items) = items(&list) else {
-            let reason = format!("each: {} is {}, and no list", each.source(), list.kind());
+            let reason = format!("each: {} is {}, not a list", each.source(), list.kind());
             return self.leave(LeftoverKind::Unmatched, place, &reason);
         };
         for (number, item) in items.iter().enumerate() {
@@ -233,7 +233,7 @@ impl Walk<'_> {
             return self.check_bounds();
         }
         let doubt = doubt.map(|(number, fault)| format!(" (events[{number}].when: {fault})")).unwrap_or_default();
-        self.leave(LeftoverKind::Unmatched, place, &format!("no line takes it{doubt}"))
+        self.leave(LeftoverKind::Unmatched, place, &format!("no entry in `events` matches{doubt}"))
     }
 
     /// An `id` that another list of the payload has too, such as a line number in two orders, is unique only within its list. That item
@@ -260,19 +260,19 @@ impl Walk<'_> {
         let fault = if self.items.max(drafts.len()).max(left.len()) > ITEMS_MAX {
             format!("has more than {ITEMS_MAX} items or events")
         } else if *weight > WEIGHT_MAX {
-            format!("becomes more than {} MiB of events", WEIGHT_MAX >> 20)
+            format!("produces more than {} MiB of events", WEIGHT_MAX >> 20)
         } else if self.budget.is_exhausted() {
-            format!("takes more than {STEPS_MAX} steps of expressions")
+            format!("needs more than {STEPS_MAX} steps to evaluate the expressions")
         } else {
             return Ok(());
         };
-        Err(Unreadable(format!("the payload {fault}: send smaller ones")))
+        Err(Unreadable(format!("the payload {fault}: send smaller payloads")))
     }
 }
 
 fn holds<'a>(when: &'a Formula, values: &[&'a Value], budget: &mut Budget) -> Result<bool, NoValue<'a>> {
     match when.evaluate(values, budget)? {
         Cow::Borrowed(&Value::Bool(holds)) | Cow::Owned(Value::Bool(holds)) => Ok(holds),
-        other => Err(NoValue::Unfit(format!("{} is neither true nor false", other.kind()))),
+        other => Err(NoValue::Unfit(format!("expected true or false, found {}", other.kind()))),
     }
 }

@@ -42,7 +42,8 @@ impl Shape {
                 Ok(fields)
             }
             Some(other) => {
-                drafting.gaps.push(Gap::of(field, &NoValue::Unfit(format!("is {}, and no object", other.kind()))));
+                let unfit = NoValue::Unfit(format!("expected an object, found {}", other.kind()));
+                drafting.gaps.push(Gap::of(field, &unfit));
                 Ok(Fields::new())
             }
             None => Ok(Fields::new()),
@@ -81,10 +82,11 @@ impl Shape {
 
 /// Makes a value what it would be if it had come over the API, so that it is the same on whichever node its shard is.
 fn settle(value: &mut Value, depth_left: usize) -> Result<(), String> {
-    let deeper = || depth_left.checked_sub(1).ok_or_else(|| format!("is nested deeper than {}", Event::NESTING_MAX));
+    let too_deep = || format!("the value is nested more than {} levels deep", Event::NESTING_MAX);
+    let deeper = || depth_left.checked_sub(1).ok_or_else(too_deep);
     match value {
         Value::Double(number) if number.is_nan() || number.abs() >= EXACT_END => {
-            return Err("has a number with more digits than are exact: leave the field out".to_owned());
+            return Err("the value contains a number that cannot be represented exactly: omit this field".to_owned());
         }
         #[expect(clippy::cast_possible_truncation, reason = "it is whole and below 2^53")]
         Value::Double(number) if number.fract() == 0.0 => *value = Value::Int(*number as i64),

@@ -103,17 +103,18 @@ pub struct Signed<'a> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SignatureError {
     /// It is not signed, or not so.
-    #[error("the header `{0}` is missing: this source takes signed requests")]
+    #[error("the header `{0}` is missing: this source only accepts signed requests")]
     Missing(String),
     /// Its time cannot be read.
-    #[error("the header `{0}` has no timestamp")]
+    #[error("the header `{0}` has no valid timestamp")]
     NoTimestamp(String),
     /// With another secret, or over other bytes.
-    #[error("the header `{0}` has no signature of this request by the secret that this node has")]
+    #[error("the signature in the header `{0}` does not match this request and the secret configured on this node")]
     Wrong(String),
     /// It is old, or a clock is wrong.
     #[error(
-        "the request was signed at {signed}, more than {tolerance:#} from now: it is a replay, or a clock is wrong"
+        "the request was signed at {signed}, which is more than {tolerance:#} from the current time: either it is a \
+         replay or a clock is wrong"
     )]
     Stale {
         /// As it says.
@@ -143,7 +144,10 @@ impl Scheme {
             KNOWN.into_iter().find(|known| known.0 == plain)
         else {
             let names = KNOWN.map(|known| known.0).join("`, `");
-            return Err(format!("`{name}` is not known: write one of `{names}`, or `{{hmac: sha256, header: ..}}`"));
+            return Err(format!(
+                "unknown signature scheme `{name}`: expected one of `{names}`, or a custom scheme such as \
+                 `{{hmac: sha256, header: ...}}`"
+            ));
         };
         Ok(Self {
             hash: Some(hash),
@@ -162,11 +166,15 @@ impl Scheme {
         let SchemeDocument { hmac, header, over, prefix, encoding, timestamp, tolerance } = document;
         let over = over::parse(over.as_deref().unwrap_or("{body}")).map_err(|message| ("over", message))?;
         if (tolerance.is_some() || timestamp.is_some()) && !over.contains(&Piece::Timestamp) {
-            let message = "has no `{timestamp}`, and one that is not signed proves nothing: write it, or leave `timestamp` and `tolerance` out";
+            let message = "`over` must contain `{timestamp}`, because an unsigned timestamp proves nothing: add it, or \
+                           remove `timestamp` and `tolerance`";
             return Err(("over", message.to_owned()));
         }
         if tolerance.as_ref().is_some_and(|span| !span.is_exact() || !span.is_positive()) {
-            return Err(("tolerance", "is no time on the clock: write minutes or hours, such as `5m`".to_owned()));
+            return Err((
+                "tolerance",
+                "invalid tolerance: expected a positive duration in minutes or hours, such as `5m`".to_owned(),
+            ));
         }
         Ok(Self {
             hash: Some(*hmac),

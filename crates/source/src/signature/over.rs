@@ -18,20 +18,22 @@ pub(super) fn parse(text: &str) -> Result<Vec<Piece>, String> {
     let (mut pieces, mut rest) = (Vec::new(), text);
     while let Some((before, opened)) = rest.split_once('{') {
         let (place, after) =
-            opened.split_once('}').ok_or_else(|| format!("has a `{{` without a `}}`: write {PLACES}"))?;
+            opened.split_once('}').ok_or_else(|| format!("unclosed `{{`: expected {PLACES}"))?;
         pieces.push(Piece::Text(before.to_owned()));
         pieces.push(match (place.trim(), place.trim().strip_prefix("headers.")) {
             (_, Some(name)) => Piece::Header(header_name(name)?),
             ("body", _) => Piece::Body,
             ("timestamp", _) => Piece::Timestamp,
             ("url", _) => Piece::Url,
-            _ => return Err(format!("`{{{place}}}` is no part of a request: write {PLACES}")),
+            _ => return Err(format!("unknown placeholder `{{{place}}}`: expected {PLACES}")),
         });
         rest = after;
     }
     pieces.push(Piece::Text(rest.to_owned()));
     if !pieces.contains(&Piece::Body) {
-        return Err("has no `{body}`, so anybody could change that: write such as `'{timestamp}.{body}'`".to_owned());
+        let message =
+            "`over` must contain `{body}`, or anyone could alter the body: use a value such as `'{timestamp}.{body}'`";
+        return Err(message.to_owned());
     }
     Ok(pieces)
 }
@@ -42,6 +44,6 @@ pub fn header_name(name: &str) -> Result<String, String> {
     if is_one {
         Ok(name.to_ascii_lowercase())
     } else {
-        Err(format!("`{name}` is no name of a header: write such as `X-Signature`"))
+        Err(format!("invalid header name `{name}`: expected a name such as `X-Signature`"))
     }
 }

@@ -72,7 +72,7 @@ fn each_event_of_a_batch_stands_alone() {
     let event = json!({"specversion": "1.0", "id": "1", "source": "s", "type": "t"});
     let mapped = map(&request(&json!([{"specversion": "1.0"}, event]).to_string())).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0//s 1"]);
-    assert!(reasons(&mapped)[0].starts_with("CloudEvent 0: this is no CloudEvent: `id` is missing"));
+    assert!(reasons(&mapped)[0].starts_with("CloudEvent 0: invalid CloudEvent: `id` is missing"));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn headers_are_decoded_in_http_and_not_in_kafka() {
     assert_eq!(subject("ce-", "Euro%20%E2%82%AC%20%F0%9F%98%80"), id("Euro € 😀"));
     assert_eq!(subject("ce-", r#""a \"b\"""#), id(r#"a "b""#));
     assert_eq!(subject("ce_", "100%25"), id("100%25"));
-    assert_eq!(subject("ce-", "%C0%A0"), Err(Unreadable("`ce-subject` is not UTF-8".to_owned())));
+    assert_eq!(subject("ce-", "%C0%A0"), Err(Unreadable("the header `ce-subject` is not valid UTF-8".to_owned())));
 }
 
 #[test]

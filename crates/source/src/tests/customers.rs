@@ -24,12 +24,12 @@ fn index() -> Customers {
 
 #[test]
 fn the_first_way_that_leads_to_somebody_decides() {
-    let several = "events[0].customer: several customers have the email `home@example.org`, among them `bo`, `cy`";
+    let several = "events[0].customer: several customers have the email `home@example.org`, including `bo`, `cy`";
     for (body, whose) in [
         (json!({"user": "u", "email": "ada@example.org"}), Ok("u")),
         (json!({"user": "", "email": " Ada@Example.org", "otherwise": "o"}), Ok("ada")),
         (json!({"user": null, "email": "new@example.org", "otherwise": "o"}), Ok("o")),
-        (json!({"email": "new@example.org"}), Err("events[0].customer: nobody has the email `new@example.org`")),
+        (json!({"email": "new@example.org"}), Err("events[0].customer: no customer has the email `new@example.org`")),
         (json!({"email": "home@example.org", "otherwise": "o"}), Err(several)),
     ] {
         let found = index().whose(&draft(&body));

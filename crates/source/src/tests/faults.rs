@@ -18,20 +18,24 @@ fn of_where_payloads_come_from() {
         json!({"webhook": {"verify": verify, "secret": "s"}})
     };
     for (mut fields, path, words) in [
-        (json!({"id": "a.b"}), "id", "stands in a URL"),
-        (json!({"webhook": null}), "", "write one of"),
-        (json!({"nats": {"connection": "c", "stream": "s"}}), "", "one place"),
-        (json!({"webhook": null, "kafka": {"connection": "host:9092", "topic": "t"}}), "kafka.connection", "no name"),
-        (json!({"webhook": null, "nats": {"connection": "c", "stream": "a.b"}}), "nats.stream", "no name"),
-        (json!({"webhook": {"verify": "stripe"}}), "webhook.secret", "is missing"),
-        (json!({"webhook": {"secret": "s"}}), "webhook.verify", "is missing"),
+        (json!({"id": "a.b"}), "id", "is used in a URL"),
+        (json!({"webhook": null}), "", "exactly one of `webhook: {}`"),
+        (json!({"nats": {"connection": "c", "stream": "s"}}), "", "needs exactly one of"),
+        (
+            json!({"webhook": null, "kafka": {"connection": "host:9092", "topic": "t"}}),
+            "kafka.connection",
+            "invalid name",
+        ),
+        (json!({"webhook": null, "nats": {"connection": "c", "stream": "a.b"}}), "nats.stream", "invalid name"),
+        (json!({"webhook": {"verify": "stripe"}}), "webhook.secret", "needs `secret`"),
+        (json!({"webhook": {"secret": "s"}}), "webhook.verify", "needs `verify`"),
         (json!({"webhook": {"verify": "stripe", "secret": "whsec_YQ"}}), "webhook.secret", "the secret itself"),
         (json!({"webhook": {"verify": "paypal", "secret": "s"}}), "webhook.verify", "`stripe`, `shopify`"),
-        (custom(json!({"over": "{timestamp}"})), "webhook.verify.over", "has no `{body}`"),
-        (custom(json!({"over": "{method}{body}"})), "webhook.verify.over", "no part of a request"),
-        (custom(json!({"tolerance": "5m"})), "webhook.verify.over", "has no `{timestamp}`"),
-        (custom(json!({"header": "X Signature"})), "webhook.verify.header", "no name of a header"),
-        (json!({"each": ["body.a", "item.b", "item.c", "item.d"]}), "each", "at most 3"),
+        (custom(json!({"over": "{timestamp}"})), "webhook.verify.over", "must contain `{body}`"),
+        (custom(json!({"over": "{method}{body}"})), "webhook.verify.over", "unknown placeholder"),
+        (custom(json!({"tolerance": "5m"})), "webhook.verify.over", "must contain `{timestamp}`"),
+        (custom(json!({"header": "X Signature"})), "webhook.verify.header", "invalid header name"),
+        (json!({"each": ["body.a", "item.b", "item.c", "item.d"]}), "each", "the limit is 3"),
     ] {
         fields["events"] = json!([{"customer": "item.user", "event": "Seen"}]);
         assert_told(fields, path, words);
@@ -40,18 +44,18 @@ fn of_where_payloads_come_from() {
 
 #[test]
 fn of_lines() {
-    assert_told(json!({}), "events", "has 0 lines");
+    assert_told(json!({}), "events", "found 0 entries");
     for (field, written, path, words) in [
-        ("customer", Value::Null, "customer", "write whose event it is"),
+        ("customer", Value::Null, "customer", "how to identify the customer"),
         ("customer", json!("user"), "customer[0]", "item"),
-        ("event", Value::Null, "event", "write what happened"),
+        ("event", Value::Null, "event", "add an event name"),
         ("event", json!("item.type"), "event", r#"write `{expr: "item.type"}`"#),
-        ("when", json!("item.a + 1 > 2 ? 'a' : 'b'"), "when", "write what gives"),
+        ("when", json!("item.a + 1 > 2 ? 'a' : 'b'"), "when", "expected an expression that returns"),
         ("when", json!("headers['X-Topic'] == 'a'"), "when", "write `x-topic`"),
         ("when", json!("parent.a == 1"), "when", "parent"),
         ("timestamp", json!("now"), "timestamp", "now"),
         ("properties", json!({"channel": "web"}), "properties.channel", r#"write `{value: "web"}`"#),
-        ("traits", json!([1]), "traits", "is no object"),
+        ("traits", json!([1]), "traits", "expected an object"),
     ] {
         let mut line = json!({"customer": "item.user", "event": "Seen"});
         line[field] = written;

@@ -24,9 +24,9 @@ fn every_line_that_takes_an_item_makes_an_event_with_an_id_of_its_own() {
     assert_eq!(
         reasons(&mapped),
         [
-            "item 0: no line takes it",
+            "item 0: no entry in `events` matches",
             "item 3: events[0].customer: item.user is missing",
-            "item 4: no line takes it (events[0].when: item.n is missing)"
+            "item 4: no entry in `events` matches (events[0].when: item.n is missing)"
         ]
     );
     let kinds: Vec<_> = mapped.left.iter().map(|left| left.kind).collect();
@@ -153,7 +153,7 @@ fn bodies_are_read_as_senders_write_them() {
         "a tombstone"
     );
     for body in ["<xml/>".to_owned(), "{\"user\": ".to_owned(), "[".repeat(100_000)] {
-        assert!(source.map(&payload(body, &[]), Format::NEWEST).unwrap_err().0.starts_with("the body is not JSON"));
+        assert!(source.map(&payload(body, &[]), Format::NEWEST).unwrap_err().0.starts_with("the body is not valid"));
     }
 }
 
@@ -181,5 +181,5 @@ fn an_event_that_is_too_large_is_set_aside_alone() {
     let body = json!([{"user": "a", "text": "x".repeat(40_000)}, {"user": "b"}]);
     let mapped = source.map(&payload(body.to_string(), &[]), Format::NEWEST).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0/1/p"]);
-    assert!(reasons(&mapped)[0].starts_with("item 0: events[0].properties: the event takes"));
+    assert!(reasons(&mapped)[0].starts_with("item 0: events[0].properties: the event is larger"));
 }
