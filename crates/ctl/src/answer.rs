@@ -9,12 +9,12 @@ use crate::exit::Exit;
 /// How an answer is printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum Format {
-    /// For people.
+    /// Human-readable text and tables.
     #[default]
     Table,
-    /// One JSON value and nothing else.
+    /// A single JSON value.
     Json,
-    /// One YAML document and nothing else.
+    /// A single YAML document.
     Yaml,
 }
 

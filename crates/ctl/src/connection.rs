@@ -24,8 +24,9 @@ const REACH_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Where the cluster is. Empty unless somebody named it: `baton bench` then starts one of its own.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Endpoints {
-    /// A node of the cluster, by default the one on port 7400 of this machine; give it several times or with commas, and
-    /// another one is asked when one is gone
+    /// Address of a node [default: 127.0.0.1:7400]
+    ///
+    /// Repeat the option or separate addresses with commas to fail over when a node is unreachable.
     #[arg(
         long = "endpoint",
         value_name = "URL",
@@ -111,10 +112,10 @@ impl Connection {
 impl From<ConfigError> for Failure {
     fn from(error: ConfigError) -> Self {
         let advice = match error {
-            ConfigError::Authority(_) => "name the certificate of the cluster's authority with `--ca`",
+            ConfigError::Authority(_) => "pass the cluster's CA certificate with `--ca`",
             ConfigError::KeyExposed(_) => "",
             ConfigError::NoEndpoint | ConfigError::Endpoint(_) | ConfigError::NoCalls => {
-                "name a node with `--endpoint http://127.0.0.1:7400`"
+                "pass the address of a node, such as `--endpoint http://127.0.0.1:7400`"
             }
         };
         Self::usage(error.to_string(), advice)
@@ -124,9 +125,9 @@ impl From<ConfigError> for Failure {
 impl From<Unreachable> for Failure {
     fn from(error: Unreachable) -> Self {
         let advice = match error.tried.first().and_then(|(address, _)| address.as_str().split(':').next()) {
-            Some("https") => "check `--endpoint` and `--ca`, or the context: `baton context list`",
-            Some("unix") => "name `admin.sock` in the data folder of a node that runs, as its user or as root",
-            _ => "start a node with `baton dev`, or name one that runs with `--endpoint`",
+            Some("https") => "check `--endpoint` and `--ca`, or check the context with `baton context list`",
+            Some("unix") => "use `admin.sock` in the data directory of a running node, as the node's user or as root",
+            _ => "start a node with `baton dev`, or pass the address of a running node with `--endpoint`",
         };
         let details = error.tried.iter().map(|(address, reason)| format!("{address}: {reason}")).collect();
         Self { details, ..Self::new(Exit::Unavailable, "no node can be reached", advice) }

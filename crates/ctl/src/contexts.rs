@@ -35,21 +35,22 @@ impl Contexts {
             // The error itself would repeat the line, with its key.
             let line =
                 1 + text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count();
-            let advice = "mend the line, or remove the file and use `baton context add`";
-            Failure::new(Exit::Failed, format!("{}:{line} is not as in a file of contexts", path.display()), advice)
+            let advice = "fix the line, or delete the file and run `baton context add`";
+            Failure::new(Exit::Failed, format!("{}:{line}: invalid contexts file", path.display()), advice)
         })
     }
 
     pub(crate) fn write(&self, surroundings: &Surroundings) -> Result<(), Failure> {
-        let path = path(surroundings)
-            .ok_or_else(|| Failure::usage("there is no home folder for contexts", "name a file in BATON_CONTEXTS"))?;
+        let path = path(surroundings).ok_or_else(|| {
+            Failure::usage("there is no home directory to store contexts in", "set BATON_CONTEXTS to a file path")
+        })?;
         let text = toml::to_string(self).map_err(|error| Failure::new(Exit::Failed, error.to_string(), ""))?;
         private_file::write(&path, &text, private_file::SECRET)
     }
 
     pub(crate) fn get(&self, name: &str) -> Result<&Context, Failure> {
-        let missing =
-            || Failure::new(Exit::NotFound, format!("there is no context `{name}`"), "`baton context list` shows them");
+        let advice = "list the contexts with `baton context list`";
+        let missing = || Failure::new(Exit::NotFound, format!("there is no context `{name}`"), advice);
         self.by_name.get(name).ok_or_else(missing)
     }
 }

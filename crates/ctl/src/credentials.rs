@@ -15,13 +15,13 @@ const KEY_VARIABLE: &str = "BATON_KEY";
 /// The authority and the key, or a context that has them.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Credentials {
-    /// Take endpoints, authority and key from this context instead of the current one
+    /// Context to use instead of the current one, for the endpoints, CA and API key
     #[arg(long, value_name = "NAME", env = "BATON_CONTEXT", hide_env_values = true, global = true)]
     use_context: Option<String>,
-    /// The certificate of the authority that signs those of the nodes; by default those that this machine trusts
+    /// CA certificate to verify the nodes with [default: the system's trusted CAs]
     #[arg(long, value_name = "FILE", env = "BATON_CA", hide_env_values = true, global = true)]
     ca: Option<PathBuf>,
-    /// A file with the key to call with, or `-` for standard input; or give the key itself in `BATON_KEY`
+    /// File with the API key, or `-` for standard input; alternatively, set `BATON_KEY` to the key itself
     #[arg(long, value_name = "FILE", env = "BATON_KEY_FILE", hide_env_values = true, global = true)]
     key_file: Option<PathBuf>,
 }

@@ -37,8 +37,16 @@ impl Exit {
     }
 
     /// For `--help`.
-    pub const HELP: &'static str = "Exit codes: 0 done · 1 failed · 2 wrong command line · 3 refused · 4 not found · \
-                                    5 nobody could answer · 6 only some of it is done · 7 a check found something wrong";
+    pub const HELP: &'static str = "\
+Exit codes:
+  0  Success
+  1  Failure in Baton or the system
+  2  Invalid command line
+  3  Request rejected
+  4  Not found
+  5  Cluster unavailable; a retry may succeed
+  6  Partial success
+  7  A check found problems";
 }
 
 #[cfg(test)]
@@ -59,7 +67,7 @@ mod tests {
         ];
         for (exit, code) in all {
             assert_eq!(exit.code(), code);
-            assert!(Exit::HELP.contains(&format!("{code} ")), "the help tells of {code}");
+            assert!(Exit::HELP.contains(&format!("\n  {code}  ")), "the help tells of {code}");
         }
     }
 }

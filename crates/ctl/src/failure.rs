@@ -34,7 +34,7 @@ impl Failure {
 
     /// A file could not be read or written.
     pub fn file(path: &std::path::Path, error: &std::io::Error) -> Self {
-        Self::new(Exit::Failed, format!("{}: {error}", path.display()), "check the path and who may read and write it")
+        Self::new(Exit::Failed, format!("{}: {error}", path.display()), "check the path and its permissions")
     }
 }
 
@@ -64,23 +64,24 @@ impl From<Status> for Failure {
 fn meaning(code: Code) -> (Exit, &'static str) {
     match code {
         Code::InvalidArgument | Code::OutOfRange => {
-            (Exit::Refused, "mend what is named above and run the command again")
+            (Exit::Refused, "fix the problem above and run the command again")
         }
         Code::FailedPrecondition | Code::AlreadyExists => {
             (Exit::Refused, "see `baton cluster status` and `baton cluster settings`")
         }
-        Code::PermissionDenied | Code::Unauthenticated => {
-            (Exit::Refused, "give a key that may do this: by `--key-file`, BATON_KEY or `baton context add`")
-        }
+        Code::PermissionDenied | Code::Unauthenticated => (
+            Exit::Refused,
+            "pass an API key with the required role, using `--key-file`, BATON_KEY or `baton context add`",
+        ),
         Code::NotFound => {
-            (Exit::NotFound, "check the spelling; `baton list` and `baton message list` show what there is")
+            (Exit::NotFound, "check the spelling; `baton list` and `baton message list` show what exists")
         }
         Code::Unavailable | Code::ResourceExhausted | Code::Aborted | Code::DeadlineExceeded | Code::Cancelled => (
             Exit::Unavailable,
-            "run the command again in a moment; `baton cluster status` shows what stands in the way",
+            "run the command again in a moment; `baton cluster status` shows what is unavailable",
         ),
         Code::Unimplemented => (Exit::Failed, "the node runs another version: compare `baton --version` on both sides"),
-        Code::Ok | Code::Unknown | Code::Internal | Code::DataLoss => (Exit::Failed, "see the log of the node"),
+        Code::Ok | Code::Unknown | Code::Internal | Code::DataLoss => (Exit::Failed, "see the node's log"),
     }
 }
 
@@ -91,7 +92,7 @@ fn details(status: &Status) -> Vec<String> {
         lines.extend(faults.errors.iter().map(crate::reading::document_error));
         let untold = usize::try_from(faults.total_count).unwrap_or(usize::MAX).saturating_sub(faults.errors.len());
         if untold > 0 {
-            lines.push(format!("and {untold} more: `baton validate` shows all"));
+            lines.push(format!("and {untold} more: run `baton validate` to see all errors"));
         }
         return lines;
     }
@@ -111,7 +112,7 @@ fn details(status: &Status) -> Vec<String> {
         lines.push(format!("reason: {}", info.reason));
     }
     if let Some(delay) = said.retry_info().and_then(|retry| retry.retry_delay) {
-        lines.push(format!("it makes sense to try again in {delay:?}"));
+        lines.push(format!("retry after {delay:?}"));
     }
     lines.retain(|line| line != status.message());
     lines
@@ -138,7 +139,7 @@ mod tests {
             Status::with_error_details(Code::InvalidArgument, "the request is not valid", details),
             Exit::Refused,
             "error: the request is not valid\n  page_size: is 5000: write at most 1000\n\
-             try: mend what is named above and run the command again",
+             try: fix the problem above and run the command again",
         );
     }
 
@@ -148,8 +149,8 @@ mod tests {
         check(
             Status::with_error_details(Code::Unavailable, "shard 3 has no leader", details),
             Exit::Unavailable,
-            "error: shard 3 has no leader\n  it makes sense to try again in 250ms\n\
-             try: run the command again in a moment; `baton cluster status` shows what stands in the way",
+            "error: shard 3 has no leader\n  retry after 250ms\n\
+             try: run the command again in a moment; `baton cluster status` shows what is unavailable",
         );
     }
 
@@ -167,8 +168,9 @@ mod tests {
         check(
             Status::with_details(Code::InvalidArgument, "3 errors", details),
             Exit::Refused,
-            "error: 3 errors\n  a.yaml:3:7 steps[0].next: there is no step `x`\n  and 2 more: `baton validate` shows all\n\
-             try: mend what is named above and run the command again",
+            "error: 3 errors\n  a.yaml:3:7 steps[0].next: there is no step `x`\n  \
+             and 2 more: run `baton validate` to see all errors\n\
+             try: fix the problem above and run the command again",
         );
     }
 }

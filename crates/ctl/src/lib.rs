@@ -1,9 +1,10 @@
-//! The verbs of services and operators. Everything goes through the public gRPC API: what a person can do here, any
-//! program can do with the files in `proto/`.
+//! The commands of `baton` that services and operators use. They reach a cluster only through its public gRPC API, so
+//! any program can do the same with the definitions in `proto/`. This crate must not depend on the internals of a node.
 //!
-//! * [`Verb`] is what may be said, one file per verb under `verbs/`; each gives an [`Answer`] or a [`Failure`].
-//! * [`Answer`] prints as a table, JSON or YAML; [`Exit`] is the table of exit codes.
-//! * [`Connection`] is the way to the cluster; [`reading`] tells decisions to people.
+//! * [`Verb`] lists the commands, each in a file under `verbs/`. A command returns an [`Answer`] or a [`Failure`].
+//! * [`Answer`] is printed as a table, JSON or YAML. [`Exit`] defines the exit codes.
+//! * [`Connection`] is the client connection to a cluster.
+//! * [`reading`] formats decisions as text, and [`import`] reads events from files.
 
 mod answer;
 mod backup;

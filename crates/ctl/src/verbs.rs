@@ -33,60 +33,66 @@ use futures::future::LocalBoxFuture;
 /// A verb over the public API.
 #[derive(Debug, clap::Subcommand)]
 pub enum Verb {
-    /// Publish documents: all of them at once, or none if one has an error
+    /// Publish documents
+    ///
+    /// The documents are published atomically: if one has an error, none is published.
     Apply(apply::Apply),
-    /// Delete documents that nothing uses any more; a journey's statistics and history remain
+    /// Delete documents that are no longer in use
+    ///
+    /// A deleted journey's statistics and history are kept.
     Delete(delete::Delete),
-    /// Say what is wrong with documents, and publish nothing
+    /// Check documents for errors without publishing them
     Validate(validate::Validate),
-    /// Show one published document
+    /// Show a published document
     Get(get::Get),
-    /// Show which documents are published
+    /// List the published documents
     List(list::List),
-    /// Send events
+    /// Send an event, or import events from a file
     #[command(subcommand)]
     Event(event::EventVerb),
-    /// Ask how sources do, and try a payload
+    /// Inspect event sources and test payloads
     #[command(subcommand)]
     Source(source::SourceVerb),
-    /// Ask about one customer, and hold one
+    /// Inspect, pause and resume customers
     #[command(subcommand)]
     Customer(customer::CustomerVerb),
-    /// Ask about messages, and report what became of one
+    /// Inspect, retry and resend messages, and report their delivery status
     #[command(subcommand)]
     Message(message::MessageVerb),
-    /// List, add, lift, import and export opt-outs, bounces and complaints by address
+    /// Manage the suppression list of opt-outs, bounces and complaints
     #[command(subcommand)]
     Suppression(suppression::SuppressionVerb),
-    /// Ask what journeys do, and would do
+    /// Show statistics for journeys, and simulate, import or end them
     #[command(subcommand)]
     Journey(journey::JourneyVerb),
-    /// Look at templates before they go out
+    /// Preview templates and send test messages
     #[command(subcommand)]
     Template(template::TemplateVerb),
-    /// Upload the products, prices and stock that messages show
+    /// Manage the catalogs of products, prices and stock that messages show
     #[command(subcommand)]
     Catalog(catalog::CatalogVerb),
-    /// Ask who is in which segment
+    /// List segments and their members
     #[command(subcommand)]
     Segment(segment::SegmentVerb),
-    /// Answer what journeys ask people
+    /// List, approve and reject the approval requests of journeys
     #[command(subcommand)]
     Approval(approval::ApprovalVerb),
-    /// Write everything the cluster knows to a folder or a bucket, and look at backups
+    /// Back up the cluster to a directory or S3, or list and verify backups
+    ///
+    /// The cluster keeps running during a backup.
     Backup(backup::Backup),
-    /// Put a backup into a cluster that was founded for it
+    /// Restore a backup into a newly initialised cluster
     Restore(restore::Restore),
-    /// Found a cluster, and ask about it
+    /// Initialise, inspect and manage a cluster
     #[command(subcommand)]
     Cluster(cluster::ClusterVerb),
-    /// Make, rotate and revoke the keys of services and people
+    /// Create, list, rotate and revoke API keys
     #[command(subcommand)]
     Key(key::KeyVerb),
-    /// Make an authority, and certificates for nodes
+    /// Create a certificate authority (CA) and node certificates
     #[command(subcommand)]
     Cert(cert::CertVerb),
-    /// Keep endpoints, authority and key of clusters under names
+    /// Manage named contexts: the endpoints, CA and API key of each cluster
     #[command(subcommand)]
     Context(context::ContextVerb),
 }

@@ -16,13 +16,13 @@ pub(crate) enum Address {
 /// Why a text is no address.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AddressError {
-    #[error("write a folder, or s3://bucket/path")]
+    #[error("expected a directory or s3://bucket/path")]
     Empty,
-    #[error("only s3:// is known: write s3://bucket/path, and name another server than Amazon's with --s3-endpoint")]
+    #[error("unsupported URL scheme: expected s3://bucket/path; for a server other than Amazon S3, add --s3-endpoint")]
     Scheme,
-    #[error("the bucket is missing: write s3://bucket/path")]
+    #[error("the bucket is missing: expected s3://bucket/path")]
     NoBucket,
-    #[error("the path in the bucket cannot be used: {0}")]
+    #[error("invalid path in the bucket: {0}")]
     Path(String),
 }
 
@@ -74,11 +74,11 @@ mod tests {
         check("s3://shop", Ok("s3://shop"));
         check("s3://shop/baton/", Ok("s3://shop/baton"));
         check("s3://shop/baton/a b", Ok("s3://shop/baton/a b"));
-        check("", Err("write a folder"));
+        check("", Err("expected a directory"));
         check("s3://", Err("the bucket is missing"));
         check("s3:///baton", Err("the bucket is missing"));
-        check("https://minio:9000/shop", Err("only s3:// is known"));
-        check("s3://shop/a//b", Err("the path in the bucket cannot be used"));
-        check("s3://shop/../other", Err("the path in the bucket cannot be used"));
+        check("https://minio:9000/shop", Err("unsupported URL scheme"));
+        check("s3://shop/a//b", Err("invalid path in the bucket"));
+        check("s3://shop/../other", Err("invalid path in the bucket"));
     }
 }

@@ -24,10 +24,12 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// The options that encrypt a backup.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RecipientOptions {
-    /// Encrypt the backup to this age public key (`age1…`). Repeat it for several keys, each of which can decrypt the backup
+    /// Public key (`age1…`) to encrypt the backup to with age
+    ///
+    /// Repeat the option for several recipients, each of which can decrypt the backup.
     #[arg(
         long,
-        value_name = "PUBLIC KEY",
+        value_name = "PUBLIC_KEY",
         env = "BATON_BACKUP_RECIPIENT",
         value_delimiter = ',',
         hide_env_values = true

@@ -77,11 +77,11 @@ pub(crate) struct Part {
 /// Why a text is no manifest that can be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ManifestError {
-    #[error("it is damaged or was changed")]
+    #[error("it was corrupted or modified")]
     Changed,
-    #[error("it is damaged: {0}")]
+    #[error("invalid JSON: {0}")]
     Json(#[from] serde_json::Error),
-    #[error("it has format {0}, this build reads up to {ENCRYPTED_FORMAT}: use the newer version")]
+    #[error("it has backup format {0}, but this version reads only up to {ENCRYPTED_FORMAT}: use a newer version")]
     Newer(u32),
 }
 

@@ -33,7 +33,7 @@ impl<'p> PartWriter<'p> {
     }
 
     pub(crate) async fn push(&mut self, piece: Bytes) -> Result<(), Failure> {
-        let length = u32::try_from(piece.len()).map_err(|_| self.place.damaged(&self.name, "a piece is too long"))?;
+        let length = u32::try_from(piece.len()).map_err(|_| self.place.damaged(&self.name, "a block is too large"))?;
         for plain in [Bytes::copy_from_slice(&length.to_be_bytes()), piece] {
             self.plain_bytes += plain.len() as u64;
             let encrypted = self.encryption.as_mut().map(|encryption| encryption.push(&plain)).transpose()?;
@@ -134,7 +134,7 @@ fn blocks<'p>(place: &'p Place, part: &'p Part) -> LocalBoxStream<'p, Result<Byt
 }
 
 fn damaged(place: &Place, part: &Part) -> Failure {
-    place.damaged(&part.file, "it is not the file that was written")
+    place.damaged(&part.file, "its content differs from what was written")
 }
 
 fn hex(hasher: Sha256) -> String {
@@ -202,13 +202,13 @@ mod tests {
                 PartReader::new(&place, &part, None).verify(|_| {}).await.unwrap_err(),
             ] {
                 assert_eq!(failure.exit, Exit::Refused);
-                let end = "monday/shard-00003.rows is damaged: it is not the file that was written";
+                let end = "monday/shard-00003.rows is damaged: its content differs from what was written";
                 assert!(failure.message.ends_with(end), "{}", failure.message);
             }
         }
         fs::write(&path, &whole[1..]).unwrap();
         let failure = place.find(&part).await.unwrap_err();
-        assert!(failure.message.ends_with("is damaged: it has 15 bytes, and had 16"), "{}", failure.message);
+        assert!(failure.message.ends_with("is damaged: expected 16 bytes, found 15"), "{}", failure.message);
         fs::remove_file(&path).unwrap();
         let failure = place.find(&part).await.unwrap_err();
         assert!(failure.message.ends_with("is damaged: it is missing"), "{}", failure.message);

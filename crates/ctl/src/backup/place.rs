@@ -42,7 +42,7 @@ impl Place {
     pub(crate) async fn open(address: &Address, server: &Server, surroundings: &Surroundings) -> Result<Self, Failure> {
         let (store, path): (Arc<dyn ObjectStore>, Path) = match address {
             Address::Folder(folder) => {
-                let missing = || Failure::new(Exit::NotFound, format!("{address} is not there"), "check the path");
+                let missing = || Failure::new(Exit::NotFound, format!("{address} does not exist"), "check the path");
                 fs::metadata(folder).map_err(|error| match error.kind() {
                     ErrorKind::NotFound => missing(),
                     _ => Failure::file(folder, &error),
@@ -92,7 +92,7 @@ impl Place {
         if self.is_empty().await? {
             return Ok(());
         }
-        Err(Failure::usage(format!("{} is not empty", self.address), "name a new folder for each backup"))
+        Err(Failure::usage(format!("{} is not empty", self.address), "use a new directory for each backup"))
     }
 
     /// Whether there is nothing in it. Some servers know a folder for a while after its last file has gone.
@@ -149,7 +149,9 @@ impl Place {
     pub(crate) async fn find(&self, part: &Part) -> Result<(), Failure> {
         match self.store.head(&self.file(&part.file)?).await {
             Ok(found) if found.size == part.bytes => Ok(()),
-            Ok(found) => Err(self.damaged(&part.file, &format!("it has {} bytes, and had {}", found.size, part.bytes))),
+            Ok(found) => {
+                Err(self.damaged(&part.file, &format!("expected {} bytes, found {}", part.bytes, found.size)))
+            }
             Err(Error::NotFound { .. }) => Err(self.damaged(&part.file, "it is missing")),
             Err(error) => Err(self.failed(&part.file, &error)),
         }
@@ -191,7 +193,7 @@ impl Place {
 
     pub(super) fn damaged(&self, name: &str, why: &str) -> Failure {
         let message = format!("{}/{name} is damaged: {why}", self.address);
-        Failure::new(Exit::Refused, message, "take another copy of the backup, or an older one")
+        Failure::new(Exit::Refused, message, "use another copy of the backup, or an older backup")
     }
 }
 

@@ -41,7 +41,7 @@ impl Profile {
         let wanted = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"].iter().find_map(|name| variables.get(*name));
         let name = wanted.map_or(DEFAULT, String::as_str);
         if wanted.is_some() && !config.contains_key(name) && !credentials.contains_key(name) {
-            let advice = "name one that is in ~/.aws/config or ~/.aws/credentials with `AWS_PROFILE`";
+            let advice = "set `AWS_PROFILE` to a profile in ~/.aws/config or ~/.aws/credentials";
             return Err(Failure::usage(format!("there is no AWS profile `{name}`"), advice));
         }
         Ok(Self::of(name, &config, &credentials))

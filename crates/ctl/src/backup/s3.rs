@@ -29,7 +29,9 @@ const FIRST_RETRIES_MAX: usize = 2;
 /// A server that is not Amazon's.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub(crate) struct Server {
-    /// The server of `s3://…` if it is not Amazon's: MinIO, SeaweedFS, R2. By default what `AWS_ENDPOINT_URL` or the profile says
+    /// URL of an S3-compatible server, such as MinIO, SeaweedFS or R2
+    ///
+    /// Defaults to `AWS_ENDPOINT_URL`, then the AWS profile's endpoint, then Amazon S3.
     #[arg(long, value_name = "URL", value_parser = url)]
     s3_endpoint: Option<String>,
 }
@@ -37,7 +39,7 @@ pub(crate) struct Server {
 fn url(text: &str) -> Result<String, &'static str> {
     let is_url =
         ["http://", "https://"].iter().any(|scheme| text.strip_prefix(scheme).is_some_and(|host| !host.is_empty()));
-    if is_url { Ok(text.to_owned()) } else { Err("write http://host:port or https://host") }
+    if is_url { Ok(text.to_owned()) } else { Err("expected http://host:port or https://host") }
 }
 
 impl Server {
@@ -118,9 +120,9 @@ fn with_credentials_of(mut builder: AmazonS3Builder, profile: &Profile) -> Resul
     if let Some(key) = profile.elsewhere() {
         let name = &profile.name;
         let message =
-            format!("the AWS profile `{name}` has its credentials from `{key}`, which only the AWS tools know");
+            format!("the AWS profile `{name}` gets its credentials from `{key}`, which only the AWS tools support");
         let advice = format!(
-            "eval \"$(aws configure export-credentials --profile {name} --format env)\", then the command again"
+            "run `eval \"$(aws configure export-credentials --profile {name} --format env)\"` and try again"
         );
         return Err(Failure::new(Exit::Refused, message, advice));
     }
@@ -137,7 +139,7 @@ fn with_credentials_of(mut builder: AmazonS3Builder, profile: &Profile) -> Resul
 fn whose(builder: &AmazonS3Builder) -> String {
     let region = builder.get_config_value(&AmazonS3ConfigKey::Region).unwrap_or_else(|| "us-east-1".to_owned());
     let endpoint = builder.get_config_value(&AmazonS3ConfigKey::S3Endpoint);
-    format!("the server is {}, the region {region}", endpoint.unwrap_or_else(|| "Amazon's".to_owned()))
+    format!("server: {}, region: {region}", endpoint.unwrap_or_else(|| "Amazon S3".to_owned()))
 }
 
 fn has(builder: &AmazonS3Builder, key: AmazonS3ConfigKey) -> bool {
@@ -159,7 +161,7 @@ fn has_container(builder: &AmazonS3Builder) -> bool {
 
 fn no_credentials(why: Option<String>) -> Failure {
     let advice = "set `AWS_PROFILE`, or `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, as for the AWS tools";
-    let failure = Failure::new(Exit::Refused, "there are no credentials for S3", advice);
+    let failure = Failure::new(Exit::Refused, "no S3 credentials were found", advice);
     Failure { details: why.into_iter().collect(), ..failure }
 }
 
@@ -243,14 +245,14 @@ mod tests {
             assert!(failure.advice.contains(advice), "{}", failure.advice);
         };
         let vault =
-            "the AWS profile `vault` has its credentials from `credential_process`, which only the AWS tools know";
+            "the AWS profile `vault` gets its credentials from `credential_process`, which only the AWS tools support";
         check(&[("AWS_PROFILE", "vault")], vault, "aws configure export-credentials --profile vault --format env");
         let nowhere = [
             ("AWS_SHARED_CREDENTIALS_FILE", "/nowhere"),
             ("AWS_CONFIG_FILE", "/nowhere"),
             ("AWS_EC2_METADATA_DISABLED", "true"),
         ];
-        check(&nowhere, "there are no credentials for S3", "`AWS_PROFILE`");
+        check(&nowhere, "no S3 credentials were found", "`AWS_PROFILE`");
     }
 
     #[tokio::test]

@@ -35,8 +35,8 @@ pub(crate) struct Whole {
 /// ahead, because `--keep` would otherwise delete the backup that was just taken.
 pub(crate) async fn next(place: &Place, now: Timestamp) -> Result<Place, Failure> {
     if place.manifest().await?.is_some() {
-        let message = format!("{} is a backup itself", place.address());
-        return Err(Failure::usage(message, "name the folder around it, or another one"));
+        let message = format!("{} is itself a backup", place.address());
+        return Err(Failure::usage(message, "pass its parent directory, or a different location"));
     }
     let newest = names(place).await?.first().and_then(|name| DateTime::strptime(NAME, name).ok());
     let after = newest.and_then(|newest| newest.checked_add(SignedDuration::from_secs(1)).ok());
@@ -66,12 +66,11 @@ pub(crate) async fn newest(place: Place) -> Result<Whole, Failure> {
             return Ok(Whole { place, manifest });
         }
     }
-    let what =
-        format!("{} is no backup, or one that did not come to its end: it has no manifest.json", place.address());
+    let what = format!("{} is not a backup, or is incomplete: it has no manifest.json", place.address());
     Err(Failure::new(
         Exit::NotFound,
         what,
-        "name what `baton backup` was given; `baton backup list` shows what is there",
+        "pass the location that was given to `baton backup`; `baton backup list` shows its contents",
     ))
 }
 

@@ -10,7 +10,7 @@ use object_store::Error;
 use crate::{Exit, Failure};
 
 const REFUSED: &str =
-    "check whose credentials these are (`AWS_PROFILE`, `AWS_ACCESS_KEY_ID`) and what they may do with the bucket";
+    "check which credentials are in use (`AWS_PROFILE`, `AWS_ACCESS_KEY_ID`) and their permissions on the bucket";
 
 const CHECKSUM: &str = "set `AWS_CHECKSUM_ALGORITHM=sha256`: a bucket with Object Lock requires a checksum on uploads";
 
@@ -23,9 +23,9 @@ pub(super) fn failure(place: &str, error: &Error) -> Failure {
         _ if told(error).to_ascii_lowercase().contains("content-md5") => (Exit::Failed, CHECKSUM),
         _ if is_refused => (Exit::Failed, REFUSED),
         _ if told(error).contains("certificate") => {
-            (Exit::Failed, "name the certificate of the server in `AWS_CA_BUNDLE`")
+            (Exit::Failed, "set `AWS_CA_BUNDLE` to the server's CA certificate")
         }
-        _ => (Exit::Failed, "check the address, and who may read and write there"),
+        _ => (Exit::Failed, "check the address and its permissions"),
     };
     Failure::new(exit, format!("{place}: {}", told(error)), advice)
 }

@@ -6,6 +6,7 @@ mod verify;
 
 use std::num::NonZeroUsize;
 
+use baton_model::plural::{agreeing, counted};
 use baton_wire::pb::admin::v1 as admin;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use serde_json::json;
@@ -14,17 +15,17 @@ use crate::backup::{Address, Manifest, Part, Place, Server, series};
 use crate::{Answer, Connection, Exit, Failure, Surroundings};
 use reading::{Reading, Taken};
 
-/// Write everything the cluster knows to a folder or a bucket, without stopping it.
+/// Back up the cluster to a directory or S3, without stopping it.
 #[derive(Debug, clap::Args)]
 #[command(subcommand_negates_reqs = true)]
 pub struct Backup {
-    /// A folder, or `s3://bucket/path`. Each backup gets a folder of its own in it, named by its time
-    #[arg(required = true)]
+    /// Directory or `s3://bucket/path`, in which each backup gets a subdirectory named after its time
+    #[arg(value_name = "LOCATION", required = true)]
     place: Option<Address>,
-    /// Then delete all backups of the cluster but the newest so many, and older ones that did not come to their end
-    #[arg(long, value_name = "BACKUPS")]
+    /// Number of this cluster's backups to keep; older ones, complete or not, are deleted after the backup
+    #[arg(long, value_name = "COUNT")]
     keep: Option<NonZeroUsize>,
-    /// Read every shard, also those that have not changed since the newest backup there
+    /// Read every shard, including those that have not changed since the previous backup
     #[arg(long)]
     full: bool,
     #[command(flatten)]
@@ -38,9 +39,11 @@ pub struct Backup {
 /// Look at backups. Needs no node.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum BackupVerb {
-    /// Show which backups there are, newest first
+    /// List backups, newest first
     List(list::List),
-    /// Read a backup whole and name what is damaged; exit code 7 if anything is
+    /// Verify the checksums of a backup
+    ///
+    /// Reads the whole backup, lists the damaged files and exits with code 7 if there are any.
     Verify(verify::Verify),
 }
 
@@ -51,7 +54,7 @@ impl Backup {
     }
 
     pub(super) async fn run(self, connection: &Connection, surroundings: &Surroundings) -> Result<Answer, Failure> {
-        let nowhere = || Failure::usage("it is not said where to", "baton backup /backups, or s3://bucket/path");
+        let nowhere = || Failure::usage("no backup location was given", "pass a directory or s3://bucket/path");
         let cluster = self.reading.cluster(connection).await?;
         let place = Place::make(self.place.as_ref().ok_or_else(nowhere)?, &self.server, surroundings).await?;
         let older = if self.full { None } else { series::newest_of(&place, &cluster.id).await };
@@ -84,13 +87,13 @@ pub(super) fn answer(place: &Place, taken: &Taken, deleted: &[String]) -> Answer
     let keys = if manifest.keys.as_ref().is_some_and(Part::has_rows) { " --keys" } else { "" };
     let identity = if manifest.recipients.is_empty() { "" } else { " --identity FILE" };
     let lines = [
-        Some(format!("{count} shards and the documents, {bytes}, are in {address}")),
-        (*unchanged > 0).then(|| format!("{unchanged} shards have not changed and come from the backup before")),
+        Some(format!("backed up {} and the documents ({bytes}) to {address}", counted(count, "shard"))),
+        (*unchanged > 0).then(|| format!("reused {} from the previous backup", counted(unchanged, "unchanged shard"))),
         manifest.is_blank().then(|| "the cluster is empty, or its restore is not finished".to_owned()),
-        named(&unconfirmed, "may lack what was acknowledged last"),
-        named(&manifest.lost, "are lost"),
+        named(&unconfirmed).map(|shards| format!("{shards} may lack the most recently acknowledged writes")),
+        named(&manifest.lost).map(|shards| format!("{shards} could not be backed up: all replicas are lost")),
         (!deleted.is_empty()).then(|| format!("deleted: {}", deleted.join(" "))),
-        Some(format!("\nInto a new cluster: baton restore {address}{keys}{identity}")),
+        Some(format!("\nTo restore it into a new cluster: baton restore {address}{keys}{identity}")),
     ];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
     let exit = if manifest.lost.is_empty() { Exit::Done } else { Exit::Incomplete };
@@ -98,10 +101,10 @@ pub(super) fn answer(place: &Place, taken: &Taken, deleted: &[String]) -> Answer
     Answer { exit, ..Answer::new(value, text) }
 }
 
-/// `shards 3 5 are lost`; nothing of no shards.
-pub(super) fn named(shards: &[u32], what: &str) -> Option<String> {
+/// `shard 3` or `shards 3, 5`; `None` if there are no shards.
+pub(super) fn named(shards: &[u32]) -> Option<String> {
     let numbers: Vec<String> = shards.iter().map(u32::to_string).collect();
-    (!shards.is_empty()).then(|| format!("shards {} {what}", numbers.join(" ")))
+    (!shards.is_empty()).then(|| format!("{} {}", agreeing(shards.len(), "shard", "shards"), numbers.join(", ")))
 }
 
 /// Fails unless the backup has the shards that it says it has.
@@ -110,9 +113,11 @@ pub(super) fn is_complete(manifest: &Manifest) -> Result<(), Failure> {
     if missing == manifest.lost {
         return Ok(());
     }
-    let message =
-        named(&missing, "are not in the backup").unwrap_or_else(|| "shards that were lost are there".to_owned());
-    let advice = "its manifest.json was changed, or is of another backup: take both from the same copy";
+    let message = match named(&missing) {
+        Some(shards) => format!("the backup is missing {shards}"),
+        None => "the backup contains shards that its manifest lists as lost".to_owned(),
+    };
+    let advice = "use the backup's original manifest.json; this one was changed or belongs to another backup";
     Err(Failure::new(Exit::Refused, message, advice))
 }
 

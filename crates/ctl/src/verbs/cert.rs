@@ -16,33 +16,39 @@ const AUTHORITY: &str = "ca";
 /// Certificates for those who have no authority of their own.
 #[derive(Debug, clap::Subcommand)]
 pub enum CertVerb {
-    /// Make an authority: `ca.pem` for nodes and clients, `ca.key` for nobody else
-    Authority(NewAuthority),
-    /// Make or renew the certificate of a node: `HOST.pem` and `HOST.key`
+    /// Create a certificate authority (CA)
+    ///
+    /// Writes the certificate `ca.pem`, which nodes and clients need, and the private key `ca.key`, which must stay
+    /// secret.
+    #[command(alias = "authority")]
+    Ca(NewAuthority),
+    /// Create or renew a node certificate
+    ///
+    /// Writes the certificate `HOST.pem` and the private key `HOST.key`.
     Node(NodeCertificate),
 }
 
-/// Make an authority.
+/// Create a certificate authority.
 #[derive(Debug, clap::Args)]
 pub struct NewAuthority {
-    /// Where its files go
+    /// Directory to write the files to
     #[arg(long, value_name = "DIR", default_value = "certs")]
     dir: PathBuf,
-    /// How long it lasts
+    /// Validity period of the certificate
     #[arg(long = "for", value_name = "DURATION", default_value = "3650d", value_parser = length)]
     lifetime: SignedDuration,
 }
 
-/// Make the certificate of a node.
+/// Create or renew a node certificate.
 #[derive(Debug, clap::Args)]
 pub struct NodeCertificate {
-    /// Every DNS name and IP address by which nodes and clients reach it; the first names its files
+    /// All DNS names and IP addresses at which nodes and clients reach the node; the files are named after the first
     #[arg(value_name = "HOST", required = true, value_delimiter = ',')]
     hosts: Vec<String>,
-    /// Where the authority is, and its files go
+    /// Directory that contains the CA and receives the new files
     #[arg(long, value_name = "DIR", default_value = "certs")]
     dir: PathBuf,
-    /// How long it lasts
+    /// Validity period of the certificate
     #[arg(long = "for", value_name = "DURATION", default_value = "365d", value_parser = length)]
     lifetime: SignedDuration,
 }
@@ -50,7 +56,7 @@ pub struct NodeCertificate {
 impl CertVerb {
     pub(super) fn run(self, now: Timestamp) -> Result<Answer, Failure> {
         match self {
-            Self::Authority(verb) => verb.run(now),
+            Self::Ca(verb) => verb.run(now),
             Self::Node(verb) => verb.run(now),
         }
     }
@@ -60,17 +66,18 @@ impl NewAuthority {
     fn run(self, now: Timestamp) -> Result<Answer, Failure> {
         let [certificate, key] = files(&self.dir, AUTHORITY);
         if certificate.exists() || key.exists() {
-            let message = format!("{} has an authority already", self.dir.display());
+            let message = format!("{} already contains a CA", self.dir.display());
             return Err(Failure::new(
                 Exit::Refused,
                 message,
-                "use it with `baton cert node HOST`, or name another folder with `--dir`",
+                "use it with `baton cert node HOST`, or choose another directory with `--dir`",
             ));
         }
         write(&Authority::create(now, self.lifetime)?, &certificate, &key)?;
         let [certificate, key] = [certificate, key].map(|file| file.display().to_string());
         let text = format!(
-            "{certificate} goes to every node and client. Keep {key} off the nodes: whoever has it can be any of them."
+            "Copy {certificate} to every node and client. \
+             Keep {key} off the nodes: it can be used to impersonate any of them."
         );
         Ok(Answer::new(json!({"certificate": certificate, "key": key}), text))
     }
@@ -79,15 +86,15 @@ impl NewAuthority {
 impl NodeCertificate {
     fn run(self, now: Timestamp) -> Result<Answer, Failure> {
         let [authority, signer] = files(&self.dir, AUTHORITY);
-        let advice = "make an authority with `baton cert authority`, or name its folder with `--dir`";
+        let advice = "create a CA with `baton cert ca`, or pass its directory with `--dir`";
         let signer = std::fs::read_to_string(&signer)
             .map_err(|error| Failure { advice: advice.to_owned(), ..Failure::file(&signer, &error) })?;
         let issued = Authority::of(&signer)?.issue(&self.hosts, now, self.lifetime)?;
         let name = self.hosts[0].replace('*', "any");
         if name.eq_ignore_ascii_case(AUTHORITY) {
             return Err(Failure::usage(
-                "the files of this host would replace those of the authority",
-                "name another host first",
+                "the files for this host would overwrite those of the CA",
+                "put another host name first",
             ));
         }
         // Tried aside, so that a pair that works is never replaced by one that does not.
@@ -100,7 +107,7 @@ impl NodeCertificate {
         let [certificate, key] = files(&self.dir, &name);
         write(&issued, &certificate, &key)?;
         let [certificate, key, authority] = [certificate, key, authority].map(|file| json!(file.display().to_string()));
-        let text = format!("[tls]\ncertificate = {certificate}\nkey = {key}\nauthority = {authority}");
+        let text = format!("[tls]\ncertificate = {certificate}\nkey = {key}\nca = {authority}");
         Ok(Answer::new(json!({"certificate": certificate, "key": key, "authority": authority}), text))
     }
 }
@@ -119,7 +126,7 @@ impl From<IssueError> for Failure {
         match error {
             IssueError::Host(_) => Self::usage(error.to_string(), ""),
             IssueError::Key(_) => {
-                Self::new(Exit::Failed, error.to_string(), "use an authority that `baton cert authority` has made")
+                Self::new(Exit::Failed, error.to_string(), "use a CA that was created by `baton cert ca`")
             }
         }
     }

@@ -26,70 +26,89 @@ use baton_wire::pb::admin::v1 as admin;
 use super::restore::Restore;
 use crate::{Answer, Connection, Failure, Surroundings};
 
-/// Found a cluster, and ask about it.
+/// Initialise, inspect and manage a cluster.
 #[derive(Debug, clap::Subcommand)]
 pub enum ClusterVerb {
-    /// Found a cluster, and show what its other nodes need to join
+    /// Initialise a cluster and print the configuration for its other nodes
+    ///
+    /// The node at `--endpoint` becomes the first node of the cluster.
     Init(init::Init),
-    /// Show what a new node needs to join, and make another token
+    /// Show or renew the token that new nodes need to join
     Token(token::Token),
-    /// From now on calls need TLS and a key, and nodes a certificate; or say what stands in the way
-    Close(close::Close),
-    /// Nodes, shards and where they stand
+    /// Require TLS and an API key from clients, and certificates from nodes
+    ///
+    /// If the cluster cannot be secured yet, the command lists the reasons.
+    #[command(alias = "close")]
+    Secure(close::Close),
+    /// Show the status of nodes and shards
     Status,
-    /// Pack what helps somebody to help you: logs, status, metrics and configuration, without secrets and customers
+    /// Collect logs, status, metrics and configuration in a support archive
+    ///
+    /// The archive contains no secrets and no customer data.
     Diagnose(diagnose::Diagnose),
-    /// Whether all is well; if not, what is wrong, and exit code 7
+    /// Check the health of the cluster
+    ///
+    /// If the cluster is unhealthy, the command lists the problems and exits with code 7.
     Health(health::Health),
-    /// Walk all enrolments: does each have something that wakes it, and do rows and counters agree?
+    /// Verify the consistency of the stored data
+    ///
+    /// Checks that every enrolment has something that will wake it, and that rows and counters agree.
     Check,
-    /// What is equal on every node; with options, change it
+    /// Show or change the cluster-wide settings
     Settings(settings::Settings),
-    /// What would make the cluster safe and even; nothing happens before it is applied
+    /// Plan the moves that would make the cluster fully replicated and balanced
+    ///
+    /// Nothing changes until you run `baton cluster apply-plan`.
     Plan,
-    /// Begin what a plan says
+    /// Start the moves of a plan
     ApplyPlan(plan::ApplyPlan),
     /// Move one replica of a shard to another node
     Move(replica::Move),
-    /// Have another node lead a shard
+    /// Transfer the leadership of a shard to another node
     Transfer(replica::Transfer),
-    /// Choose who leads a shard, for good
+    /// Pin the leadership of a shard to a node, or unpin it
     Pin(replica::Pin),
-    /// Replicas on their way, and those that arrived last
+    /// List running and recently finished replica moves
     Operations,
-    /// Show operations until they are over
+    /// Watch replica moves until they finish
     Watch(operations::Watch),
-    /// End an operation without effect
+    /// Cancel a replica move
     Cancel(operations::Cancel),
-    /// Have other nodes lead what a node leads
+    /// Transfer all shard leadership away from a node
+    ///
+    /// The next plan may give leadership back to the node. To prevent that, use `baton cluster maintenance`.
     Drain(duty::Drain),
-    /// Keep a node from leading shards, for as long as it is worked on
+    /// Start or end maintenance on a node, during which it leads no shards
     Maintenance(duty::Maintenance),
-    /// Have all replicas leave a node
+    /// Move all replicas off a node
     Decommission(duty::Decommission),
-    /// Take a node back that is being decommissioned
+    /// Cancel the decommissioning of a node
     Recommission(duty::Recommission),
-    /// Forget a node that has no replica any more
+    /// Remove a node that has no replicas from the cluster
     Remove(duty::Remove),
-    /// Have no replica begin to move by itself for a while
+    /// Pause automatic replica moves for a limited time
     PauseBalancer(balancer::PauseBalancer),
-    /// Have replicas move by themselves again
+    /// Resume automatic replica moves
     ResumeBalancer(balancer::ResumeBalancer),
-    /// Change how fast replicas move, and how soon by themselves
+    /// Change how fast replicas move, and when they move automatically
     Throttle(balancer::Throttle),
-    /// Hold what a journey or a channel sends, or everything; without a scope, list what is held
+    /// Pause or resume sending for a journey, a channel or the whole cluster
+    ///
+    /// Without `--journey`, `--channel` or `--everything`, the command lists the active kill switches.
     KillSwitch(kill_switch::KillSwitch),
-    /// Preview what a restored cluster would send if its catch-up were finished now
+    /// Preview what a restored cluster would send if its catch-up finished now
     CatchUp(catch_up::CatchUp),
-    /// As `baton backup`, but the folder itself is the backup
+    /// Back up like `baton backup`, but directly into the given directory
     #[command(hide = true)]
     Backup(backup::OneBackup),
-    /// As `baton restore`
+    /// Restore a backup, like `baton restore`
     #[command(hide = true)]
     Restore(Restore),
-    /// What operators and the balancer changed, and what they were refused
+    /// Show the audit log of changes by operators and the balancer
+    ///
+    /// The newest entries come first. Refused requests are included.
     Audit(audit::Audit),
-    /// Development only: step customer time, and let everything due until then happen
+    /// Advance the test clock and run everything that becomes due
     AdvanceClock(advance_clock::AdvanceClock),
 }
 
@@ -98,7 +117,7 @@ impl ClusterVerb {
         match self {
             Self::Init(verb) => verb.run(connection).await,
             Self::Token(verb) => verb.run(connection).await,
-            Self::Close(verb) => verb.run(connection).await,
+            Self::Secure(verb) => verb.run(connection).await,
             Self::Diagnose(verb) => verb.run(connection).await,
             Self::Status => status::run(connection).await,
             Self::Health(verb) => verb.run(connection, surroundings.now).await,

@@ -6,23 +6,27 @@ use serde_json::json;
 use crate::contexts::{Context, Contexts};
 use crate::{Answer, Credentials, Endpoints, Failure, Surroundings, table};
 
-/// Keep endpoints, authority and key of clusters under names.
+/// Manage named contexts.
 #[derive(Debug, clap::Subcommand)]
 pub enum ContextVerb {
-    /// Keep what --endpoint, --ca and --key-file say under a name, in place of what it had; the first context becomes the current one
+    /// Save --endpoint, --ca and --key-file as a named context
+    ///
+    /// An existing context with that name is replaced. The first context becomes the current one.
     Add(Named),
-    /// Have commands use a context from now on
+    /// Set the current context
     Use(Named),
-    /// Show all contexts, without their keys
+    /// List the contexts, without their API keys
     List,
-    /// Forget a context; its key goes on working until it is revoked
+    /// Remove a context
+    ///
+    /// Its API key remains valid until it is revoked.
     Remove(Named),
 }
 
 /// One context.
 #[derive(Debug, clap::Args)]
 pub struct Named {
-    /// Its name, such as `production`
+    /// Name of the context, such as `production`
     name: String,
 }
 
@@ -69,9 +73,9 @@ fn answer(contexts: &Contexts) -> Answer {
         rows.push([mark.to_owned(), name.clone(), endpoints.join(","), authority.unwrap_or_default(), key.to_owned()]);
     }
     let text = if rows.is_empty() {
-        "there is no context: baton context add NAME --endpoint URL --ca FILE --key-file FILE".to_owned()
+        "no contexts; add one with `baton context add NAME --endpoint URL --ca FILE --key-file FILE`".to_owned()
     } else {
-        table(["CURRENT", "NAME", "ENDPOINTS", "AUTHORITY", "KEY"], rows)
+        table(["CURRENT", "NAME", "ENDPOINTS", "CA", "API KEY"], rows)
     };
     Answer::new(json!({"current": contexts.current, "contexts": values}), text)
 }

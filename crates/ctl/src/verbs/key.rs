@@ -16,64 +16,68 @@ use crate::{Answer, Connection, Failure, table};
 /// Who may call.
 #[derive(Debug, clap::Subcommand)]
 pub enum KeyVerb {
-    /// Make a key, and print its secret, this once
+    /// Create an API key and print its secret, which is shown only once
     Create(Create),
-    /// Show all keys, and when each was last used
+    /// List the API keys and when each was last used
     List,
-    /// Print another secret for a key; the old one goes on for a while
+    /// Rotate an API key and print its new secret
+    ///
+    /// The old secret remains valid for the duration of `--overlap`.
     Rotate(Rotate),
-    /// End a key within a second, open streams included
+    /// Revoke an API key
+    ///
+    /// The key stops working within a second, including on open streams.
     Revoke(Revoke),
 }
 
-/// Make a key.
+/// Create an API key.
 #[derive(Debug, clap::Args)]
 pub struct Create {
-    /// What records and the audit log call it, such as `shop-backend`
+    /// Name of the API key in records and the audit log, such as `shop-backend`
     name: String,
-    /// What it may do: ingest, read, author, approver, operator or admin; give several with commas
+    /// Comma-separated roles: ingest, read, author, approver, operator or admin
     #[arg(long = "role", value_name = "ROLE", value_delimiter = ',', required_unless_present_any = ["metrics_only", "browser"])]
     roles: Vec<Role>,
-    /// Give it no role: it reads metrics and who leads
+    /// Create a key without roles, which can only read metrics and shard leaders
     #[arg(long, conflicts_with = "roles")]
     metrics_only: bool,
-    /// Make a key for pages and apps, where everybody can read it: it sends events to the Segment API alone
+    /// Create a browser key to embed in web pages and apps, which can only send events to the Segment API
     #[arg(long, conflicts_with_all = ["roles", "metrics_only"])]
     browser: bool,
-    /// Pages that may use a browser key, such as `https://shop.example` or `https://*.shop.example`; give several with commas
+    /// Comma-separated origins that may use a browser key, such as `https://shop.example` or `https://*.shop.example`
     #[arg(long = "origin", value_name = "ORIGIN", value_delimiter = ',', requires = "browser")]
     origins: Vec<WebOrigin>,
-    /// How long it lasts, such as `90d`; until it is revoked if left out
+    /// Validity period, such as `90d` [default: until the key is revoked]
     #[arg(long = "for", value_name = "DURATION", value_parser = length)]
     lifetime: Option<SignedDuration>,
-    /// The most requests a second at one node
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    /// Maximum number of requests per second on each node
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
-/// Another secret for a key.
+/// Rotate an API key.
 #[derive(Debug, clap::Args)]
 pub struct Rotate {
-    /// Of the key
+    /// Name of the API key
     name: String,
-    /// How long the old secret goes on working; `0s` if it got into the wrong hands
+    /// Period for which the old secret remains valid; use `0s` if it has leaked
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = length)]
     overlap: SignedDuration,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
-/// End a key.
+/// Revoke an API key.
 #[derive(Debug, clap::Args)]
 pub struct Revoke {
-    /// Of the key
+    /// Name of the API key
     name: String,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -99,7 +103,7 @@ impl KeyVerb {
                 ))
             }
             Self::Revoke(Revoke { name, by }) => {
-                let text = format!("the key `{name}` is revoked");
+                let text = format!("revoked API key `{name}`");
                 let call = async |node: Node, request| node.access().revoke_key(request).await;
                 Ok(Answer::new(json::from_pb(&client.tell(admin::RevokeKeyRequest { by, name }, call).await?), text))
             }
@@ -116,16 +120,17 @@ fn issued(issued: &admin::IssuedKey) -> Answer {
     let key = issued.key.clone().unwrap_or_default();
     let old = key
         .previous_expire_time
-        .map(|end| format!(" The old one works until {}.", when(Some(end))))
+        .map(|end| format!(" The old secret is valid until {}.", when(Some(end))))
         .unwrap_or_default();
     let (name, secret) = (&key.name, &issued.secret);
     let (said, text) = if key.browser {
         let said = format!(
-            "The write key of `{name}` is for pages and apps; the signing secret stays on your server. Both are shown this once."
+            "Use the write key of `{name}` in web pages and apps, and keep the signing secret on your server. \
+             Both are shown only once."
         );
         (said, format!("write key       {secret}\nsigning secret  {}", issued.signing_secret))
     } else {
-        (format!("The secret of `{name}` is shown this once: keep it as you keep a password."), secret.clone())
+        (format!("The secret of `{name}` is shown only once. Store it like a password."), secret.clone())
     };
     // The secret matters more than this.
     let _ = writeln!(std::io::stderr(), "{said}{old}");
@@ -142,7 +147,7 @@ fn listed(keys: &admin::Keys) -> Answer {
         [key.name.clone(), roles, rate, expires, used, or(when(key.previous_expire_time), "-")]
     };
     let text = if keys.keys.is_empty() {
-        "there is no key: baton key create NAME --role admin".to_owned()
+        "no API keys; create one with `baton key create NAME --role admin`".to_owned()
     } else {
         table(["NAME", "ROLES", "RATE", "EXPIRES", "LAST USED", "OLD SECRET UNTIL"], keys.keys.iter().map(row))
     };

@@ -7,17 +7,17 @@ use jiff::SignedDuration;
 pub(super) fn length(text: &str) -> Result<SignedDuration, String> {
     let span = text.parse::<Span>().ok().filter(|span| span.nominal_seconds() >= 0.0);
     let length = span.and_then(|span| SignedDuration::try_from_secs_f64(span.nominal_seconds()).ok());
-    length.ok_or_else(|| "write a number with its unit, such as `30m`, `36h`, `20d` or `2 weeks`".to_owned())
+    length.ok_or_else(|| "expected a duration such as `30m`, `36h`, `20d` or `2 weeks`".to_owned())
 }
 
 /// Reads so many days, as a number or as a length.
 pub(super) fn days(text: &str) -> Result<u32, String> {
-    whole(text, 24).ok_or_else(|| "write whole days, such as `30` or `4 weeks`".to_owned())
+    whole(text, 24).ok_or_else(|| "expected a whole number of days, such as `30` or `4 weeks`".to_owned())
 }
 
 /// Reads so many hours, as a number or as a length.
 pub(super) fn hours(text: &str) -> Result<u32, String> {
-    whole(text, 1).ok_or_else(|| "write whole hours, such as `48` or `2d`".to_owned())
+    whole(text, 1).ok_or_else(|| "expected a whole number of hours, such as `48` or `2d`".to_owned())
 }
 
 /// So many times a unit, which has so many hours.
@@ -60,7 +60,7 @@ mod tests {
     fn what_is_counted_in_days_or_hours_takes_lengths_that_are_whole() {
         assert_eq!((days("30"), days("30d"), days("4 weeks"), days("48h")), (Ok(30), Ok(30), Ok(28), Ok(2)));
         assert_eq!((hours("48"), hours("2d"), hours("PT36H")), (Ok(48), Ok(48), Ok(36)));
-        assert!(days("36h").unwrap_err().contains("write whole days"));
-        assert!(hours("90m").unwrap_err().contains("write whole hours"));
+        assert!(days("36h").unwrap_err().contains("expected a whole number of days"));
+        assert!(hours("90m").unwrap_err().contains("expected a whole number of hours"));
     }
 }

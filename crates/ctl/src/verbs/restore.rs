@@ -8,6 +8,7 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use baton_model::format::Format;
+use baton_model::plural::counted;
 use baton_wire::pb::admin::v1 as admin;
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::HumanBytes;
@@ -27,16 +28,17 @@ const DECIDE_WAIT_MAX: Duration = Duration::from_mins(1);
 /// How often they are looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// Put a backup into a cluster that was founded for it.
+/// Restore a backup into a newly initialised cluster.
 #[derive(Debug, clap::Args)]
 pub struct Restore {
     /// A backup, or a directory or `s3://bucket/path` with the backups of one cluster, of which the newest is restored
+    #[arg(value_name = "LOCATION")]
     place: Address,
-    /// Shards that are written at a time
-    #[arg(long, default_value = "4")]
+    /// Number of shards to restore in parallel
+    #[arg(long = "concurrency", alias = "at-once", value_name = "COUNT", default_value = "4")]
     at_once: NonZeroUsize,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
     keys: KeyOptions,
@@ -103,10 +105,11 @@ fn answer(whole: &Whole, decide: bool, catch_up: Option<String>) -> Answer {
     let state =
         if decide { "all shards have a leader" } else { "some shards have no leader yet: see `baton cluster status`" };
     let address = whole.place.address();
-    let restored =
-        format!("{count} shards and the documents, {}, from {address} are restored; {state}", HumanBytes(bytes));
+    let (shards, size) = (counted(count, "shard"), HumanBytes(bytes));
+    let restored = format!("restored {shards} and the documents ({size}) from {address}; {state}");
     let catching_up = catch_up.is_some();
-    let lines = [Some(restored), catch_up, named(lost, "were lost before: nothing is known of their customers")];
+    let missing = named(lost).map(|ids| format!("the customers of {ids} were lost before the backup was taken"));
+    let lines = [Some(restored), catch_up, missing];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
     let exit = if lost.is_empty() { Exit::Done } else { Exit::Incomplete };
     let value = json!({"backup": id, "bytes": bytes, "catching_up": catching_up, "decides": decide, "lost": lost, "place": address.to_string()});
@@ -118,11 +121,13 @@ fn fits(manifest: &Manifest, cluster: &admin::Cluster, settings: &admin::Setting
     let refused = |message: String, advice: &str| Err(Failure::new(Exit::Refused, message, advice));
     is_complete(manifest)?;
     if cluster.shards.len() != settings.shard_count as usize {
-        let message = format!("the cluster has {} of its {} shards", cluster.shards.len(), settings.shard_count);
+        let expected = counted(settings.shard_count, "shard");
+        let message = format!("the cluster has only {} of its {expected}", cluster.shards.len());
         return refused(message, "wait until `baton cluster status` shows all nodes");
     }
     if manifest.shard_count != settings.shard_count && cluster.format < Format::PORTABLE_BACKUPS.0 {
-        let message = format!("the backup has {} shards, the cluster {}", manifest.shard_count, settings.shard_count);
+        let shards = counted(manifest.shard_count, "shard");
+        let message = format!("the backup has {shards}, but the cluster has {}", settings.shard_count);
         return refused(
             message,
             "upgrade every node and remove `cluster.format_max`, or use the backup's `cluster.shard_count`",
@@ -130,18 +135,18 @@ fn fits(manifest: &Manifest, cluster: &admin::Cluster, settings: &admin::Setting
     }
     if cluster.format < manifest.rows_format {
         let message = format!(
-            "the backup's rows have format {}, and not all nodes read more than {}",
+            "the backup needs data format {}, but the cluster uses data format {}",
             manifest.rows_format, cluster.format
         );
-        return refused(message, "end the upgrade of the cluster first: `baton cluster status` shows its format");
+        return refused(message, "finish upgrading the cluster first; `baton cluster status` shows its data format");
     }
     if cluster.definitions_version > 0 {
-        let message = format!("the cluster has documents already, version {}", cluster.definitions_version);
-        return refused(message, "found a cluster for the backup, and publish nothing before");
+        let message = format!("the cluster already has documents (version {})", cluster.definitions_version);
+        return refused(message, "initialise a new cluster, and restore the backup before you publish anything");
     }
     if let Some([name, wanted, found]) = manifest.other_setting(settings) {
-        let message = format!("the backup was decided with {name} {wanted}, the cluster has {found}");
-        return refused(message, "found a cluster with the `settings` that the backup's manifest.json names");
+        let message = format!("the backup was taken with {name} {wanted}, but the cluster has {found}");
+        return refused(message, "initialise a cluster with the `settings` in the backup's manifest.json");
     }
     Ok(())
 }

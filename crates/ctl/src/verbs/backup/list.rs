@@ -7,10 +7,14 @@ use crate::backup::series::Member;
 use crate::backup::{Address, Manifest, Place, Server, series};
 use crate::{Answer, Failure, Surroundings, table};
 
-/// Show which backups there are, newest first.
+/// The `state` of an incomplete backup in the JSON output.
+const INCOMPLETE: &str = "did not come to its end";
+
+/// List backups, newest first.
 #[derive(Debug, clap::Args)]
 pub(crate) struct List {
-    /// What `baton backup` was given
+    /// Directory or `s3://bucket/path` that contains the backups
+    #[arg(value_name = "LOCATION")]
     place: Address,
     #[command(flatten)]
     server: Server,
@@ -26,7 +30,7 @@ impl List {
         }
         let told = members.iter().map(|member| match &member.manifest {
             Ok(Some(manifest)) => (&member.name, Some(manifest), state(manifest)),
-            Ok(None) => (&member.name, None, "did not come to its end".to_owned()),
+            Ok(None) => (&member.name, None, INCOMPLETE.to_owned()),
             Err(failure) => (&member.name, None, failure.message.clone()),
         });
         let value: Vec<_> = told
@@ -44,7 +48,7 @@ impl List {
             let (cluster, bytes) = manifest
                 .map(|found| (found.cluster.clone(), HumanBytes(found.bytes()).to_string()))
                 .unwrap_or_default();
-            [name.clone(), cluster, bytes, state]
+            [name.clone(), cluster, bytes, label(state)]
         });
         let text = if members.is_empty() {
             format!("no backups in {}", place.address())
@@ -57,4 +61,14 @@ impl List {
 
 fn state(manifest: &Manifest) -> String {
     if manifest.recipients.is_empty() { "whole" } else { "whole, encrypted" }.to_owned()
+}
+
+/// The state as the table shows it. The JSON output keeps its values, because scripts compare them.
+fn label(state: String) -> String {
+    match state.as_str() {
+        "whole" => "complete".to_owned(),
+        "whole, encrypted" => "complete, encrypted".to_owned(),
+        INCOMPLETE => "incomplete".to_owned(),
+        _ => state,
+    }
 }

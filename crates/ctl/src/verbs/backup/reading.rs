@@ -25,18 +25,20 @@ const TRIES_MAX: usize = 10;
 const TRY_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// What to do where a backup finds no quorum.
-const NO_QUORUM: &str = "bring the nodes back that are away, and run the command again. If they are lost for ever, `--survivors-of` takes what is left";
+const NO_QUORUM: &str = "bring the unreachable nodes back and run the command again; \
+                         if they are permanently lost, back up the remaining replicas with `--survivors-of`";
 
 /// How it is read.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Reading {
-    /// Shards that are read at a time
-    #[arg(long, default_value = "4")]
+    /// Number of shards to read in parallel
+    #[arg(long = "concurrency", alias = "at-once", value_name = "COUNT", default_value = "4")]
     at_once: NonZeroUsize,
-    /// Most replicas of some shards are lost for ever: take those shards, too, from the replica that is left. What was
-    /// acknowledged in the last moments may be missing, and messages of that time may be sent again. To say that you mean
-    /// it, give the id of the cluster; restore the backup into a new one, and never start the old nodes again
-    #[arg(long, value_name = "CLUSTER ID")]
+    /// Id of this cluster, to confirm that shards which permanently lost their quorum are read from a surviving replica
+    ///
+    /// The most recently acknowledged writes may be missing, and messages from that time may be sent again. Restore the
+    /// backup into a new cluster, and never start the old nodes again.
+    #[arg(long, value_name = "CLUSTER_ID")]
     survivors_of: Option<String>,
     /// Leave API keys and browser keys out of the backup
     #[arg(long)]
@@ -60,8 +62,8 @@ impl Reading {
             None => quorum::everywhere(connection, NO_QUORUM).await?,
         };
         if self.survivors_of.as_ref().is_some_and(|id| *id != cluster.id) {
-            let message = "--survivors-of is not the id of this cluster: nothing was done";
-            return Err(Failure::usage(message, "see `baton cluster status`, and be sure that this is the one"));
+            let message = "--survivors-of does not match the id of this cluster; no backup was taken";
+            return Err(Failure::usage(message, "check with `baton cluster status` that this is the right cluster"));
         }
         Ok(cluster)
     }

@@ -1,5 +1,6 @@
 //! `baton backup verify`
 
+use baton_model::plural::counted;
 use futures::{StreamExt, stream};
 use indicatif::{HumanBytes, ProgressBar};
 use serde_json::json;
@@ -11,10 +12,11 @@ use crate::{Answer, Exit, Failure, Surroundings};
 /// How many files are read at a time.
 const FILES_AT_ONCE: usize = 4;
 
-/// Read a backup whole and name what is damaged.
+/// Verify the checksums of a backup.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Verify {
-    /// A backup, or a place with several, of which the newest is read
+    /// A backup, or a directory or `s3://bucket/path` with several backups, of which the newest is verified
+    #[arg(value_name = "LOCATION")]
     place: Address,
     #[command(flatten)]
     identity: IdentityOption,
@@ -43,7 +45,8 @@ impl Verify {
         }
         let value = json!({"place": address.to_string(), "bytes": manifest.bytes(), "damaged": damaged});
         if damaged.is_empty() {
-            let mut text = format!("{} files, {bytes}, in {address}: all is well", manifest.files().count());
+            let files = counted(manifest.files().count(), "file");
+            let mut text = format!("verified {files} ({bytes}) in {address}: no problems found");
             if self.identity.is_given() {
                 self.identity.open(&whole).await?;
             } else if !manifest.recipients.is_empty() {

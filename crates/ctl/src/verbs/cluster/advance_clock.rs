@@ -8,13 +8,14 @@ use serde_json::json;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Failure};
 
-/// Step customer time.
+/// Advance the test clock.
 #[derive(Debug, clap::Args)]
 pub struct AdvanceClock {
-    /// Where to, RFC 3339
+    /// Time to advance the clock to (RFC 3339)
+    #[arg(value_name = "TIME")]
     to: Timestamp,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -25,6 +26,7 @@ impl AdvanceClock {
             .client()
             .ask_for_long(request, async |node, request| node.cluster().advance_clock(request).await)
             .await?;
-        Ok(Answer::new(json!({"to": self.to.to_string()}), format!("everything due until {} has happened", self.to)))
+        let text = format!("advanced the clock to {}; everything due by then has run", self.to);
+        Ok(Answer::new(json!({"to": self.to.to_string()}), text))
     }
 }

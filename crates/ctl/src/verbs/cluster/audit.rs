@@ -7,7 +7,7 @@ use crate::reading::when;
 use crate::verbs::paging::{Limit, PAGE_SIZE, list};
 use crate::{Answer, Connection, Failure, table};
 
-/// What operators and the balancer changed, and what they were refused; newest first.
+/// Show the audit log, newest entries first.
 #[derive(Debug, clap::Args)]
 pub struct Audit {
     #[command(flatten)]
@@ -53,7 +53,7 @@ fn change(change: &admin::AuditChange) -> String {
     let admin::AuditChange { what, before, after } = change;
     match (before.as_str(), after.as_str()) {
         ("", after) => format!("{what}: {after}"),
-        (before, "") => format!("{what}: {before} → gone"),
+        (before, "") => format!("{what}: {before} → removed"),
         (before, after) => format!("{what}: {before} → {after}"),
     }
 }

@@ -5,10 +5,11 @@ use crate::verbs::backup::answer;
 use crate::verbs::backup::reading::Reading;
 use crate::{Answer, Connection, Failure, Surroundings};
 
-/// Write everything the cluster knows to a folder, without stopping it.
+/// Back up the cluster directly into a directory.
 #[derive(Debug, clap::Args)]
 pub struct OneBackup {
-    /// The folder, which must be new or empty
+    /// Directory for the backup, which must be new or empty
+    #[arg(value_name = "DIR")]
     folder: Address,
     #[command(flatten)]
     reading: Reading,

@@ -1,5 +1,6 @@
 //! `baton cluster pause-balancer`, `resume-balancer` and `throttle`
 
+use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use jiff::SignedDuration;
@@ -9,17 +10,17 @@ use crate::verbs::by::by;
 use crate::verbs::length::length;
 use crate::{Answer, Connection, Failure};
 
-/// Have no replica begin to move by itself for a while.
+/// Pause automatic replica moves.
 #[derive(Debug, clap::Args)]
 pub struct PauseBalancer {
-    /// Why
-    #[arg(long)]
+    /// Reason for the pause
+    #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// For how long, such as 30m or 12h; after that it resumes by itself
+    /// Duration of the pause, such as `30m` or `12h`, after which the balancer resumes automatically
     #[arg(long = "for", value_name = "DURATION", default_value = "1h", value_parser = length)]
     duration: SignedDuration,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -32,11 +33,11 @@ impl PauseBalancer {
     }
 }
 
-/// Have replicas move by themselves again.
+/// Resume automatic replica moves.
 #[derive(Debug, clap::Args)]
 pub struct ResumeBalancer {
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -47,23 +48,23 @@ impl ResumeBalancer {
     }
 }
 
-/// Change how fast replicas move; what is left out stays as it is.
+/// Change how fast replicas move. Omitted options keep their values.
 #[derive(Debug, clap::Args)]
 pub struct Throttle {
-    /// Shards whose members change at a time
-    #[arg(long, value_name = "SHARDS")]
+    /// Maximum number of shards whose replicas move at the same time
+    #[arg(long = "max-concurrent-moves", alias = "moves-at-once", value_name = "COUNT")]
     moves_at_once: Option<u32>,
-    /// Replicas that come to a node or leave it at a time
-    #[arg(long, value_name = "REPLICAS")]
+    /// Maximum number of replicas that move to or from one node at the same time
+    #[arg(long, value_name = "COUNT")]
     moves_per_node: Option<u32>,
-    /// What one snapshot on its way takes of the network; 0 for what each node is configured with
+    /// Bandwidth limit for each snapshot transfer; 0 uses each node's configured limit
     #[arg(long, value_name = "MIB")]
     snapshot_mib_per_second: Option<u32>,
-    /// How long a node may be silent, or replicas uneven, before replicas move by themselves, such as 10m
-    #[arg(long, value_name = "DURATION", value_parser = length)]
+    /// Time for which a node may be unreachable, or the cluster unbalanced, before replicas move, such as `10m`
+    #[arg(long = "down-after", alias = "patience", value_name = "DURATION", value_parser = length)]
     patience: Option<SignedDuration>,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -87,16 +88,15 @@ fn text(balancer: &admin::Balancer) -> String {
     let admin::Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
     let patience = SignedDuration::from_millis(i64::from(*patience_ms));
     let begins = paused.as_ref().map_or_else(
-        || format!("replicas move by themselves off nodes that are silent for {patience:#}, and when they are uneven for as long"),
+        || format!("replicas move automatically after {patience:#} of node downtime or imbalance"),
         paused_in_words,
     );
     let rate = match snapshot_mib_per_second {
-        0 => "at the rate that each node is configured with".to_owned(),
+        0 => "at each node's configured rate".to_owned(),
         rate => format!("at {rate} MiB/s each"),
     };
-    format!(
-        "{begins}\nat most {moves_at_once} shards change at a time, and {moves_per_node} on a node; snapshots are sent {rate}"
-    )
+    let moves = counted(moves_at_once, "move");
+    format!("{begins}\nat most {moves} at a time, and {moves_per_node} per node; snapshots are sent {rate}")
 }
 
 /// That the balancer waits, and why.
@@ -121,9 +121,10 @@ mod tests {
             ..Default::default()
         };
         let expected = "the balancer is paused by ada until 2026-12-17T12:00:00Z: new disks\n\
-                        at most 2 shards change at a time, and 1 on a node; snapshots are sent at the rate that each node is configured with";
+                        at most 2 moves at a time, and 1 per node; snapshots are sent \
+                        at each node's configured rate";
         assert_eq!(text(&balancer), expected);
         let working = text(&admin::Balancer { paused: None, snapshot_mib_per_second: 10, ..balancer });
-        assert!(working.contains("silent for 5m") && working.ends_with("at 10 MiB/s each"), "{working}");
+        assert!(working.contains("after 5m") && working.ends_with("at 10 MiB/s each"), "{working}");
     }
 }

@@ -1,5 +1,6 @@
 //! `baton cluster catch-up`
 
+use baton_model::plural::{agreeing, counted};
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::{instant, json};
 use jiff::Timestamp;
@@ -7,10 +8,10 @@ use jiff::Timestamp;
 use crate::reading::when;
 use crate::{Answer, Connection, Failure, table};
 
-/// Preview what a restored cluster would send if its catch-up were finished now.
+/// Preview what a restored cluster would send if its catch-up finished now.
 #[derive(Debug, clap::Args)]
 pub struct CatchUp {
-    /// Count the messages that were due before this time (RFC 3339) as dropped
+    /// Cut-off time (RFC 3339); messages that were due earlier are counted as dropped
     #[arg(long, value_name = "TIME")]
     drop_before: Option<Timestamp>,
 }
@@ -26,17 +27,22 @@ impl CatchUp {
             let (due, customers) = (when(of.first_due_time), of.customer_ids.join(" "));
             [of.journey.clone(), of.step.clone(), of.channel.clone(), send, drop, defer, due, customers]
         });
-        let head = ["JOURNEY", "STEP", "CHANNEL", "SEND", "DROP", "DEFER", "FIRST DUE", "SOME RECIPIENTS"];
+        let head = ["JOURNEY", "STEP", "CHANNEL", "SEND", "DROP", "DEFER", "FIRST DUE", "EXAMPLE RECIPIENTS"];
         let (send, drop) = messages.iter().fold((0, 0), |(send, drop), of| (send + of.send, drop + of.drop));
         let option = self.drop_before.map(|time| format!(" --drop-before {time}")).unwrap_or_default();
+        let are = |count: &u64| agreeing(count, "is", "are");
+        let (stored, send) = (counted(events, "event"), counted(send, "message"));
         let lines = [
             (!messages.is_empty()).then(|| format!("{}\n", table(head, rows))),
-            Some(format!("{events} events are stored. Finishing now would send {send} messages and drop {drop}.")),
+            Some(format!("{stored} {} stored. Finishing now would send {send} and drop {drop}.", are(events))),
             (*undated_events > 0).then(|| {
-                format!("{undated_events} events have no timestamp, and count as having happened when they arrived.")
+                let (undated, have) = (counted(undated_events, "event"), agreeing(undated_events, "has", "have"));
+                format!("{undated} {have} no timestamp, so the time of arrival is used.")
             }),
-            (*skipped_customers > 0)
-                .then(|| format!("{skipped_customers} customers are parked or failing, and are not counted.")),
+            (*skipped_customers > 0).then(|| {
+                let skipped = counted(skipped_customers, "customer");
+                format!("{skipped} {} parked or failing, and not counted.", are(skipped_customers))
+            }),
             Some(format!("To finish: baton cluster kill-switch --everything --off{option}")),
         ];
         Ok(Answer::new(json::from_pb(&preview), lines.into_iter().flatten().collect::<Vec<_>>().join("\n")))

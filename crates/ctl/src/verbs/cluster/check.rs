@@ -1,5 +1,6 @@
 //! `baton cluster check`
 
+use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
@@ -11,26 +12,27 @@ pub(super) async fn run(connection: &Connection) -> Result<Answer, Failure> {
         .ask_for_long(admin::CheckRequest {}, async |node, request| node.cluster().check(request).await)
         .await?;
     let admin::CheckResponse { customers, enrolments, timers, violations, .. } = &report;
-    let summary =
-        format!("{customers} customers, {enrolments} enrolments and {timers} timers looked at{}", replicas(&report));
+    let (customers, enrolments) = (counted(customers, "customer"), counted(enrolments, "enrolment"));
+    let summary = format!("checked {customers}, {enrolments} and {}{}", counted(timers, "timer"), replicas(&report));
     let value = json::from_pb(&report);
     if violations.is_empty() {
-        return Ok(Answer::new(value, format!("{summary}: all is well")));
+        return Ok(Answer::new(value, format!("{summary}: no problems found")));
     }
     let rows = violations.iter().map(|found| [found.shard.to_string(), found.customer_id.clone(), found.what.clone()]);
-    let text = format!("{}\n\n{summary}: {} violations", table(["SHARD", "CUSTOMER", "WHAT"], rows), violations.len());
+    let count = counted(violations.len(), "violation");
+    let text = format!("{}\n\n{summary}: {count}", table(["SHARD", "CUSTOMER", "VIOLATION"], rows));
     Ok(Answer { exit: Exit::Violations, ..Answer::new(value, text) })
 }
 
 /// How the replicas compare. A cluster of one node has none to compare, and an older one says nothing of them.
 fn replicas(report: &admin::CheckResponse) -> String {
-    match (report.equal_replicas, report.uncompared_replicas) {
+    let equal = report.equal_replicas;
+    let matching = format!("; {} {} the leader", counted(equal, "replica"), agreeing(equal, "matches", "match"));
+    match (equal, report.uncompared_replicas) {
         (0, 0) => String::new(),
-        (equal, 0) => format!(", {equal} replicas like their leader's"),
-        (equal, uncompared) => {
-            format!(
-                ", {equal} replicas like their leader's, {uncompared} not compared: `baton cluster health` says who is away"
-            )
+        (_, 0) => matching,
+        (_, uncompared) => {
+            format!("{matching}, {uncompared} not compared (`baton cluster health` lists the unreachable nodes)")
         }
     }
 }

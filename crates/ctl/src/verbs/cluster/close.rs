@@ -1,4 +1,4 @@
-//! `baton cluster close`
+//! `baton cluster secure`
 
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
@@ -7,17 +7,17 @@ use crate::reading::when;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Exit, Failure, table};
 
-/// Have calls need TLS and a key.
+/// Require TLS and an API key.
 #[derive(Debug, clap::Args)]
 pub struct Close {
-    /// Only say what stands in the way, and who still calls without a key
+    /// Show what prevents securing the cluster and which clients still call without an API key, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Also cut off those who called without a key or without TLS within the last minute
+    /// Proceed even if clients called without an API key or TLS in the last minute, which cuts them off
     #[arg(long)]
     force: bool,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -27,12 +27,14 @@ impl Close {
         let call = async |node: baton_client::Node, request| node.access().close_cluster(request).await;
         let closing = connection.client().ask(admin::CloseClusterRequest { by, dry_run, force }, call).await?;
         let (exit, verdict) = match (closing.closed, closing.obstacles.as_slice()) {
-            (true, _) => (Exit::Done, "the cluster is closed: calls need TLS and a key".to_owned()),
-            (false, []) => (Exit::Done, "nothing stands in the way; nothing was changed".to_owned()),
-            (false, obstacles) => (Exit::Refused, format!("the cluster stays open:\n  {}", obstacles.join("\n  "))),
+            (true, _) => (Exit::Done, "the cluster is secured: calls require TLS and an API key".to_owned()),
+            (false, []) => (Exit::Done, "the cluster can be secured; nothing was changed".to_owned()),
+            (false, obstacles) => {
+                (Exit::Refused, format!("the cluster remains unsecured:\n  {}", obstacles.join("\n  ")))
+            }
         };
         let row = |caller: &admin::OpenCaller| {
-            let lacks = if caller.has_key { "TLS" } else { "a key" };
+            let lacks = if caller.has_key { "TLS" } else { "API key" };
             [
                 caller.address.clone(),
                 lacks.to_owned(),
@@ -41,7 +43,7 @@ impl Close {
                 when(caller.last_time),
             ]
         };
-        let callers = table(["CALLER", "WITHOUT", "ASKED FOR", "AT NODE", "LAST"], closing.callers.iter().map(row));
+        let callers = table(["CALLER", "MISSING", "METHOD", "NODE", "LAST CALL"], closing.callers.iter().map(row));
         let text = if closing.callers.is_empty() { verdict } else { format!("{callers}\n\n{verdict}") };
         Ok(Answer { exit, ..Answer::new(json::from_pb(&closing), text) })
     }

@@ -7,6 +7,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
+use baton_model::plural::agreeing;
 use baton_model::redaction::{HIDDEN, redacted, without_provider_words};
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
@@ -29,23 +30,23 @@ const ENDING: &str = "tar.gz";
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// What whoever opens the archive reads first.
-const README: &str = "What `baton cluster diagnose` packed, to be sent to whoever helps with this cluster.
+const README: &str = "This support archive was created by `baton cluster diagnose`.
 
-cluster.json     nodes, shards and where they stand, as one node sees them
-settings.json    what is equal on every node
-operations.json  replicas on their way, and those that arrived last
-node-N/          what node N says of itself: its last log lines since its start, metrics, configuration, machine;
-                 or, in error.txt, why it says nothing
+cluster.json     the status of nodes and shards, as seen by one node
+settings.json    the cluster-wide settings
+operations.json  running and recently finished replica moves
+node-N/          node N's most recent log lines since it started, its metrics, configuration and machine details;
+                 or error.txt, with the reason why they could not be collected
 
-Left out are secrets, mail addresses, telephone numbers, what URLs say behind their host, and what people wrote as a reason.
-Customers have made-up names, which are the same within one log. Documents are not in it, nor is anything that customers did.
-Node addresses, and the names of journeys, channels and providers, are.
+The archive omits secrets, email addresses, phone numbers, everything after the host in URLs, and the reasons that
+operators entered. Customers appear under pseudonyms, which are consistent within one log. It contains no documents and
+no customer activity. It does contain node addresses and the names of journeys, channels and providers.
 ";
 
-/// Pack what helps somebody to help you.
+/// Collect diagnostics in a support archive.
 #[derive(Debug, clap::Args)]
 pub struct Diagnose {
-    /// The archive, which must not be there yet; `baton-diagnose.tar.gz` in this folder, or the next free name, if left out
+    /// Path of the archive, which must not exist yet [default: `baton-diagnose.tar.gz`, or the next free name]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -83,10 +84,10 @@ impl Diagnose {
         pack(file, &entries).map_err(|error| Failure::file(&path, &error))?;
         let missing = match silent.len() {
             0 => String::new(),
-            _ => format!("\nnot in it, because they do not answer: node {}", silent.join(", ")),
+            count => format!("\nno response from {} {}", agreeing(count, "node", "nodes"), silent.join(", ")),
         };
         let text = format!(
-            "{} holds no secrets and names no customer; look into it before you send it{missing}",
+            "wrote {}, which contains no secrets and identifies no customers; review it before you share it{missing}",
             path.display()
         );
         Ok(Answer::new(json!({"file": path, "silent_nodes": silent}), text))
@@ -105,7 +106,7 @@ async fn diagnostics(connection: &Connection, node: &admin::Node) -> Result<Vec<
 
 /// An answer, if it comes in time.
 async fn soon<A>(asked: impl Future<Output = Result<A, Status>>) -> Result<A, Status> {
-    let late = |_| Status::unavailable(format!("no answer within {ANSWER_WAIT_MAX:?}"));
+    let late = |_| Status::unavailable(format!("no response within {ANSWER_WAIT_MAX:?}"));
     timeout(ANSWER_WAIT_MAX, asked).await.map_err(late)?
 }
 

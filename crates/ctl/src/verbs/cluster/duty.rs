@@ -1,5 +1,6 @@
 //! `baton cluster drain`, `maintenance`, `decommission`, `recommission` and `remove`
 
+use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use serde_json::json;
@@ -9,13 +10,13 @@ use super::wait::Wait;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Exit, Failure};
 
-/// Have other nodes lead what a node leads. The next plan may give leadership back.
+/// Transfer all shard leadership away from a node.
 #[derive(Debug, clap::Args)]
 pub struct Drain {
-    /// The node
+    /// Id of the node
     node: u64,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
     wait: Wait,
@@ -35,32 +36,34 @@ fn told(node: u64, drained: &admin::DrainResponse) -> Answer {
     let admin::DrainResponse { leads, stay } = drained;
     let mut lines = Vec::new();
     if !leads.is_empty() {
-        lines.push(format!("node {node} hands over {} shards, within some seconds", leads.len()));
+        let shards = counted(leads.len(), "shard");
+        lines.push(format!("node {node} will transfer the leadership of {shards} within a few seconds"));
     }
     if !stay.is_empty() {
         let stay: Vec<String> = stay.iter().map(u32::to_string).collect();
-        lines.push(format!("shards {} stay with node {node}: no other node can lead them now", stay.join(", ")));
+        let (shards, ids) = (agreeing(stay.len(), "shard", "shards"), stay.join(", "));
+        lines.push(format!("node {node} still leads {shards} {ids}: no other node can take over now"));
     }
     if lines.is_empty() {
-        lines.push(format!("node {node} leads nothing"));
+        lines.push(format!("node {node} leads no shards"));
     }
     let exit = if stay.is_empty() { Exit::Done } else { Exit::Incomplete };
     Answer { exit, ..Answer::new(json::from_pb(drained), lines.join("\n")) }
 }
 
-/// Keep a node from leading shards, for as long as it is worked on.
+/// Start or end maintenance on a node.
 #[derive(Debug, clap::Args)]
 pub struct Maintenance {
-    /// The node
+    /// Id of the node
     node: u64,
-    /// It leads again
+    /// End maintenance, so that the node can lead shards again
     #[arg(long)]
     off: bool,
-    /// Why
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// Reason to record in the audit log
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     reason: String,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
     wait: Wait,
@@ -76,7 +79,8 @@ impl Maintenance {
             format!("node {node} is no longer in maintenance")
         } else {
             format!(
-                "node {node} hands over what it leads. When `baton cluster status` shows that it leads nothing, stop it"
+                "node {node} is transferring its shard leadership; \
+                 stop it once `baton cluster status` shows that it leads no shards"
             )
         };
         let answer = Answer::new(json!({"node": node, "maintenance": !off}), text);
@@ -86,19 +90,19 @@ impl Maintenance {
     }
 }
 
-/// Have all replicas leave a node.
+/// Move all replicas off a node.
 #[derive(Debug, clap::Args)]
 pub struct Decommission {
-    /// The node
+    /// Id of the node
     node: u64,
-    /// Only say what would move, or why nothing can
+    /// Show what would move, or why nothing can, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Why
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// Reason to record in the audit log
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     reason: String,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
     wait: Wait,
@@ -111,8 +115,8 @@ impl Decommission {
         let call = async |node: baton_client::Node, request| node.cluster().decommission(request).await;
         let mut operations = connection.client().tell(request, call).await?;
         if dry_run {
-            let count = operations.operations.len();
-            let text = format!("{count} replicas would leave node {node}; nothing was changed");
+            let replicas = counted(operations.operations.len(), "replica");
+            let text = format!("{replicas} would leave node {node}; nothing was changed");
             return Ok(Answer::new(json::from_pb(&operations), text));
         }
         if wait.max().is_some() {
@@ -126,13 +130,13 @@ impl Decommission {
     }
 }
 
-/// Take a node back that is being decommissioned.
+/// Cancel the decommissioning of a node.
 #[derive(Debug, clap::Args)]
 pub struct Recommission {
-    /// The node
+    /// Id of the node
     node: u64,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -141,18 +145,18 @@ impl Recommission {
         let Self { node, by } = self;
         let call = async |node: baton_client::Node, request| node.cluster().recommission(request).await;
         connection.client().ask(admin::RecommissionRequest { node, by }, call).await?;
-        let text = format!("node {node} takes replicas again. What has left it comes back with `baton cluster plan`");
+        let text = format!("node {node} accepts replicas again; run `baton cluster plan` to move replicas back");
         Ok(Answer::new(json!({"node": node, "decommissioned": false}), text))
     }
 }
 
-/// Forget a node that has no replica any more.
+/// Remove a node that has no replicas.
 #[derive(Debug, clap::Args)]
 pub struct Remove {
-    /// The node
+    /// Id of the node
     node: u64,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -164,7 +168,7 @@ impl Remove {
         Ok(Answer::new(
             json!({"node": node, "removed": true}),
             format!(
-                "node {node} is removed from the cluster: stop it, unless another node has replaced it on its host"
+                "removed node {node} from the cluster; stop it, unless another node has replaced it on its host"
             ),
         ))
     }
@@ -181,9 +185,10 @@ mod tests {
             let answer = told(1, &admin::DrainResponse { leads: leads.to_vec(), stay: stay.to_vec() });
             assert_eq!((answer.exit, answer.text.as_str()), (exit, text));
         };
-        check(&[], &[], Exit::Done, "node 1 leads nothing");
-        check(&[lead(0, 2)], &[], Exit::Done, "node 1 hands over 1 shards, within some seconds");
-        let text = "node 1 hands over 1 shards, within some seconds\nshards 1, 4 stay with node 1: no other node can lead them now";
+        check(&[], &[], Exit::Done, "node 1 leads no shards");
+        check(&[lead(0, 2)], &[], Exit::Done, "node 1 will transfer the leadership of 1 shard within a few seconds");
+        let text = "node 1 will transfer the leadership of 1 shard within a few seconds\n\
+                    node 1 still leads shards 1, 4: no other node can take over now";
         check(&[lead(0, 2)], &[1, 4], Exit::Incomplete, text);
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use baton_model::plural::{agreeing, counted};
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
@@ -64,13 +65,14 @@ async fn report(connection: &Connection, now: Timestamp) -> Result<Answer, Failu
     let mut lines = findings;
     if is_healthy {
         let (nodes, shards) = (cluster.nodes.len(), cluster.shards.len());
-        lines.push(format!("healthy: {nodes} nodes are ready, {shards} shards have a leader and all replicas"));
+        let (are, have) = (agreeing(nodes, "is", "are"), agreeing(shards, "has", "have"));
+        let (nodes, shards) = (counted(nodes, "node"), counted(shards, "shard"));
+        lines.push(format!("healthy: {nodes} {are} ready, {shards} {have} a leader and all replicas"));
     }
     lines.extend(delivery_warnings.iter().map(|warning| format!("warning: {warning}")));
     if !cluster.closed {
-        lines.push(
-            "open: whoever reaches it may read and change everything; `baton cluster close` ends that".to_owned(),
-        );
+        let risk = "any client that can reach the cluster can read and change everything";
+        lines.push(format!("unsecured: {risk}; run `baton cluster secure`"));
     }
     if let Some(count @ 1..) = unknown {
         lines.push(format!(
@@ -78,7 +80,7 @@ async fn report(connection: &Connection, now: Timestamp) -> Result<Answer, Failu
         ));
     }
     if !warnings.is_empty() {
-        lines.push("events that their senders should look at:".to_owned());
+        lines.push("warnings about received events, for their senders to review:".to_owned());
         lines.extend(warnings);
     }
     let exit = if is_healthy { Exit::Done } else { Exit::Violations };

@@ -6,17 +6,17 @@ use serde_json::json;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Failure};
 
-/// Found a cluster, with the node that is asked as its first.
+/// Initialise a cluster, with the node that is called as its first node.
 #[derive(Debug, clap::Args)]
 pub struct Init {
-    /// How many nodes are to be there before the shards are made
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    /// Number of nodes that must be present before the shards are created
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     nodes: u32,
-    /// 32 hexadecimal digits; drawn if left out
+    /// Cluster id of 32 hexadecimal digits [default: random]
     #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     cluster_id: String,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -36,14 +36,15 @@ fn answer(nodes: u32, founded: &admin::InitResponse) -> Answer {
     // A node of an earlier release does not say where it is.
     let seed = seeds.first().map_or("HOST:PORT", String::as_str);
     let others = match nodes {
-        1 => "It needs no other node. One that joins later has this in its configuration:".to_owned(),
-        2 => "The other node joins with this in its configuration:".to_owned(),
-        _ => format!("The other {} nodes join with this in their configuration:", nodes - 1),
+        1 => "No other node is needed. To add one later, put this in its configuration:".to_owned(),
+        2 => "Add this to the configuration of the other node:".to_owned(),
+        _ => format!("Add this to the configuration of the other {} nodes:", nodes - 1),
     };
     let text = format!(
-        "cluster {cluster_id} is founded\n\n{others}\n\n[cluster]\nid = \"{cluster_id}\"\njoin_token = \"{join_token}\"\n\
+        "cluster {cluster_id} is initialised\n\n{others}\n\n\
+         [cluster]\nid = \"{cluster_id}\"\njoin_token = \"{join_token}\"\n\
          seeds = [\"{seed}\"]\n\n\
-         Keep the token as you keep a password. `baton cluster token` shows it again, and makes another one."
+         Store the token like a password. Use `baton cluster token` to show it again or to renew it."
     );
     Answer::new(value, text)
 }
@@ -60,11 +61,11 @@ mod tests {
         let text = answer(3, &founded).render(Format::Table);
         assert_eq!(
             text,
-            "cluster ba70ba70ba70ba70ba70ba70ba70ba70 is founded\n\n\
-             The other 2 nodes join with this in their configuration:\n\n\
+            "cluster ba70ba70ba70ba70ba70ba70ba70ba70 is initialised\n\n\
+             Add this to the configuration of the other 2 nodes:\n\n\
              [cluster]\nid = \"ba70ba70ba70ba70ba70ba70ba70ba70\"\njoin_token = \"s3cret\"\n\
              seeds = [\"node-1:7401\"]\n\n\
-             Keep the token as you keep a password. `baton cluster token` shows it again, and makes another one.\n"
+             Store the token like a password. Use `baton cluster token` to show it again or to renew it.\n"
         );
         assert_eq!(
             answer(3, &founded).value,

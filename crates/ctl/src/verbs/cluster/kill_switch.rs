@@ -18,33 +18,35 @@ use crate::{Answer, Connection, Failure};
 const CATCH_UP_WAIT_MAX: Duration = Duration::from_mins(1);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Hold what a journey or a channel sends, or everything; without a scope, list what is held.
+/// Pause or resume sending, or list the active kill switches.
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("scope").args(["journey", "channel", "everything"])))]
 pub struct KillSwitch {
-    /// The messages and steps of this journey
+    /// Journey whose messages and steps to pause
     #[arg(long, value_name = "ID")]
     journey: Option<String>,
-    /// The messages of this channel
+    /// Channel whose messages to pause
     #[arg(long, value_name = "ID")]
     channel: Option<String>,
-    /// Every message
+    /// Pause all messages
     #[arg(long)]
     everything: bool,
-    /// What waited is released at once. With --everything, this also finishes the catch-up after a restore
+    /// Turn the kill switch off and release everything that is waiting
+    ///
+    /// With `--everything`, this also finishes the catch-up after a restore.
     #[arg(long, requires = "scope", conflicts_with_all = ["reason", "duration"])]
     off: bool,
-    /// When finishing a catch-up, do not send the messages that were due before this time (RFC 3339)
+    /// Cut-off time (RFC 3339) for finishing a catch-up; messages that were due earlier are not sent
     #[arg(long, value_name = "TIME", requires = "off", conflicts_with_all = ["journey", "channel"])]
     drop_before: Option<Timestamp>,
-    /// Why
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// Reason for the pause
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     reason: String,
-    /// For how long, such as `2h` or `20d`; at most 30 days
+    /// Duration of the pause, such as `2h` or `20d`; at most 30 days
     #[arg(long = "for", value_name = "DURATION", default_value = "4h", value_parser = length)]
     duration: SignedDuration,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -88,12 +90,12 @@ async fn await_catch_up(connection: &Connection, mut was_catching_up: bool) -> O
 
 fn answer(switches: &admin::KillSwitches, catch_up: Option<String>) -> Answer {
     let lines: Vec<String> = switches.switches.iter().map(in_words).chain(catch_up).collect();
-    let text = if lines.is_empty() { "nothing is held".to_owned() } else { lines.join("\n") };
+    let text = if lines.is_empty() { "no kill switch is on".to_owned() } else { lines.join("\n") };
     Answer::new(json::from_pb(switches), text)
 }
 
 /// A switch as people read it.
 pub(super) fn in_words(switch: &admin::KillSwitch) -> String {
     let admin::KillSwitch { scope, by, reason, until, .. } = switch;
-    format!("{scope} is held by {by} until {}: {reason}", when(*until))
+    format!("{scope} is paused by {by} until {}: {reason}", when(*until))
 }

@@ -3,6 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
+use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use indicatif::{HumanBytes, HumanDuration};
@@ -21,10 +22,10 @@ pub(super) async fn list(connection: &Connection) -> Result<Answer, Failure> {
     Ok(Answer::new(json::from_pb(&operations), text))
 }
 
-/// Show operations until they are over.
+/// Watch replica moves until they finish.
 #[derive(Debug, clap::Args)]
 pub struct Watch {
-    /// Which; all that are in progress if left out
+    /// Ids of the operations [default: all that are in progress]
     operations: Vec<u64>,
 }
 
@@ -62,13 +63,13 @@ impl Watch {
     }
 }
 
-/// End an operation without effect.
+/// Cancel a replica move.
 #[derive(Debug, clap::Args)]
 pub struct Cancel {
-    /// Which
+    /// Id of the operation
     operation: u64,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -89,8 +90,11 @@ pub(super) async fn begun(
 ) -> Result<Answer, Failure> {
     let rows = |operations: &admin::Operations| text(&operations.operations);
     let text = match operations.operations.len() {
-        0 => "nothing has to move".to_owned(),
-        count => format!("{}\n\n{count} operations have begun: baton cluster watch", rows(operations)),
+        0 => "no replicas need to move".to_owned(),
+        count => {
+            let started = counted(count, "operation");
+            format!("{}\n\nstarted {started}; follow the progress with `baton cluster watch`", rows(operations))
+        }
     };
     let Some(max) = wait.max().filter(|_| !operations.operations.is_empty()) else {
         return Ok(Answer::new(json::from_pb(operations), text));
@@ -101,7 +105,7 @@ pub(super) async fn begun(
     }
     let mut seen = ask(connection).await?;
     seen.operations.retain(|operation| ids.contains(&operation.id));
-    let text = format!("{}\n\nnot done after {max:?}: baton cluster watch", rows(&seen));
+    let text = format!("{}\n\nnot done after {max:?}; follow the progress with `baton cluster watch`", rows(&seen));
     Ok(Answer { exit: Exit::Incomplete, ..Answer::new(json::from_pb(&seen), text) })
 }
 
@@ -118,12 +122,13 @@ fn text(operations: &[admin::Operation]) -> String {
     let row = |operation: &admin::Operation| {
         let admin::Operation { id, shard, from, to, state, cancelling, waits_for, by, transfer, .. } = operation;
         let from = if *from == 0 { "-".to_owned() } else { from.to_string() };
-        let state = if *cancelling { format!("{state}, being cancelled") } else { state.clone() };
+        let state = state.replace('_', " ");
+        let state = if *cancelling { format!("{state}, being cancelled") } else { state };
         let waits_for = if waits_for.is_empty() { "-".to_owned() } else { waits_for.clone() };
         let data = transfer.as_ref().map_or_else(|| "-".to_owned(), progress);
         [id.to_string(), shard.to_string(), from, to.to_string(), state, data, waits_for, by.clone()]
     };
-    table(["OPERATION", "SHARD", "FROM", "TO", "STATE", "DATA", "WAITS FOR", "BY"], operations.iter().map(row))
+    table(["OPERATION", "SHARD", "FROM", "TO", "STATE", "DATA", "WAITING FOR", "BY"], operations.iter().map(row))
 }
 
 /// How much of the data has arrived, how fast it comes, and how long the rest takes.
@@ -162,7 +167,7 @@ mod tests {
             let text = text(std::slice::from_ref(operation));
             text.lines().last().unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
         };
-        assert_eq!(last(&operation), "7 3 1 4 catching_up, being cancelled - node 4 lacks 120 entries ada");
+        assert_eq!(last(&operation), "7 3 1 4 catching up, being cancelled - node 4 lacks 120 entries ada");
         let transfer = admin::Transfer { sent_bytes: 3 << 20, total_bytes: 12 << 20, bytes_per_second: 1 << 20 };
         let sending = admin::Operation { transfer: Some(transfer), ..operation };
         assert!(last(&sending).contains("25 %, 9.00 MiB left at 1.00 MiB/s: 9 seconds"), "{}", last(&sending));

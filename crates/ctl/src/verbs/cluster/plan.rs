@@ -1,5 +1,6 @@
 //! `baton cluster plan` and `apply-plan`
 
+use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
@@ -14,14 +15,14 @@ pub(super) async fn run(connection: &Connection) -> Result<Answer, Failure> {
     Ok(Answer::new(json::from_pb(&plan), text(&plan)))
 }
 
-/// Begin what a plan says.
+/// Start the moves of a plan.
 #[derive(Debug, clap::Args)]
 pub struct ApplyPlan {
-    /// That of the plan: a plan for a cluster that has changed since is refused
+    /// Version printed by `baton cluster plan`; the plan is rejected if the cluster has changed since
     #[arg(long)]
     version: u64,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
     wait: Wait,
@@ -45,23 +46,24 @@ fn text(plan: &admin::Plan) -> String {
     };
     let mut parts = vec![table(["NODE", "REPLICAS", "LEADER OF"], nodes.iter().map(node))];
     if !moves.is_empty() {
-        let from = |from: u64| if from == 0 { "(one more)".to_owned() } else { from.to_string() };
+        let from = |from: u64| if from == 0 { "(new)".to_owned() } else { from.to_string() };
         let row = |change: &admin::Move| {
             [change.shard.to_string(), from(change.from), change.to.to_string(), mib(change.bytes).to_string()]
         };
         parts.push(table(["SHARD", "FROM", "TO", "MIB"], moves.iter().map(row)));
     }
     if !stuck.is_empty() {
-        parts.push(format!("{} replicas must leave their node, and have no other place: add a node", stuck.len()));
+        let replicas = counted(stuck.len(), "replica");
+        parts.push(format!("{replicas} must move, but no other node is eligible: add a node"));
     }
     parts.push(if moves.is_empty() && leads.is_empty() {
         "nothing to do".to_owned()
     } else {
         let mib = mib(moves.iter().map(|change| change.bytes).sum());
-        let (moves, leaders) = (moves.len(), leads.len());
+        let (replicas, shards) = (counted(moves.len(), "replica"), counted(leads.len(), "shard"));
         format!(
-            "{moves} replicas with {mib} MiB and the leadership of {leaders} shards to move: baton cluster apply-plan --version \
-             {version}"
+            "the plan moves {replicas} ({mib} MiB) and the leadership of {shards}\n\
+             To apply it: baton cluster apply-plan --version {version}"
         )
     });
     parts.join("\n\n")
@@ -105,9 +107,10 @@ mod tests {
             "",
             "SHARD FROM TO MIB",
             "3 1 4 7",
-            "5 (one more) 4 0",
+            "5 (new) 4 0",
             "",
-            "2 replicas with 7 MiB and the leadership of 0 shards to move: baton cluster apply-plan --version 12",
+            "the plan moves 2 replicas (7 MiB) and the leadership of 0 shards",
+            "To apply it: baton cluster apply-plan --version 12",
         ];
         assert_eq!(lines, expected);
         assert!(super::text(&admin::Plan::default()).ends_with("nothing to do"));

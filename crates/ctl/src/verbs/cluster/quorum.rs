@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use baton_model::plural::{agreeing, counted};
 use baton_wire::pb::admin::v1 as admin;
 use tokio::time::{Instant, sleep};
 
@@ -33,7 +34,8 @@ pub(crate) async fn everywhere(connection: &Connection, advice: &str) -> Result<
 
 fn missing(cluster: &admin::Cluster, advice: &str) -> Failure {
     let leaderless = cluster.shards.iter().filter(|shard| shard.leader == 0).count();
-    let message = format!("{leaderless} of {} shards have no leader, and cannot be read", cluster.shards.len());
+    let (shards, have) = (counted(cluster.shards.len(), "shard"), agreeing(leaderless, "has", "have"));
+    let message = format!("{leaderless} of {shards} {have} no leader and cannot be read");
     let unready = cluster.nodes.iter().filter(|node| !node.ready);
     let details = unready.map(|node| format!("node {}: {}", node.id, node.obstacles.join("; "))).collect();
     Failure { details, ..Failure::new(Exit::Unavailable, message, advice) }
@@ -59,7 +61,7 @@ mod tests {
         };
         let said = missing(&cluster, "bring it back").to_string();
         let expected =
-            "error: 1 of 2 shards have no leader, and cannot be read\n  node 2: unreachable\ntry: bring it back";
+            "error: 1 of 2 shards has no leader and cannot be read\n  node 2: unreachable\ntry: bring it back";
         assert_eq!(said, expected);
     }
 }

@@ -11,16 +11,16 @@ use crate::{Answer, Connection, Failure};
 /// Move one replica of a shard to another node.
 #[derive(Debug, clap::Args)]
 pub struct Move {
-    /// The shard
+    /// Id of the shard
     shard: u32,
-    /// The node that it leaves; left out, the shard gets one replica more
+    /// Node to move the replica from; if omitted, the shard gets an additional replica
     #[arg(long, value_name = "NODE", default_value_t = 0, hide_default_value = true)]
     from: u64,
-    /// The node to which it goes
+    /// Node to move the replica to
     #[arg(long, value_name = "NODE")]
     to: u64,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
     wait: Wait,
@@ -36,16 +36,16 @@ impl Move {
     }
 }
 
-/// Have another node lead a shard.
+/// Transfer the leadership of a shard.
 #[derive(Debug, clap::Args)]
 pub struct Transfer {
-    /// The shard
+    /// Id of the shard
     shard: u32,
-    /// The node, which has a replica of it
+    /// Node that becomes the leader; it must have a replica of the shard
     #[arg(long, value_name = "NODE")]
     to: u64,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
     wait: Wait,
@@ -57,25 +57,25 @@ impl Transfer {
         let request = admin::TransferLeaderRequest { shard, to, by };
         let call = async |node: baton_client::Node, request| node.cluster().transfer_leader(request).await;
         connection.client().ask(request, call).await?;
-        let text = format!("node {to} leads shard {shard} within some seconds, and from then on while it can");
+        let text = format!("node {to} will take over shard {shard} within a few seconds, and lead it while it can");
         let answer = Answer::new(json!({"shard": shard, "leader": to}), text);
         wait.until(connection, answer, |known| known.id == shard && known.leader != to).await
     }
 }
 
-/// Choose who leads a shard, for good.
+/// Pin the leadership of a shard to a node, or unpin it.
 #[derive(Debug, clap::Args)]
 pub struct Pin {
-    /// The shard
+    /// Id of the shard
     shard: u32,
-    /// The node, which has a replica of it
+    /// Node that becomes the leader; it must have a replica of the shard
     #[arg(long, value_name = "NODE", required_unless_present = "off")]
     to: Option<u64>,
-    /// Let the balancer choose again
+    /// Unpin the shard, so that the balancer chooses its leader again
     #[arg(long, conflicts_with = "to")]
     off: bool,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
     wait: Wait,
@@ -88,8 +88,13 @@ impl Pin {
         let call = async |node: baton_client::Node, request| node.cluster().pin_leader(request).await;
         connection.client().ask(request, call).await?;
         let text = to.map_or_else(
-            || format!("the balancer may choose again who leads shard {shard}"),
-            |to| format!("node {to} leads shard {shard} within some seconds, and while it can; baton cluster pin {shard} --off ends that"),
+            || format!("shard {shard} is unpinned: the balancer chooses its leader again"),
+            |to| {
+                format!(
+                    "node {to} will take over shard {shard} within a few seconds, and lead it while it can; \
+                     unpin it with `baton cluster pin {shard} --off`"
+                )
+            },
         );
         let answer = Answer::new(json!({"shard": shard, "leader": to, "pinned": to.is_some()}), text);
         wait.until(connection, answer, |known| known.id == shard && to.is_some_and(|to| known.leader != to)).await

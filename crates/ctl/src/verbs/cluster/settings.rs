@@ -8,26 +8,26 @@ use crate::verbs::by::by;
 use crate::verbs::length::{days, hours};
 use crate::{Answer, Connection, Failure, table};
 
-/// What is equal on every node; with options, change it.
+/// Show or change the cluster-wide settings.
 #[derive(Debug, clap::Args)]
 pub struct Settings {
-    /// The zone of customers about whom nothing better is known, such as Europe/Berlin
-    #[arg(long, value_name = "ZONE")]
+    /// Time zone for customers whose time zone is unknown, such as `Europe/Berlin`
+    #[arg(long = "fallback-time-zone", alias = "fallback-zone", value_name = "TIME_ZONE")]
     fallback_zone: Option<String>,
-    /// Hours after which an event triggers nothing
+    /// Age in hours after which an event no longer triggers anything
     #[arg(long, value_name = "HOURS", value_parser = hours)]
     trigger_max_age_hours: Option<u32>,
-    /// Days for which a message id alone makes an event a repeat
+    /// Number of days for which an event with a known `message_id` counts as a duplicate
     #[arg(long, value_name = "DAYS", value_parser = days)]
     dedup_days: Option<u32>,
-    /// Days for which events are kept; those that were dropped do not come back
+    /// Number of days to keep events; raising it does not bring back deleted events
     #[arg(long, value_name = "DAYS", value_parser = days)]
     history_days: Option<u32>,
-    /// Days for which decisions can be explained
+    /// Number of days to keep the records that explain decisions
     #[arg(long, value_name = "DAYS", value_parser = days)]
     records_days: Option<u32>,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 

@@ -20,7 +20,7 @@ fn text(cluster: &admin::Cluster) -> String {
     let admin::Cluster { id, definitions_version, format, controller, .. } = cluster;
     let controller =
         if *controller == 0 { "no controller".to_owned() } else { format!("controller node {controller}") };
-    let heading = format!("cluster {id}, {controller}, documents version {definitions_version}, format {format}");
+    let heading = format!("cluster {id}, {controller}, documents version {definitions_version}, data format {format}");
     let held = cluster.kill_switches.iter().map(in_words);
     let lines: Vec<String> = [heading].into_iter().chain(paused.map(paused_in_words)).chain(held).collect();
     format!(
@@ -37,7 +37,7 @@ fn text(cluster: &admin::Cluster) -> String {
 fn node(node: &admin::Node) -> [String; 8] {
     let state = if node.ready { "ready".to_owned() } else { node.obstacles.join("; ") };
     let state = match node.away_since_time {
-        Some(since) => format!("away since {}: {state}", when(Some(since))),
+        Some(since) => format!("down since {}: {state}", when(Some(since))),
         None => state,
     };
     let state = if node.duty.is_empty() { state } else { format!("{state}; {}", node.duty) };
@@ -65,7 +65,7 @@ fn duration(seconds: u64) -> String {
 
 fn shards(shards: &[admin::Shard]) -> String {
     if shards.is_empty() {
-        return "no shards yet: they are made once all nodes are there that the cluster was founded for".to_owned();
+        return "no shards yet: they are created once all initial nodes have joined".to_owned();
     }
     let heading = ["SHARD", "LEADER", "REPLICAS", "EPOCH/BATCH", "DOCUMENTS", "LAG", "CUSTOMERS", "OUTBOX"];
     table(heading, shards.iter().map(shard))
@@ -154,10 +154,10 @@ mod tests {
         let words: Vec<Vec<String>> =
             text(&cluster()).lines().map(|line| line.split_whitespace().map(str::to_owned).collect()).collect();
         let check = |line: usize, expected: &str| assert_eq!(words[line].join(" "), expected);
-        check(0, "cluster ba70ba70ba70ba70ba70ba70ba70ba70, controller node 1, documents version 3, format 2");
+        check(0, "cluster ba70ba70ba70ba70ba70ba70ba70ba70, controller node 1, documents version 3, data format 2");
         check(2, "NODE ADDRESS ZONE VERSION UPTIME FREE DISK LAG STATE");
         check(3, "1 node-1:7400 a 0.1.0 3d 4h 23.00 GiB of 100.00 GiB 0 ready; maintenance by ada: new disk");
-        check(4, "2 node-2:7400 - - - - 1234 away since 1970-01-01T00:01:00Z: unreachable from node 1: refused");
+        check(4, "2 node-2:7400 - - - - 1234 down since 1970-01-01T00:01:00Z: unreachable from node 1: refused");
         check(6, "SHARD LEADER REPLICAS EPOCH/BATCH DOCUMENTS LAG CUSTOMERS OUTBOX");
         check(7, "0 1 1 2 5/70 3 1 20 4");
         check(8, "1 none 1 2 5/70 3 1 20 4");
@@ -166,6 +166,6 @@ mod tests {
     #[test]
     fn a_cluster_that_waits_for_nodes_says_so() {
         let waiting = admin::Cluster { shards: Vec::new(), ..cluster() };
-        assert!(text(&waiting).ends_with("that the cluster was founded for"), "{}", text(&waiting));
+        assert!(text(&waiting).ends_with("once all initial nodes have joined"), "{}", text(&waiting));
     }
 }

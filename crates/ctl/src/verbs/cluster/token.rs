@@ -10,17 +10,19 @@ use crate::{Answer, Connection, Failure};
 const DISTRIBUTE: &str = "\n# The old token no longer works. Store this one for every node (join.env, .env or the secret baton-join),\n\
                           # or a node that loses its disk cannot join again.";
 
-/// Show what a new node needs to join.
+/// Show or renew the token that new nodes need to join.
 #[derive(Debug, clap::Args)]
 pub struct Token {
-    /// Replace the token. Give the new one to every node, which needs it to join again after losing its disk
+    /// Replace the token with a new one
+    ///
+    /// Give the new token to every node: a node needs it to rejoin after losing its disk.
     #[arg(long)]
     renew: bool,
     /// Print the cluster id and the token as environment variables, for systemd, Compose or a Kubernetes secret
     #[arg(long)]
     env: bool,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Name to record in the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -51,8 +53,9 @@ fn text(token: &admin::JoinToken) -> String {
     let admin::JoinToken { cluster_id, join_token, seeds } = token;
     let seeds: Vec<String> = seeds.iter().map(|seed| format!("\"{seed}\"")).collect();
     format!(
-        "A node with an empty disk joins with this in its configuration:\n\n[cluster]\nid = \"{cluster_id}\"\njoin_token = \
-         \"{join_token}\"\nseeds = [{}]\n\nKeep the token as you keep a password.",
+        "To add a node, start it with an empty data directory and this configuration:\n\n\
+         [cluster]\nid = \"{cluster_id}\"\njoin_token = \"{join_token}\"\nseeds = [{}]\n\n\
+         Store the token like a password.",
         seeds.join(", ")
     )
 }

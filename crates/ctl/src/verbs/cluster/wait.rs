@@ -16,8 +16,17 @@ pub(super) const LOOK_EVERY: Duration = Duration::from_millis(300);
 /// Whether to wait, and for how long.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub(super) struct Wait {
-    /// Return once it has happened; if it has not after ten minutes, or so long as in `--wait=30s`, with exit code 6
-    #[arg(long, value_name = "LENGTH", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = length)]
+    /// Wait until the change is complete, for at most ten minutes or a duration such as `--wait=30s`
+    ///
+    /// Exits with code 6 on a timeout.
+    #[arg(
+        long,
+        value_name = "DURATION",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "10m",
+        value_parser = length
+    )]
     wait: Option<SignedDuration>,
 }
 

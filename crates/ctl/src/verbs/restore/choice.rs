@@ -39,7 +39,7 @@ pub(super) async fn refuse_own(whole: &Whole, connection: &Connection, target: &
     let taken_at = whole.manifest.parts.iter().map(|part| part.at).max();
     if may_be_of(&whole.manifest, target) && taken_at >= initialised_at(connection).await? {
         let message = format!("{} is a backup of this cluster before its restore", whole.place.address());
-        return Err(Failure::new(Exit::Refused, message, "name a backup of the old cluster: see `baton backup list`"));
+        return Err(Failure::new(Exit::Refused, message, "pass a backup of the old cluster: see `baton backup list`"));
     }
     Ok(())
 }
@@ -52,7 +52,7 @@ fn may_be_of(manifest: &Manifest, target: &str) -> bool {
 fn ambiguous(place: &Place, newest: &[Whole]) -> Failure {
     let line = |Whole { place, manifest }: &Whole| {
         let blank = if manifest.is_blank() { ", which was empty" } else { "" };
-        format!("{} is the newest of cluster {}{blank}", place.address(), manifest.cluster)
+        format!("{} is the newest backup of cluster {}{blank}", place.address(), manifest.cluster)
     };
     let message = format!("{} has backups of {} different clusters", place.address(), newest.len());
     let failure = Failure::new(Exit::Refused, message, "run the command again with the path of one backup");

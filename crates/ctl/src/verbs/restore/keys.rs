@@ -16,13 +16,15 @@ type Names = BTreeMap<String, String>;
 /// Which keys to restore.
 #[derive(Debug, clap::Args)]
 pub(super) struct KeyOptions {
-    /// Also restore API keys and browser keys. A key that was revoked or rotated after the backup works again, with its old secret
+    /// Also restore API keys and browser keys
+    ///
+    /// A key that was revoked or rotated after the backup becomes valid again, with its old secret.
     #[arg(long, group = "with_keys")]
     keys: bool,
-    /// Restore the keys and nothing else. The cluster may be in use
+    /// Restore only the API keys and browser keys; the cluster may be in use
     #[arg(long, group = "with_keys")]
     pub(super) only_keys: bool,
-    /// Do not restore this key. May be repeated
+    /// Name of an API key to skip; may be repeated
     #[arg(long, value_name = "NAME", requires = "with_keys")]
     except_key: Vec<String>,
 }
@@ -38,11 +40,11 @@ impl KeyOptions {
             return Ok(None);
         }
         if manifest.keys.is_none() {
-            let message = "the backup has no keys: it was taken with --without-keys, or by an older release";
-            return Err(Failure::new(Exit::Refused, message, "restore it without keys, and run `baton key create`"));
+            let message = "the backup has no API keys: it was taken with --without-keys, or by an older release";
+            return Err(Failure::new(Exit::Refused, message, "restore it without them, and run `baton key create`"));
         }
         if cluster.format < Format::PORTABLE_BACKUPS.0 {
-            let message = format!("a cluster of format {} cannot restore keys", cluster.format);
+            let message = format!("a cluster with data format {} cannot restore API keys", cluster.format);
             return Err(Failure::new(Exit::Refused, message, "upgrade every node and remove `cluster.format_max`"));
         }
         Ok(manifest.keys.as_ref())
@@ -77,7 +79,8 @@ pub(super) fn add_to(mut answer: Answer, whole: &Whole, names: Option<&Names>) -
             listed(names)
         }
         None if whole.manifest.keys.as_ref().is_some_and(Part::has_rows) => {
-            format!("its keys were not restored; to add them: baton restore {} --only-keys", whole.place.address())
+            let address = whole.place.address();
+            format!("the API keys were not restored; to add them: baton restore {address} --only-keys")
         }
         None => return answer,
     };
@@ -86,9 +89,9 @@ pub(super) fn add_to(mut answer: Answer, whole: &Whole, names: Option<&Names>) -
 
 fn listed(names: &Names) -> String {
     if names.is_empty() {
-        return "there are no keys to restore".to_owned();
+        return "there are no API keys to restore".to_owned();
     }
     let name = |(old, new): (&String, &String)| if old == new { old.clone() } else { format!("{old} (as {new})") };
     let names = names.iter().map(name).collect::<Vec<_>>().join(", ");
-    format!("restored keys: {names}\nif one was revoked or rotated after the backup, do that again now")
+    format!("restored API keys: {names}\nif a key was revoked or rotated after the backup, revoke or rotate it again")
 }
