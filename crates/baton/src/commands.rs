@@ -33,12 +33,12 @@ const SIGXFSZ: i32 = 25;
 fn outlive_file_limits() -> Result<(), Failure> {
     // What is heard here once is never the end again, also when nobody listens any more.
     let heard = signal(SignalKind::from_raw(SIGXFSZ)).map(drop);
-    heard.map_err(|error| Failure::new(Exit::Failed, format!("signals cannot be heard: {error}"), ""))
+    heard.map_err(|error| Failure::new(Exit::Failed, format!("cannot listen for signals: {error}"), ""))
 }
 
 /// Waits until somebody wants the program to end: Ctrl-C, or a service manager.
 pub(crate) async fn until_asked_to_stop() -> Result<(), Failure> {
-    let failed = |error| Failure::new(Exit::Failed, format!("signals cannot be heard: {error}"), "");
+    let failed = |error| Failure::new(Exit::Failed, format!("cannot listen for signals: {error}"), "");
     let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
     tokio::select! {
         heard = tokio::signal::ctrl_c() => heard.map_err(failed),

@@ -1,8 +1,15 @@
-//! The `baton` binary: reads the command line, runs one command, ends with its exit code.
+//! The `baton` binary. It parses the command line, runs one command and exits with that command's exit code.
+//!
+//! * [`Program`] is the command line, and [`help`] groups its commands under headings.
+//! * [`commands`] has the commands that run or configure a node. Those that call the API are in `baton-ctl`.
+//! * [`demo`] and [`mod@bench`] run their workloads on a temporary cluster, which [`nodes`] starts.
+//!
+//! This crate only wires the others together, and no other crate may depend on it.
 
 mod bench;
 mod commands;
 mod demo;
+mod help;
 mod nodes;
 mod program;
 
@@ -10,7 +17,6 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::Parser;
 use mimalloc::MiMalloc;
 use tokio::runtime::Runtime;
 
@@ -25,7 +31,7 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 const LET_GO_MAX: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
-    let program = Program::parse();
+    let program = Program::from_command_line();
     let exit = match runtime() {
         Ok(runtime) => {
             let exit = runtime.block_on(program.run());
@@ -34,8 +40,8 @@ fn main() -> ExitCode {
             exit
         }
         Err(error) => {
-            let advice = "let the machine run more threads";
-            Err(baton_ctl::Failure::new(baton_ctl::Exit::Failed, format!("no threads: {error}"), advice))
+            let advice = "raise the limit on the number of threads";
+            Err(baton_ctl::Failure::new(baton_ctl::Exit::Failed, format!("cannot start threads: {error}"), advice))
         }
     };
     let exit = exit.unwrap_or_else(|failure| {

@@ -44,7 +44,7 @@ impl Nodes {
             return Self::spawn(&config, count, folder, secrets, false).await;
         }
         config.storage.dir = folder.join(Self::FOLDER_HERE);
-        let node = Node::start(config, Birth::Alone).await.context("the node does not start")?;
+        let node = Node::start(config, Birth::Alone).await.context("cannot start the node")?;
         node.ready().await;
         Ok(Self::Here(Box::new(node)))
     }
@@ -57,7 +57,7 @@ impl Nodes {
         secrets: &[(&[&str], &str)],
         closed: bool,
     ) -> anyhow::Result<Self> {
-        let binary = std::env::current_exe().context("this program cannot be found on the disk")?;
+        let binary = std::env::current_exe().context("cannot find the path of this executable")?;
         let mut local = baton_local_cluster::Config::new(binary, count);
         local.folder = Some(folder.join(Self::FOLDER));
         local.cluster_id = (!config.cluster.id.is_empty()).then(|| config.cluster.id.clone());
@@ -70,7 +70,7 @@ impl Nodes {
             let settings = Table::from_iter([("public".to_owned(), listen)]);
             local.one_node.insert(1, NodeOptions { settings, ..NodeOptions::default() });
         }
-        let cluster = LocalCluster::start(local).await.context("the nodes do not start")?;
+        let cluster = LocalCluster::start(local).await.context("cannot start the nodes")?;
         Ok(Self::Processes(Box::new(Mutex::new(cluster))))
     }
 
@@ -120,7 +120,7 @@ impl Nodes {
 
     /// Kills the node that leads the most shards, as a crash would, and starts it again. Returns which it was.
     pub(crate) async fn kill_leader(&self, client: &Client) -> anyhow::Result<usize> {
-        let Self::Processes(cluster) = self else { bail!("a node in this process cannot be killed") };
+        let Self::Processes(cluster) = self else { bail!("cannot kill a node that runs in this process") };
         let view =
             client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
         let view = view.await.map_err(Failure::from)?;
@@ -128,7 +128,7 @@ impl Nodes {
         let most = view.nodes.iter().max_by_key(|node| leads(node)).context("the cluster has no nodes")?;
         let mut cluster = cluster.lock().await;
         let number = cluster.nodes().iter().find(|node| node.grpc().to_string() == most.address);
-        let number = number.map(baton_local_cluster::Node::number).context("the leader is none of the nodes")?;
+        let number = number.map(baton_local_cluster::Node::number).context("the leader is not one of the local nodes")?;
         let node = cluster.node_mut(number);
         node.kill().await?;
         node.start()?;
@@ -147,7 +147,7 @@ impl Nodes {
 
 /// What a node is configured with beyond its place, as the launcher writes it.
 fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Table> {
-    let all = Table::try_from(config).context("the configuration cannot be written")?;
+    let all = Table::try_from(config).context("cannot serialise the configuration")?;
     // The place of a node is the launcher's business.
     let sections = ["clock", "delivery", "sources", "telemetry"];
     let mut settings: Table = all.iter().filter(|(name, _)| sections.contains(&name.as_str())).map(pair).collect();
@@ -165,7 +165,7 @@ fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Tabl
     for (path, secret) in secrets.iter().map(|(path, secret)| (path.to_vec(), *secret)).chain(of_sources) {
         let Some((key, tables)) = path.split_last() else { continue };
         let table = tables.iter().try_fold(&mut settings, |table, name| table.get_mut(*name)?.as_table_mut());
-        let table = table.with_context(|| format!("{} is no part of the configuration", path.join(".")))?;
+        let table = table.with_context(|| format!("{} is not a configuration key", path.join(".")))?;
         table.insert((*key).to_owned(), Value::String(secret.to_owned()));
     }
     Ok(settings)

@@ -5,15 +5,17 @@ use std::ffi::OsString;
 use baton_control::clock::WallClock;
 use baton_ctl::{Credentials, Endpoints, Exit, Failure, Format, Surroundings, Verb};
 use baton_ports::clock::Clock;
+use clap::{CommandFactory, FromArgMatches};
 
 use crate::commands::{bench, completions, config, demo, dev, provider, serve};
+use crate::help;
 
-/// Runs customer journeys on a cluster: events in, the right message out, and every decision explains itself.
+/// Run customer journeys on a cluster: receive events, send messages and explain every decision.
 #[derive(Debug, clap::Parser)]
 #[command(name = "baton", version, after_help = Exit::HELP, max_term_width = 120)]
 pub(crate) struct Program {
-    /// How answers are printed
-    #[arg(short, long, global = true, value_enum, ignore_case = true, default_value_t)]
+    /// Output format
+    #[arg(short, long, value_name = "FORMAT", global = true, value_enum, ignore_case = true, default_value_t)]
     output: Format,
     #[command(flatten)]
     endpoints: Endpoints,
@@ -25,27 +27,45 @@ pub(crate) struct Program {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// A throwaway node on this machine, for trying things out
+    /// Start a temporary cluster for local development
+    ///
+    /// All data is kept in a temporary directory and deleted on exit. Messages are written to a file instead of being
+    /// sent.
     Dev(dev::Dev),
-    /// The whole of it on real purchases, start to finish, with a report
+    /// Replay real purchases through the example journeys and print a report
+    ///
+    /// The demo starts a temporary cluster, publishes the example journeys and replays 18 months of purchases.
     Demo(demo::Demo),
-    /// How many events a cluster takes, how late its timers fire, how it comes back after a crash
+    /// Measure ingest throughput, timer latency and crash recovery
+    ///
+    /// Each benchmark ends by verifying that nothing was lost or duplicated.
     Bench(bench::Bench),
-    /// A node
+    /// Run a Baton node
+    ///
+    /// The node shuts down gracefully on Ctrl-C and SIGTERM.
     Serve(serve::Serve),
-    /// The configuration of a node
+    /// Check or print the configuration of a node
     #[command(subcommand)]
     Config(config::ConfigVerb),
-    /// Try a provider of a configuration, or read a recipe
+    /// Test a delivery provider, or print a provider recipe
     #[command(subcommand)]
     Provider(provider::ProviderVerb),
-    /// What a shell needs to complete commands
+    /// Generate a shell completion script
+    ///
+    /// For example, in Bash: `source <(baton completions bash)`
     Completions(completions::Completions),
     #[command(flatten)]
     Verb(Verb),
 }
 
 impl Program {
+    /// Parses the arguments of the process. Exits after printing the help, the version or a usage error.
+    pub(crate) fn from_command_line() -> Self {
+        let mut command = help::with_groups(Self::command());
+        let matches = command.get_matches_mut();
+        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
+    }
+
     /// Runs the command. `Err` is told on standard error.
     pub(crate) async fn run(self) -> Result<Exit, Failure> {
         let answer = match self.command {
@@ -64,7 +84,7 @@ impl Program {
             Command::Verb(verb) => verb.run(&self.endpoints, &self.credentials, &surroundings()).await?,
         };
         let printed = answer.print(self.output);
-        printed.map_err(|error| Failure::new(Exit::Failed, format!("the answer cannot be printed: {error}"), ""))?;
+        printed.map_err(|error| Failure::new(Exit::Failed, format!("cannot print the output: {error}"), ""))?;
         Ok(answer.exit)
     }
 }
@@ -77,7 +97,7 @@ fn surroundings() -> Surroundings {
 
 #[cfg(test)]
 mod tests {
-    use clap::{CommandFactory, Parser};
+    use clap::Parser;
 
     use super::*;
 
@@ -100,6 +120,33 @@ mod tests {
         check(&["baton", "dev", "--time-scale", "0"]);
         check(&["baton", "dev", "--time-scale", "1000001"]);
         check(&["baton", "dev", "--time-scale", "2", "--test-clock", "2024-01-01T00:00:00Z"]);
+    }
+
+    #[test]
+    fn old_names_are_hidden_aliases() {
+        let renamed = [
+            ("cluster @ --force", "close", "secure"),
+            ("cert @", "authority", "ca"),
+            ("backup /backups @ 2", "--at-once", "--concurrency"),
+            ("restore /backups @ 2", "--at-once", "--concurrency"),
+            ("cluster throttle @ 2", "--moves-at-once", "--max-concurrent-moves"),
+            ("cluster throttle @ 10m", "--patience", "--down-after"),
+            ("cluster settings @ UTC", "--fallback-zone", "--fallback-time-zone"),
+            ("bench soak @ 15", "--kill-each", "--kill-every"),
+            ("bench soak @ 20", "--events-each", "--events-per-customer"),
+            ("provider test chat --to 1 @ shipped --language de", "--held", "--provider-template"),
+            ("approval list @ ada", "--who", "--assignee"),
+            ("template send-test hello --customer c --to a@example.com @", "--with-holes", "--allow-missing"),
+        ];
+        for (line, old, new) in renamed {
+            let (before, after) = line.split_once(" @").unwrap();
+            let parse = |name: &str| Program::try_parse_from(format!("baton {before} {name}{after}").split(' '));
+            assert_eq!(format!("{:?}", parse(old).unwrap()), format!("{:?}", parse(new).unwrap()));
+
+            let help = parse("--help").unwrap_err().to_string();
+            let is_listed = |name: &str| help.lines().any(|entry| entry.split_whitespace().next() == Some(name));
+            assert!(is_listed(new) && !is_listed(old), "{new}: {help}");
+        }
     }
 
     #[test]

@@ -37,7 +37,7 @@ type Drawn = Result<(), DrawingAreaErrorKind<std::io::Error>>;
 /// Writes the chart of a run.
 pub(super) fn draw(file: &Path, title: &str, recorder: &Recorder) -> anyhow::Result<()> {
     let root = SVGBackend::new(file, SIZE).into_drawing_area();
-    draw_panels(&root, title, recorder).map_err(|error| anyhow!("{} cannot be written: {error}", file.display()))
+    draw_panels(&root, title, recorder).map_err(|error| anyhow!("cannot write {}: {error}", file.display()))
 }
 
 fn draw_panels(root: &Area<'_>, title: &str, recorder: &Recorder) -> Drawn {
@@ -62,17 +62,17 @@ fn panels(seconds: &[Moment]) -> [Panel; 5] {
     };
     [
         Panel {
-            title: "events a second",
+            title: "events per second",
             is_logarithmic: false,
-            lines: vec![line("answered, or timers fired", |second| Some(second.events_per_second))],
+            lines: vec![line("events acknowledged, or timers fired", |second| Some(second.events_per_second))],
         },
         Panel {
-            title: "milliseconds: of a call, or how late a timer fired",
+            title: "call latency or timer delay, ms",
             is_logarithmic: true,
             lines: vec![
                 line("median", |second| second.p50_ms),
-                line("99 %", |second| second.p99_ms),
-                line("longest", |second| second.max_ms),
+                line("p99", |second| second.p99_ms),
+                line("maximum", |second| second.max_ms),
             ],
         },
         Panel {
@@ -81,14 +81,14 @@ fn panels(seconds: &[Moment]) -> [Panel; 5] {
             lines: of_nodes(|second, node| second.memory_mib.get(node).copied()),
         },
         Panel {
-            title: "memory without what customers take, MiB",
+            title: "memory excluding customer state, MiB",
             is_logarithmic: false,
             lines: of_nodes(|second, node| {
                 second.memory_mib.get(node)?.checked_sub((*second.customers_mib.get(node)?)?)
             }),
         },
         Panel {
-            title: "processors that this virtual machine wanted and others had, %",
+            title: "CPU time stolen from this virtual machine, %",
             is_logarithmic: false,
             lines: vec![line("stolen", |second| Some(second.stolen_percent))],
         },
@@ -149,7 +149,7 @@ mod tests {
         draw(&file, "soak", &recorder).unwrap();
         let text = std::fs::read_to_string(file).unwrap();
         for shown in
-            ["soak", "median", "longest", "node 3", "without what customers take", "stolen", "kill -9 of node 2"]
+            ["soak", "median", "maximum", "node 3", "excluding customer state", "stolen", "kill -9 of node 2"]
         {
             assert!(text.contains(shown), "{shown} is missing");
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use baton_client::backoff;
+use baton_model::plural::counted;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use bytes::BytesMut;
@@ -115,7 +116,8 @@ impl Clients {
                 ended??;
             }
             if calls.len() > BEHIND_MAX {
-                bail!("the cluster does not take {events_per_second:.0} events a second: {} calls wait", calls.len());
+                let waiting = calls.len();
+                bail!("the cluster cannot sustain {events_per_second:.0} events/s: {waiting} calls are waiting");
             }
             leaves += between;
         }
@@ -178,7 +180,8 @@ impl Clients {
             (open, asked, why) = self.send(way, open).await?;
             let Some(first) = open.first() else { return Ok(()) };
             if began.elapsed() > GIVE_UP_AFTER {
-                bail!("{} events were not taken for {GIVE_UP_AFTER:?}, the last time because of {why}", open.len());
+                let events = counted(open.len(), "event");
+                bail!("the cluster did not accept {events} within {GIVE_UP_AFTER:?}; last reason: {why}");
             }
             self.0.ways.doubt();
             sleep(backoff::wait(tries, asked, backoff::longest_after(&why), u128::from(*first))).await;
@@ -202,11 +205,11 @@ impl Clients {
                 self.0.tally.set(tally);
                 return Ok((places, Duration::ZERO, status.to_string()));
             }
-            Err(status) => return Err(status).context("the cluster refuses the events"),
+            Err(status) => return Err(status).context("the cluster rejected the events"),
         };
         let (mut again, mut after, mut why) = (Vec::new(), Duration::ZERO, String::new());
         for (place, result) in places.into_iter().zip(results) {
-            match result.result.context("an event was not answered")? {
+            match result.result.context("the response has no result for an event")? {
                 Answer::Accepted(_) => tally.accepted += 1,
                 Answer::Duplicate(pb::Duplicate {}) => tally.duplicates += 1,
                 Answer::Rejected(rejected) => bail!("{}: {}", rejected.reason, rejected.message),
@@ -219,7 +222,7 @@ impl Clients {
                 }
                 Answer::Unknown(pb::Unknown {}) => {
                     tally.unknown += 1;
-                    "an unknown outcome".clone_into(&mut why);
+                    "outcome unknown".clone_into(&mut why);
                     again.push(place);
                 }
             }

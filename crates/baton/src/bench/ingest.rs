@@ -24,13 +24,13 @@ pub(super) async fn run(stage: &Stage, load: &IngestLoad) -> anyhow::Result<Repo
     let (name, rate) = if let Some(rate) = load.rate {
         ("fixed rate", f64::from(rate))
     } else {
-        tell("as fast as events are taken");
+        tell("measuring throughput at saturation");
         let saturation = measure(stage, "saturation", clients.saturate(took)).await?;
         let half = saturation.events_per_second / 2.0;
         phases.push(saturation);
         ("half load", half)
     };
-    tell(&format!("{rate:.0} events a second by the clock"));
+    tell(&format!("measuring latency at {rate:.0} events per second"));
     phases.push(measure(stage, name, clients.pace(rate, took)).await?);
     let proof = prove(stage, &clients).await?;
     Ok(Report::new("ingest", stage, (load.calls.batch, load.customers), phases, proof))

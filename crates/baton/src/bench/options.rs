@@ -11,13 +11,15 @@ use crate::nodes::NODES_MAX;
 /// A kind of load.
 #[derive(Debug, Clone, clap::Subcommand)]
 pub(crate) enum Workload {
-    /// Events: as fast as they are taken, then by the clock at half of that rate
+    /// Measure event throughput at saturation, then latency at half that rate
     Ingest(IngestLoad),
-    /// Durable waits of distinct customers: how fast they are armed, how late they fire
+    /// Measure how fast durable timers are armed and how late they fire
     Timers(TimerLoad),
-    /// As `timers`, but the node that leads the most is killed while they fire, and starts again
+    /// Measure recovery from a node crash while timers fire
+    ///
+    /// Runs the `timers` workload, and kills and restarts the node that leads the most shards.
     Recovery(TimerLoad),
-    /// Half load for a long time, and every minute a node is killed and starts again
+    /// Run at half load for a long time, killing and restarting a node every minute
     Soak(SoakLoad),
 }
 
@@ -35,25 +37,25 @@ impl Workload {
 /// What is loaded, and where it is drawn.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Target {
-    /// Start a throwaway cluster of so many nodes, whatever `--endpoint` says
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=NODES_MAX as u64))]
+    /// Number of nodes in a temporary cluster, which is used even if `--endpoint` is set
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=NODES_MAX as u64))]
     pub nodes: Option<u64>,
-    /// Found it closed: TLS and a key for each call, mutual TLS between its nodes
+    /// Secure the temporary cluster: TLS and an API key for each call, and mutual TLS between nodes
     #[arg(long, requires = "nodes")]
     pub tls: bool,
-    /// The folder in which its nodes keep their data, on the disk that is to be measured; a temporary one if left out
+    /// Data directory for the nodes, on the disk to measure [default: a temporary directory]
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
-    /// Listen here for the messages of the cluster that `--endpoint` names
+    /// Address on which to receive the messages of the cluster at `--endpoint`
     #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["nodes", "dir"], value_parser = listen_address)]
     pub sink: Option<SocketAddr>,
-    /// Processes on this machine that make up that cluster: what they and their children use is told
-    #[arg(long = "process", value_name = "ID", value_delimiter = ',', conflicts_with_all = ["nodes", "dir"])]
+    /// Ids of that cluster's local processes, whose resource usage (with that of their children) is reported
+    #[arg(long = "process", value_name = "PID", value_delimiter = ',', conflicts_with_all = ["nodes", "dir"])]
     pub processes: Vec<u32>,
-    /// A command that kills a node of that cluster and starts it again
+    /// Shell command that kills and restarts a node of that cluster
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["nodes", "dir"])]
     pub crash_with: Option<String>,
-    /// Draw what happened in each second into this SVG file
+    /// SVG file to write a chart of the per-second measurements to
     #[arg(long, value_name = "FILE", value_parser = in_a_folder)]
     pub plot: Option<PathBuf>,
 }
@@ -62,20 +64,20 @@ pub(crate) struct Target {
 fn in_a_folder(file: &str) -> Result<PathBuf, String> {
     let folder = Path::new(file).parent().unwrap_or(Path::new(""));
     let is_there = folder.as_os_str().is_empty() || folder.is_dir();
-    is_there.then(|| file.into()).ok_or_else(|| format!("there is no folder `{}`", folder.display()))
+    is_there.then(|| file.into()).ok_or_else(|| format!("directory `{}` does not exist", folder.display()))
 }
 
 /// How events are sent.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub(crate) struct Calls {
-    /// Events in one call
-    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    /// Number of events per call
+    #[arg(long, value_name = "COUNT", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub batch: u32,
-    /// Calls in flight at once at saturation; by default as many as keep about 3,200 events in flight, at most 256
-    #[arg(long = "calls", value_name = "N", value_parser = clap::value_parser!(u32).range(1..=20_000))]
+    /// Number of concurrent calls at saturation [default: enough for about 3,200 events in flight, at most 256]
+    #[arg(long = "calls", value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=20_000))]
     at_once: Option<u32>,
-    /// Connections to each node
-    #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=64))]
+    /// Number of connections to each node
+    #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=64))]
     pub connections: u32,
 }
 
@@ -99,16 +101,16 @@ pub(crate) struct IngestLoad {
     pub target: Target,
     #[command(flatten)]
     pub calls: Calls,
-    /// Customers the events are about
-    #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = customers())]
+    /// Number of distinct customers
+    #[arg(long, value_name = "COUNT", default_value_t = 100_000, value_parser = customers())]
     pub customers: u64,
-    /// Length of each measured phase
+    /// Duration of each measured phase
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     pub seconds: u64,
-    /// Saturation before the first measurement
+    /// Duration of the warm-up at saturation, before the first measurement
     #[arg(long, value_name = "SECONDS", default_value_t = 3)]
     pub warm_up: u64,
-    /// Send so many events a second by the clock, and leave saturation out
+    /// Fixed rate in events per second; skips the saturation phase
     #[arg(long, value_name = "EVENTS", value_parser = clap::value_parser!(u32).range(1..))]
     pub rate: Option<u32>,
 }
@@ -120,11 +122,16 @@ pub(crate) struct TimerLoad {
     pub target: Target,
     #[command(flatten)]
     pub calls: Calls,
-    /// Timers, each of a customer of its own
-    #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = customers())]
+    /// Number of timers, one per customer
+    #[arg(long, value_name = "COUNT", default_value_t = 100_000, value_parser = customers())]
     pub timers: u64,
-    /// Timers that fall due in a second, once all are armed
-    #[arg(long, value_name = "N", default_value_t = 4_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    /// Number of timers that become due per second, once all are armed
+    #[arg(
+        long,
+        value_name = "COUNT",
+        default_value_t = 4_000,
+        value_parser = clap::value_parser!(u32).range(1..=1_000_000)
+    )]
     pub due_rate: u32,
 }
 
@@ -135,19 +142,31 @@ pub(crate) struct SoakLoad {
     pub target: Target,
     #[command(flatten)]
     pub calls: Calls,
-    /// Customers the events are about at a time
-    #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = customers())]
+    /// Number of customers that are active at a time
+    #[arg(long, value_name = "COUNT", default_value_t = 100_000, value_parser = customers())]
     pub customers: u64,
-    /// Events of each of them, about; then somebody new comes in their place
-    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
+    /// Approximate number of events for a customer before a new customer replaces them
+    #[arg(
+        long = "events-per-customer",
+        alias = "events-each",
+        value_name = "COUNT",
+        default_value_t = 100,
+        value_parser = clap::value_parser!(u64).range(1..)
+    )]
     pub events_each: u64,
-    /// How long
+    /// Duration of the run
     #[arg(long, value_name = "MINUTES", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     pub minutes: u64,
-    /// Between two kills
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..))]
+    /// Interval between node kills
+    #[arg(
+        long = "kill-every",
+        alias = "kill-each",
+        value_name = "SECONDS",
+        default_value_t = 60,
+        value_parser = clap::value_parser!(u64).range(5..)
+    )]
     pub kill_each: u64,
-    /// Events a second; half of what the cluster takes after three minutes of saturation if left out
+    /// Rate in events per second [default: half of the throughput after three minutes of saturation]
     #[arg(long, value_name = "EVENTS", value_parser = clap::value_parser!(u32).range(1..))]
     pub rate: Option<u32>,
 }

@@ -59,7 +59,7 @@ impl Proof {
 /// Looks at everything once the load is over.
 pub(super) async fn prove(stage: &Stage, clients: &Clients) -> anyhow::Result<Proof> {
     clients.flush().await?;
-    tell("proving that nothing was lost and nothing happened twice");
+    tell("verifying that nothing was lost or duplicated");
     let (expected, tally) = (clients.stream().expected(), clients.tally());
     if let Some(sink) = &stage.sink {
         arrival(sink, expected.messages).await;

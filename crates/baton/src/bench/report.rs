@@ -1,6 +1,7 @@
 //! What is printed at the end.
 
 use baton_ctl::{Answer, Exit, table};
+use baton_model::plural::counted;
 use serde::Serialize;
 
 use super::figures::readable;
@@ -71,10 +72,9 @@ impl Report {
     /// In one line.
     pub(super) fn title(&self) -> String {
         let Self { workload, version, nodes, processors, events_per_call, customers, .. } = self;
-        let nodes = if *nodes == 1 { "1 node".to_owned() } else { format!("{nodes} nodes") };
-        format!(
-            "{workload}: Baton {version}, {nodes}, {processors} processors, {customers} customers, {events_per_call} events a call"
-        )
+        let (nodes, processors) = (counted(nodes, "node"), counted(processors, "processor"));
+        let (customers, events) = (counted(customers, "customer"), counted(events_per_call, "event"));
+        format!("{workload}: Baton {version}, {nodes}, {processors}, {customers}, {events} per call")
     }
 
     pub(super) fn answer(self) -> anyhow::Result<Answer> {
@@ -90,7 +90,7 @@ impl Report {
             "p99 ms",
             "max ms",
             "CPU µs/event",
-            "bench's own",
+            "client µs/event",
             "written B/event",
             "memory MiB",
             "stolen %",
@@ -125,7 +125,7 @@ impl Report {
         let pairs = [
             ("accepted", Some(accepted)),
             ("duplicates", Some(duplicates)),
-            ("known when sent again", Some(known_again)),
+            ("deduplicated when resent", Some(known_again)),
             ("messages", messages.as_ref()),
             ("customers", customers.as_ref()),
         ];
@@ -133,10 +133,13 @@ impl Report {
             pairs.into_iter().filter_map(|(name, pair)| pair.map(|(sent, found)| format!("{name} {found} of {sent}")));
         let pairs: Vec<String> = pairs.collect();
         let Proof { unknown, retries, delivered_again, under_second_id, early, violations, .. } = &self.proof;
-        let verdict = if self.proof_holds { "holds" } else { "FAILS" };
+        let verdict = if self.proof_holds { "passed" } else { "FAILED" };
         format!(
-            "the proof {verdict}: {}; {delivered_again} messages again under their id, {under_second_id} under a second one, \
-             {early} early; {violations} violations. On the way {retries} events were answered `retry`, {unknown} not at all",
+            "verification {verdict}: {}\n\
+             messages: {delivered_again} redelivered with the same id, {under_second_id} with a different id, \
+             {early} early\n\
+             events: {retries} with a `retry` response, {unknown} with an unknown outcome\n\
+             consistency violations: {violations}",
             pairs.join(", ")
         )
     }

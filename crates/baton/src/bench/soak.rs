@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use baton_control::clock::WallClock;
+use baton_model::plural::counted;
 use baton_ports::clock::Clock;
 use tokio::time::sleep;
 
@@ -40,19 +41,19 @@ pub(super) async fn run(stage: &Stage, load: &SoakLoad) -> anyhow::Result<Report
     let stream = Stream::purchases(WallClock::default().now(), load.customers, Some(load.events_each));
     let clients = Clients::connect(stage, load.calls, stream).await?;
     let mut phases = Vec::new();
-    tell("as fast as events are taken, until everybody is known");
+    tell("warming up at saturation until the customers exist");
     while clients.stream().count() < WARM_UP_EVENTS * load.customers {
         clients.saturate(WARM_UP).await?;
     }
     let rate = if let Some(rate) = load.rate {
         f64::from(rate)
     } else {
-        tell(&format!("for {} minutes more, until compaction keeps up", SETTLING.as_secs() / 60));
+        tell(&format!("saturating for {} more minutes, until compaction settles", SETTLING.as_secs() / 60));
         tokio::select! {
             ended = clients.saturate(SETTLING) => ended?,
             () = tell_how_it_goes(stage) => {}
         }
-        tell(&format!("how many that is, for {} minutes", SATURATION.as_secs() / 60));
+        tell(&format!("measuring throughput at saturation for {} minutes", SATURATION.as_secs() / 60));
         let saturation = measure(stage, "saturation", async {
             tokio::select! {
                 ended = clients.saturate(SATURATION) => ended,
@@ -65,7 +66,7 @@ pub(super) async fn run(stage: &Stage, load: &SoakLoad) -> anyhow::Result<Report
         half
     };
     let took = Duration::from_secs(load.minutes * 60);
-    tell(&format!("{rate:.0} events a second for {} minutes", load.minutes));
+    tell(&format!("sending {rate:.0} events per second for {}", counted(load.minutes, "minute")));
     let soak = measure(stage, "soak", async {
         tokio::select! {
             ended = clients.pace(rate, took) => ended,
@@ -93,7 +94,7 @@ async fn tell_how_it_goes(stage: &Stage) {
         let mean = |of: fn(&Moment) -> f64| newest.iter().map(|moment| of(moment)).sum::<f64>() / count;
         let longest = newest.iter().filter_map(|moment| moment.max_ms).fold(0.0, f64::max);
         tell(&format!(
-            "{:.0} s: {} events a second, the longest took {} ms, {} % of the processors were stolen",
+            "{:.0} s: {} events per second, maximum latency {} ms, {} % of CPU time stolen",
             recorder.now(),
             readable(mean(|moment| moment.events_per_second)),
             readable(longest),

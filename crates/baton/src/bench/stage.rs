@@ -74,16 +74,16 @@ impl Stage {
         let recorder = Rc::new(RefCell::new(Recorder::new()));
         let arrivals = Arrivals::new(Rc::clone(&recorder));
         let (sink, subject) = if let Some(named) = named.filter(|_| target.nodes.is_none()) {
-            tell(&format!("loading the cluster at {}", named.endpoints.join(", ")));
+            tell(&format!("running against the cluster at {}", named.endpoints.join(", ")));
             let sink = match target.sink {
-                Some(address) => Some(Sink::start(address, arrivals).await.context("the sink cannot listen")?),
+                Some(address) => Some(Sink::start(address, arrivals).await.context("cannot start the message sink")?),
                 None => None,
             };
             let (processes, crash_with) = (target.processes.clone(), target.crash_with.clone());
             (sink, Subject::Theirs { client: named, processes, crash_with })
         } else {
             tell("starting a cluster");
-            let sink = Sink::start(ANY_PORT.into(), arrivals).await.context("the sink cannot listen")?;
+            let sink = Sink::start(ANY_PORT.into(), arrivals).await.context("cannot start the message sink")?;
             let subject = Subject::start(target, sink.address).await?;
             (Some(sink), subject)
         };

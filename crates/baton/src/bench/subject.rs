@@ -105,9 +105,9 @@ impl Subject {
             Self::Own(nodes, _) => return Ok(format!("kill -9 of node {}", nodes.kill_leader(client).await?)),
             Self::Theirs { crash_with, .. } => crash_with,
         };
-        let command = crash_with.as_ref().context("say with `--crash-with` how a node is killed and started again")?;
+        let command = crash_with.as_ref().context("set `--crash-with` to a command that kills and restarts a node")?;
         let status = Command::new("sh").args(["-c", command]).stdin(Stdio::null()).status().await?;
-        ensure!(status.success(), "`{command}` ended with {status}");
+        ensure!(status.success(), "`{command}` failed with {status}");
         Ok("a node was killed".to_owned())
     }
 
@@ -115,7 +115,7 @@ impl Subject {
     pub(super) async fn end(self, logs_stay: bool) -> anyhow::Result<()> {
         let Self::Own(nodes, folder) = self else { return Ok(()) };
         nodes.stop().await?;
-        if logs_stay { Ok(()) } else { folder.remove().context("the data of the nodes cannot be removed") }
+        if logs_stay { Ok(()) } else { folder.remove().context("cannot delete the nodes' data") }
     }
 }
 
@@ -127,8 +127,8 @@ impl Folder {
         let mut folder = match dir {
             None => throwaway_folder("bench")?,
             Some(dir) => {
-                std::fs::create_dir_all(dir).with_context(|| format!("{} cannot be made", dir.display()))?;
-                tempfile::tempdir_in(dir).with_context(|| format!("{} takes no folder", dir.display()))?
+                std::fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
+                tempfile::tempdir_in(dir).with_context(|| format!("cannot create a directory in {}", dir.display()))?
             }
         };
         folder.disable_cleanup(true);
@@ -149,7 +149,7 @@ impl Drop for Folder {
             // What cannot be removed stays as well.
             let _ = std::fs::remove_dir_all(data);
         }
-        tell(&format!("the logs of the nodes are in {}", nodes.display()));
+        tell(&format!("the nodes' logs are in {}", nodes.display()));
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use baton_control::clock::WallClock;
+use baton_model::plural::counted;
 use baton_ports::clock::Clock;
 use tokio::time::{Instant, sleep};
 
@@ -40,11 +41,11 @@ const OF_EVERY_SHARD: u64 = 500;
 const NO_END: Duration = Duration::from_hours(1);
 
 pub(super) async fn run(stage: &Stage, load: &TimerLoad, crash: Crash) -> anyhow::Result<Report> {
-    let sink = stage.sink.as_ref().context("timers are seen by their messages: name where they go with `--sink`")?;
+    let sink = stage.sink.as_ref().context("timers are measured by their messages: pass `--sink` to receive them")?;
     let clock = WallClock::default();
     let clients = Clients::connect(stage, load.calls, Stream::waits(clock.now())).await?;
     let warm_up = (load.timers / WARM_UP_EACH).max(1);
-    tell(&format!("warming up with {warm_up} timers that are due at once"));
+    tell(&format!("warming up with {} due immediately", counted(warm_up, "timer")));
     let began = Instant::now();
     clients.stream().extend(warm_up, Dues { from: 0, first: clock.now(), each: Duration::ZERO });
     clients.saturate(NO_END).await?;
@@ -56,13 +57,13 @@ pub(super) async fn run(stage: &Stage, load: &TimerLoad, crash: Crash) -> anyhow
     let dues = Dues { from: warm_up, first: clock.now() + room, each: Duration::from_secs(1) / load.due_rate };
     clients.stream().extend(load.timers, dues);
     sink.arrivals.borrow_mut().expect(dues);
-    tell(&format!("arming {armed} timers; the first is due in {:.0} s", room.as_secs_f64()));
+    tell(&format!("arming {}; the first is due in {:.0} s", counted(armed, "timer"), room.as_secs_f64()));
     let memory_before = memory(stage).await;
     let arming = measure(stage, "arming", clients.saturate(NO_END)).await?;
     let memory_per_timer = float(memory(stage).await.saturating_sub(memory_before)) * 1_048_576.0 / float(armed.max(1));
     let early = sink.arrivals.borrow().count() - warm_up;
 
-    tell("waiting until they are due");
+    tell("waiting until the timers are due");
     sleep(clock.until(dues.first).unwrap_or_default()).await;
     let mut serving_after = None;
     let firing = measure(stage, "firing", async {

@@ -63,7 +63,7 @@ impl Ways {
                 all.extend(
                     connect(connection.client(), url, connections)
                         .await
-                        .with_context(|| format!("{url} takes no connection"))?,
+                        .with_context(|| format!("cannot connect to {url}"))?,
                 );
             }
             nodes = vec![(0, all)];

@@ -8,10 +8,10 @@ use crate::bench::{self, Workload};
 
 /// How it is shown on the command line which cluster is loaded.
 const WHICH_CLUSTER: &str = "\
-Without --endpoint, or with --nodes, it starts a throwaway cluster on this machine and throws it away at the end.
+Without --endpoint, or with --nodes, the benchmark starts a temporary cluster on this machine and deletes it on exit.
 
-With --endpoint it loads that cluster: it publishes documents and writes customers whose names begin with `baton_bench`.
-Their messages are counted if its nodes are configured to post them to the address that --sink listens on:
+With --endpoint, it runs against that cluster, and creates documents and customers whose ids begin with `baton_bench`.
+To count their messages, configure the nodes to post them to the address that --sink listens on:
 
     [delivery.providers.baton_bench]
     type = \"webhook\"
@@ -22,8 +22,7 @@ Their messages are counted if its nodes are configured to post them to the addre
     [delivery.channels.baton_bench]
     providers = [\"baton_bench\"]";
 
-/// Loads a cluster, and says what it took and what that cost; ends with a proof that nothing was lost and nothing happened
-/// twice.
+/// Measure ingest throughput, timer latency and crash recovery.
 #[derive(Debug, clap::Args)]
 #[command(after_help = WHICH_CLUSTER)]
 pub(crate) struct Bench {

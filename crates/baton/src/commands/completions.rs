@@ -8,10 +8,10 @@ use clap_complete::Shell;
 
 use crate::program::Program;
 
-/// What a shell needs to complete commands: `source <(baton completions bash)`
+/// Generate a shell completion script.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Completions {
-    /// Which shell
+    /// Shell to generate the script for
     shell: Shell,
 }
 
@@ -22,7 +22,7 @@ impl Completions {
         match io::stdout().lock().write_all(&script) {
             // A reader that has gone away, such as `head`, has seen enough.
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                Err(Failure::new(Exit::Failed, format!("the script cannot be printed: {error}"), ""))
+                Err(Failure::new(Exit::Failed, format!("cannot print the script: {error}"), ""))
             }
             _ => Ok(Exit::Done),
         }

@@ -8,19 +8,19 @@ use baton_node::Node;
 use baton_telemetry::log;
 use serde_json::json;
 
-/// The configuration of a node.
+/// Check or print the configuration of a node.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum ConfigVerb {
-    /// Say whether a node would start with this configuration
+    /// Check that a node can start with this configuration
     Check(ConfigFile),
-    /// The effective values, and where each came from
+    /// Print the effective configuration and the source of each value
     Dump(ConfigFile),
 }
 
 /// Where the configuration is.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ConfigFile {
-    /// A TOML file; `BATON__SECTION__KEY` in the environment wins over it
+    /// Path to the TOML configuration file; `BATON__SECTION__KEY` environment variables override it
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 }
@@ -28,11 +28,13 @@ pub(crate) struct ConfigFile {
 impl ConfigVerb {
     pub(crate) fn run(self) -> Result<Answer, Failure> {
         let (Self::Check(file) | Self::Dump(file)) = &self;
-        let loaded = LoadedConfig::load(file.config.as_deref(), &[]).map_err(|error| refused(&error))?;
+        let loaded = LoadedConfig::load(file.config.as_deref(), &[]).map_err(|error| refused(&error));
         if matches!(self, Self::Check(_)) {
-            return check(&loaded);
+            // The usual advice is to run this very command.
+            let checked = loaded.and_then(|loaded| check(&loaded));
+            return checked.map_err(|failure| Failure { advice: FIX_AFTER_CHECK.to_owned(), ..failure });
         }
-        let rows = loaded.rows();
+        let rows = loaded?.rows();
         let value = json!({"values": rows});
         let text = table(["KEY", "VALUE", "SOURCE"], rows.into_iter().map(|row| [row.key, row.value, row.source]));
         Ok(Answer::new(value, text))
@@ -51,9 +53,29 @@ fn check(loaded: &LoadedConfig) -> Result<Answer, Failure> {
 }
 
 /// What to try when a configuration is refused, which says itself what to write.
-pub(super) const MEND: &str = "mend that; `baton config check` says whether it is right";
+pub(super) const MEND: &str = "fix the configuration, then verify it with `baton config check`";
+
+/// The same for `baton config check` itself.
+const FIX_AFTER_CHECK: &str = "fix the setting in the configuration file or in the environment";
 
 /// The configuration cannot be used.
 pub(super) fn refused(error: &dyn std::error::Error) -> Failure {
     Failure::new(Exit::Refused, super::chain(error), MEND)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_check_does_not_advise_itself() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("baton.toml");
+        std::fs::write(&path, "[node]\nzone = eu\n").unwrap();
+        let failure = |verb: fn(ConfigFile) -> ConfigVerb| {
+            verb(ConfigFile { config: Some(path.clone()) }).run().unwrap_err().to_string()
+        };
+        assert!(!failure(ConfigVerb::Check).contains("config check"));
+        assert!(failure(ConfigVerb::Dump).contains("config check"));
+    }
 }

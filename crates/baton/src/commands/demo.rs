@@ -7,27 +7,30 @@ use baton_ctl::{Answer, Exit, Failure};
 use crate::demo;
 use crate::nodes::NODES_MAX;
 
-/// Starts a node in a temporary folder, publishes the example journeys and replays 18 months of real purchases through
-/// them; ends with a report of what was decided, sent and not sent, and why.
+/// Replay real purchases through the example journeys and print a report.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Demo {
-    /// Other purchases than the built-in sample: the CDNOW master file, `customer yyyymmdd quantity dollars` a line
+    /// Purchases to replay instead of the built-in sample
+    ///
+    /// The file has the CDNOW format, with `customer yyyymmdd quantity dollars` on each line.
     #[arg(long, value_name = "FILE")]
     orders: Option<PathBuf>,
-    /// Only the first customers of the purchases
-    #[arg(long, value_name = "N")]
+    /// Number of customers to replay, from the start of the purchases [default: all]
+    #[arg(long, value_name = "COUNT")]
     customers: Option<usize>,
-    /// How many nodes: one in this process, or several as processes of their own
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = nodes())]
+    /// Number of nodes; one runs in this process, several run as separate processes
+    #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = nodes())]
     nodes: u64,
-    /// After so much of the way, kill the node that leads the most, as a crash would, and start it again; needs several nodes
+    /// Percentage of the replay after which the node that leads the most shards is killed and restarted
+    ///
+    /// Requires more than one node.
     #[arg(long, value_name = "PERCENT")]
     kill_leader_at: Option<demo::Percent>,
-    /// Leave the cluster running afterwards, for a look at its console; Ctrl-C ends it
+    /// Keep the cluster running afterwards, so that you can explore the console; press Ctrl-C to stop it
     #[arg(long)]
     keep: bool,
-    /// What is logged
-    #[arg(long, default_value = "error")]
+    /// Log filter
+    #[arg(long, value_name = "FILTER", default_value = "error")]
     log: String,
 }
 
@@ -36,7 +39,7 @@ impl Demo {
         let telemetry = baton_config::TelemetryConfig { filter: self.log, json: false };
         super::start_logs(&telemetry)?;
         if self.kill_leader_at.is_some() && self.nodes == 1 {
-            return Err(Failure::usage("one node has nobody to take over", "add `--nodes 3`"));
+            return Err(Failure::usage("--kill-leader-at requires more than one node", "add `--nodes 3`"));
         }
         let plan = demo::Plan {
             orders: self.orders,
@@ -47,7 +50,7 @@ impl Demo {
         };
         demo::run(&plan)
             .await
-            .map_err(|error| Failure::new(Exit::Failed, format!("{error:#}"), "run it with `--log info`"))
+            .map_err(|error| Failure::new(Exit::Failed, format!("{error:#}"), "run the demo again with `--log info`"))
     }
 }
 

@@ -43,39 +43,41 @@ const OWN: [&str; 10] = [
 /// What is logged unless somebody says otherwise.
 const LOG: &str = "warn,openraft=error";
 
-/// A throwaway node: it keeps everything in a temporary folder, and messages become lines of a file.
+/// Start a temporary cluster for local development.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Dev {
-    /// Publish the documents of this file or folder at once
+    /// File or directory of documents to publish at startup
     #[arg(short = 'f', long = "file", value_name = "PATH")]
     documents: Vec<PathBuf>,
-    /// Where messages go; a file in the temporary folder if left out
+    /// File to write messages to [default: a file in the temporary directory]
     #[arg(long, value_name = "FILE")]
     messages: Option<PathBuf>,
-    /// The channels whose messages go there
+    /// Channels whose messages are written to that file
     #[arg(long, value_name = "ID", value_delimiter = ',', default_value = "email,sms,push,app,webhook,whatsapp")]
     channels: Vec<String>,
-    /// Customer time starts here, RFC 3339, and moves only by `baton cluster advance-clock`
+    /// Start time (RFC 3339) of a test clock, which only `baton cluster advance-clock` moves
     #[arg(long, value_name = "TIME")]
     test_clock: Option<Timestamp>,
-    /// Customer time runs so many times as fast as the clock [default: 1]: with 86400 a second is a day. Send events without a timestamp
+    /// Speed of customer time relative to real time [default: 1]
+    ///
+    /// At 86400, a day passes every second. Send events without a timestamp when you use this option.
     #[arg(
         long,
-        value_name = "N",
+        value_name = "FACTOR",
         conflicts_with = "test_clock",
         value_parser = clap::value_parser!(u32).range(1..=1_000_000)
     )]
     time_scale: Option<u32>,
-    /// How many nodes: one in this process, or several as processes of their own, on free ports
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = super::demo::nodes())]
+    /// Number of nodes; one runs in this process, several run as separate processes on free ports
+    #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = super::demo::nodes())]
     nodes: u64,
-    /// Where services call [default: 127.0.0.1:7400]. Only for one node: several take free ports
+    /// Listen address of the gRPC API, for a single node only [default: 127.0.0.1:7400]
     #[arg(long, value_name = "ADDRESS", value_parser = listen_address)]
     grpc: Option<SocketAddr>,
-    /// Where the console, health and metrics are [default: 127.0.0.1:7402]. Only for one node
+    /// Listen address of the console, health checks and metrics, for a single node only [default: 127.0.0.1:7402]
     #[arg(long, value_name = "ADDRESS", value_parser = listen_address)]
     http: Option<SocketAddr>,
-    /// What is logged [default: warn,openraft=error]
+    /// Log filter [default: warn,openraft=error]
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
 }
@@ -83,7 +85,8 @@ pub(crate) struct Dev {
 impl Dev {
     pub(crate) async fn run(self) -> Result<Exit, Failure> {
         if self.nodes > 1 && (self.grpc.is_some() || self.http.is_some()) {
-            return Err(Failure::usage("one address is not enough for several nodes", "leave out --grpc and --http"));
+            let message = "--grpc and --http cannot be used with more than one node";
+            return Err(Failure::usage(message, "omit --grpc and --http, so that each node picks free ports"));
         }
         let folder = throwaway_folder("dev")?;
         let messages = self.messages.clone().unwrap_or_else(|| folder.path().join("messages.jsonl"));
@@ -92,7 +95,7 @@ impl Dev {
         let pages = config.public.url.clone().unwrap_or_default();
         let count = usize::try_from(self.nodes).unwrap_or(1);
         let nodes = Nodes::start(config, count, folder.path(), &[]).await.map_err(|error| {
-            let advice = "another node may use the port: name others with --grpc and --http, port 0 takes a free one";
+            let advice = "if a port is in use, choose another with --grpc and --http (port 0 picks a free port)";
             Failure::new(Exit::Failed, format!("{error:#}"), advice)
         })?;
         let endpoints = nodes.endpoints().await;
@@ -100,7 +103,8 @@ impl Dev {
         let version = self.publish(&endpoints).await?;
         let version = version.map(|version| format!("documents version {version}\n")).unwrap_or_default();
         let text = format!(
-            "gRPC      {}\nHTTP      {}\nconsole   {}/console\npublic    {pages}\nsocket    {}\nmessages  {}\n{version}Ctrl-C ends it and throws everything away.\n",
+            "gRPC      {}\nHTTP      {}\nconsole   {}/console\npublic    {pages}\nsocket    {}\nmessages  {}\n\
+             {version}Press Ctrl-C to stop the cluster and delete its data.\n",
             endpoints.join(","),
             http.join(","),
             http[0],

@@ -15,16 +15,20 @@ use serde_json::json;
 
 use super::config::refused;
 
-/// The providers of a configuration, and their recipes.
+/// Test a delivery provider, or print a provider recipe.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum ProviderVerb {
-    /// Send one message by a provider, and show request and answer without secrets
+    /// Send a test message through a provider
+    ///
+    /// Prints the request and the response, with secrets redacted. No running node is needed.
     Test(Box<TestProvider>),
-    /// Show which reports and replies a recipe reads from a webhook payload; nothing is sent, verified or stored
+    /// Show the delivery reports and replies that a recipe reads from a webhook
+    ///
+    /// Nothing is sent or stored, and the signature is not verified. No running node is needed.
     Try(payload::TryPayload),
-    /// Print a recipe that the binary has, to read it or to begin your own with it
+    /// Print a built-in recipe, to read it or to use it as a starting point
     Recipe {
-        /// Which
+        /// Name of the recipe
         #[arg(value_parser = built_in().map(|(name, _)| name))]
         name: String,
     },
@@ -33,30 +37,30 @@ pub(crate) enum ProviderVerb {
 /// A message to try a provider with. No node has to run.
 #[derive(Debug, clap::Args)]
 pub(crate) struct TestProvider {
-    /// As the configuration names it
+    /// Name of the provider in the configuration
     name: String,
-    /// A mail address, a phone number, a device's token, a browser's subscription as JSON, or the id of a chat
-    #[arg(long, allow_hyphen_values = true)]
+    /// Recipient: an email address, phone number, device token, browser push subscription (JSON) or chat id
+    #[arg(long, value_name = "ADDRESS", allow_hyphen_values = true)]
     to: String,
-    /// The subject of a mail, the title of a push message
+    /// Subject of an email, or title of a push notification
     #[arg(long, default_value = "A test")]
     subject: String,
-    /// The text
+    /// Text of the message
     #[arg(long, default_value = "This is a test of Baton.")]
     text: String,
-    /// The category of the message; some recipes send marketing messages on another stream
+    /// Category of the message; some recipes send marketing messages on a separate stream
     #[arg(long, default_value = "transactional", value_parser = ["transactional", "service", "marketing"])]
     category: String,
-    /// A template that the provider holds, in place of the text
-    #[arg(long, value_name = "NAME")]
+    /// Template stored at the provider, to send instead of the text
+    #[arg(long = "provider-template", alias = "held", value_name = "NAME")]
     held: Option<String>,
-    /// The language of that template
+    /// Language of the provider template
     #[arg(long, default_value = "en_US", requires = "held")]
     language: String,
-    /// What stands in its next place
-    #[arg(long = "parameter", requires = "held")]
+    /// Value for the next placeholder of the provider template; may be repeated
+    #[arg(long = "parameter", value_name = "VALUE", requires = "held")]
     parameters: Vec<String>,
-    /// A TOML file; `BATON__SECTION__KEY` in the environment wins over it
+    /// Path to the TOML configuration file; `BATON__SECTION__KEY` environment variables override it
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 }
@@ -111,7 +115,7 @@ impl TestProvider {
         };
         let outcome = exchange.outcome.name();
         let tracking =
-            own_tracking.as_ref().map(|what| format!("the recipe cannot turn the provider's own tracking off: {what}"));
+            own_tracking.as_ref().map(|what| format!("the recipe cannot turn off the provider's own tracking: {what}"));
         let verdict = if said.is_empty() { outcome.to_owned() } else { format!("{outcome}: {said}") };
         let parts = [marked(">", &exchange.request), marked("<", &exchange.answer), tracking, Some(verdict)];
         let value = json!({"request": exchange.request, "answer": exchange.answer, "outcome": outcome, "said": said, "own_tracking": own_tracking});

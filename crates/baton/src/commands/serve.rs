@@ -12,16 +12,16 @@ use serde_json::{Value, json};
 
 use super::config::MEND;
 
-/// A node. Ends in order on Ctrl-C and SIGTERM.
+/// Run a Baton node.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Serve {
-    /// A TOML file; `BATON__SECTION__KEY` in the environment wins over it
+    /// Path to the TOML configuration file; `BATON__SECTION__KEY` environment variables override it
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// On an empty disk, a new cluster of this one node is born. On any other, this changes nothing
+    /// Initialise a single-node cluster if the data directory is empty; otherwise this flag has no effect
     #[arg(long)]
     init: bool,
-    /// Tests only: a file with milliseconds by which the wall clock is wrong, read again and again
+    /// File with a wall clock offset in milliseconds, which is re-read continually (for tests only)
     #[arg(long, value_name = "FILE")]
     test_clock_offset: Option<PathBuf>,
 }
@@ -46,8 +46,9 @@ impl Serve {
             asked = super::until_asked_to_stop() => asked?,
             failure = node.failed() => {
                 node.abandon().await;
-                let advice = format!("systemd and Kubernetes start it again; if it ends again, {}", remedy(&failure.to_string()));
-                return Err(Failure::new(Exit::Failed, format!("this node cannot go on: {failure}"), advice));
+                let fix = remedy(&failure.to_string());
+                let advice = format!("restart the node, as systemd and Kubernetes do; if it fails again, {fix}");
+                return Err(Failure::new(Exit::Failed, format!("this node cannot continue: {failure}"), advice));
             }
         }
         node.stop().await;
@@ -58,16 +59,16 @@ impl Serve {
 /// What to try after an error that does not say it itself.
 fn advice(error: &StartError) -> &'static str {
     match error {
-        StartError::Provider(ProviderError::File { .. }) => "check the path, and who may write there",
+        StartError::Provider(ProviderError::File { .. }) => "check the path and its write permissions",
         StartError::Provider(_) | StartError::Join(BootstrapError::Unfit { .. }) => MEND,
-        StartError::Join(_) => "fix that, and start the node again",
+        StartError::Join(_) => "fix the problem and start the node again",
         StartError::Rpc(_) | StartError::Http(_) | StartError::Port { .. } => {
-            "end the program that uses the port, or change `node.grpc`, `node.peer`, `node.http` or `public.listen`"
+            "stop the program that uses the port, or change `node.grpc`, `node.peer`, `node.http` or `public.listen`"
         }
         StartError::Folder { source, .. } if source.kind() == ErrorKind::WouldBlock => {
-            "or give each node on this machine a `storage.dir` of its own"
+            "stop the other node, or give each node on this machine its own `storage.dir`"
         }
-        StartError::Folder { .. } => "check the path of `storage.dir`, and who may read and write it",
+        StartError::Folder { .. } => "check the path and the permissions of `storage.dir`",
         _ => "",
     }
 }
@@ -75,9 +76,9 @@ fn advice(error: &StartError) -> &'static str {
 /// What helps a node that could not go on. Error 24 is too many open files.
 fn remedy(failure: &str) -> &'static str {
     if failure.contains("(os error 24)") {
-        "let it open more files: `ulimit -n`, or LimitNOFILE in its systemd unit"
+        "raise its open file limit with `ulimit -n`, or with LimitNOFILE in its systemd unit"
     } else {
-        "free space or replace the disk"
+        "free up disk space or replace the disk"
     }
 }
 
@@ -89,6 +90,6 @@ mod tests {
     fn no_disk_is_blamed_for_a_limit_on_files() {
         let of = |code| remedy(&std::io::Error::from_raw_os_error(code).to_string());
         assert!(of(24).contains("ulimit"));
-        assert!(of(28).contains("free space"));
+        assert!(of(28).contains("disk space"));
     }
 }

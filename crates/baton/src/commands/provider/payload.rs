@@ -14,14 +14,14 @@ use crate::commands::config::refused;
 /// A webhook payload to try a recipe with. No node has to run.
 #[derive(Debug, clap::Args)]
 pub(crate) struct TryPayload {
-    /// A provider of the configuration, a built-in recipe, or the path of a recipe
+    /// Name of a configured provider or a built-in recipe, or the path to a recipe
     name: String,
-    /// A file with the body of the request: JSON, or a URL-encoded form
+    /// File with the request body, as JSON or a URL-encoded form
     payload: PathBuf,
-    /// A header of the request; may be repeated
+    /// Request header; may be repeated
     #[arg(short = 'H', long = "header", value_name = "NAME: VALUE", value_parser = header)]
     headers: Vec<(String, String)>,
-    /// A TOML file; `BATON__SECTION__KEY` in the environment wins over it
+    /// Path to the TOML configuration file; `BATON__SECTION__KEY` environment variables override it
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 }
