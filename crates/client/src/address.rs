@@ -7,20 +7,22 @@ use std::sync::Arc;
 
 use tonic::transport::Uri;
 
-/// Scheme, host and port. Two texts that mean the same place in other words are two addresses.
+/// The address of a node: a scheme, host and port, or a Unix socket.
+///
+/// Addresses are compared as strings, so two spellings of the same location are different addresses.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Address(Arc<str>);
 
-/// A text that names no place.
+/// The error for a string that is not a valid [`Address`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the endpoint `{text}` is no URL: write one like `http://127.0.0.1:7400`")]
+#[error("invalid endpoint `{text}`: expected a URL such as `http://127.0.0.1:7400`")]
 pub struct InvalidAddress {
-    /// What was written.
+    /// The invalid string.
     pub text: String,
 }
 
 impl Address {
-    /// Reads `https://host:port`, `http://host:port`, `host:port`, or `unix:PATH` for the socket of a node.
+    /// Parses `https://host:port`, `http://host:port`, `host:port`, or `unix:PATH` for a node's Unix socket.
     pub fn parse(text: &str) -> Result<Self, InvalidAddress> {
         if let Some(path) = text.strip_prefix("unix:").filter(|path| path.parse::<u16>().is_err()) {
             return Ok(Self(format!("unix:{}", path.strip_prefix("//").unwrap_or(path)).into()));
@@ -64,7 +66,7 @@ impl Address {
         self.0.strip_prefix("http://").is_some_and(|place| !is_here(baton_net::host_of(place)))
     }
 
-    /// As a URL.
+    /// Returns the address as a URL.
     pub fn as_str(&self) -> &str {
         &self.0
     }

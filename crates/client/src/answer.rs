@@ -3,18 +3,18 @@
 use baton_wire::pb::v1 as pb;
 use tonic::Status;
 
-/// What became of one event, for good as far as this client is concerned.
+/// The final result of sending one event with [`Client::ingest`](crate::Client::ingest).
 #[derive(Debug, Clone)]
 pub enum Answer {
-    /// It is decided, durable and applied.
+    /// The event was processed, and its effects are durable and applied.
     Accepted(pb::Accepted),
-    /// It had been taken before.
+    /// The event had already been accepted.
     Duplicate,
-    /// It never will be taken.
+    /// The event was rejected permanently. Sending it again will not help.
     Rejected(pb::Rejected),
-    /// No answer for good within the time: it may have been taken or not. Sent again, nothing happens twice. The word says
-    /// why the last try gave none.
+    /// No final result arrived in time, so the event may or may not have been accepted. It is safe to send it again
+    /// with the same `message_id`. The string is the reason why the last attempt had no result.
     Unanswered(String),
-    /// Its call was refused as a whole, by a fault that the same call would meet again.
+    /// The whole request that carried the event failed, with an error that a retry would not fix.
     Refused(Box<Status>),
 }

@@ -1,4 +1,4 @@
-//! How long to wait between two tries: twice as long each time, with jitter, so that clients do not come back in step.
+//! Exponential backoff between retries, with jitter so that clients do not retry in lockstep.
 
 use std::time::Duration;
 
@@ -7,20 +7,22 @@ use crate::routes::NO_LEADER;
 /// The wait before the first repetition. A transfer of leadership takes some milliseconds.
 const FIRST: Duration = Duration::from_millis(5);
 
-/// No wait is longer, unless the server asks for it.
+/// The maximum delay, unless the server requests a longer one.
 pub const LONGEST: Duration = Duration::from_millis(500);
 
 /// The same while a shard has no leader: it adds to the time for which the shard is away. Nodes that expect an election ask for
 /// more.
 const LONGEST_WITHOUT_LEADER: Duration = Duration::from_millis(20);
 
-/// The longest wait after an event was not taken for that `reason`, as the server named it.
+/// Returns the maximum delay before resending an event that the server did not accept for `reason`.
 pub fn longest_after(reason: &str) -> Duration {
     if reason == NO_LEADER { LONGEST_WITHOUT_LEADER } else { LONGEST }
 }
 
-/// The wait after so many tries without progress, up to the `longest`: half of it certain, or what the server `asked` for if
-/// that is more, and half by `chance`.
+/// Returns the delay after `tries` attempts without progress.
+///
+/// The nominal delay doubles with each attempt, up to `longest`. Half of it is fixed, or replaced by the delay that the
+/// server `asked` for if that is longer. The other half is jitter, derived from the random number `chance`.
 pub fn wait(tries: u32, asked: Duration, longest: Duration, chance: u128) -> Duration {
     let whole = FIRST.saturating_mul(2_u32.saturating_pow(tries)).min(longest);
     let half = whole / 2;

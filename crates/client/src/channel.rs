@@ -8,7 +8,7 @@ use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{HeaderValue, Request, Response};
 use tonic::transport::{self, channel::ResponseFuture};
 
-/// A channel of tonic that shows the client's key with each call. Clones share the connection.
+/// A tonic channel that adds the client's API key to every call. Clones share the connection.
 #[derive(Debug, Clone)]
 pub struct Channel {
     pub(crate) connection: transport::Channel,

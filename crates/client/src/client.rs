@@ -26,7 +26,7 @@ const REFRESH_WAIT_MAX: Duration = Duration::from_secs(3);
 /// The wait before the endpoints are asked again whether one takes a connection.
 const REACH_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// A client of a cluster. Clones share what they learn, and the connections.
+/// A client for a Baton cluster. Clones share their connections and routing information.
 #[derive(Debug, Clone)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -42,16 +42,16 @@ struct Shared {
     began: Instant,
 }
 
-/// No endpoint took a connection.
+/// The error returned when no endpoint accepts a connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("no node can be reached: {}", .tried.iter().map(|(at, why)| format!("{at}: {why}")).collect::<Vec<_>>().join("; "))]
 pub struct Unreachable {
-    /// Each endpoint and why it was not reached.
+    /// Each endpoint that was tried, with the reason why the connection failed.
     pub tried: Vec<(Address, String)>,
 }
 
 impl Client {
-    /// A client of the cluster that these nodes belong to. Connections are opened when they are first needed.
+    /// Creates a client for the cluster that the configured endpoints belong to. Connections are opened on first use.
     pub fn connect(config: ClientConfig) -> Result<Self, ConfigError> {
         let endpoints = config.endpoints.iter().map(|text| config.address(text)).collect::<Result<Vec<_>, _>>()?;
         if endpoints.is_empty() {
@@ -65,8 +65,9 @@ impl Client {
         Ok(Self { shared: Arc::new(Shared { config, endpoints, nodes, routes, began }) })
     }
 
-    /// Connects to the first endpoint that can be reached, and asks around again for so long at most: for a person who
-    /// should hear soon that no node answers.
+    /// Connects to the first reachable endpoint, retrying for at most `within`.
+    ///
+    /// Use this in interactive programs to report an unreachable cluster quickly.
     pub async fn reach(&self, within: Duration) -> Result<Node, Unreachable> {
         let give_up_at = self.now() + within;
         loop {
@@ -77,7 +78,9 @@ impl Client {
         }
     }
 
-    /// A connection of its own to the node there, made like those to the endpoints: for calls that this client does not know.
+    /// Opens a dedicated connection to the node at `address`, with the same TLS settings and API key as the endpoints.
+    ///
+    /// Use this for services that [`Node`] does not provide.
     pub async fn channel(&self, address: Address) -> Result<Channel, Unreachable> {
         let address = address.clone().reached_like(&self.shared.endpoints).unwrap_or(address);
         let dialled = self.shared.nodes.dial(&address).await;
@@ -98,8 +101,10 @@ impl Client {
         Err(Unreachable { tried })
     }
 
-    /// Makes a call that may be repeated, at one node after the other, until one answers, one refuses for good, or the time
-    /// is over. The last status is what is given back then.
+    /// Makes a call that is safe to retry.
+    ///
+    /// Tries one node after another until the call succeeds, fails permanently, or [`ClientConfig::give_up_after`] has
+    /// passed. On failure, returns the status of the last attempt.
     pub async fn ask<Q: Clone, A>(
         &self,
         request: Q,
@@ -108,7 +113,7 @@ impl Client {
         self.run(Manner::Repeatable, None, request, call).await
     }
 
-    /// As [`Self::ask`], beginning with the leader of that customer's shard, if it is known.
+    /// Like [`Self::ask`], but starts with the leader of the customer's shard, if that is known.
     pub async fn ask_about<Q: Clone, A>(
         &self,
         customer: &str,
@@ -119,8 +124,8 @@ impl Client {
         self.run(Manner::Repeatable, Some(customer), request, call).await
     }
 
-    /// As [`Self::ask`], for calls that may take longer than this client waits for others: one that was begun in time is
-    /// waited for as long as its node is there.
+    /// Like [`Self::ask`], but for long-running calls. An attempt that starts in time has no deadline: the client waits
+    /// for as long as the node stays reachable.
     pub async fn ask_for_long<Q: Clone, A>(
         &self,
         request: Q,
@@ -129,7 +134,7 @@ impl Client {
         self.run(Manner::Long, None, request, call).await
     }
 
-    /// Makes a call that must not happen twice. It is made again only if it certainly did not happen.
+    /// Makes a call that is not idempotent. The call is retried only if it is certain that it had no effect.
     pub async fn tell<Q: Clone, A>(
         &self,
         request: Q,

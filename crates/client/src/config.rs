@@ -6,35 +6,39 @@ use std::time::Duration;
 use crate::address::{Address, InvalidAddress};
 use crate::key::Key;
 
-/// What a client is told. Take [`ClientConfig::to`] and change what should differ.
+/// The configuration of a [`Client`](crate::Client). Start with [`ClientConfig::to`] and override fields as needed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientConfig {
-    /// Nodes of the cluster, as `https://host:port`, `http://host:port` or `unix:PATH`; `host:port` is TLS beside a key or an authority.
-    /// One is enough to find the others; with several, the first ones may be gone.
+    /// Addresses of cluster nodes, as `https://host:port`, `http://host:port` or `unix:PATH`.
+    ///
+    /// A bare `host:port` uses TLS if `key` or `authority` is set. One endpoint is enough to discover the other nodes.
+    /// List several so that the client can still connect when some are down.
     pub endpoints: Vec<String>,
-    /// A PEM file with the authorities that sign the certificates of the nodes; those of the machine if there is none.
+    /// Path to a PEM file with the certificate authorities that sign the nodes' certificates. If it is `None`, the
+    /// system's trust store is used.
     pub authority: Option<PathBuf>,
-    /// What is shown with each call.
+    /// The API key to send with every call.
     pub key: Option<Key>,
-    /// How long events and calls are tried again and again before the client gives up.
+    /// How long the client retries events and calls before it gives up.
     pub give_up_after: Duration,
-    /// How long one call with events may take.
+    /// The timeout for a single request that carries events.
     pub call_wait_max: Duration,
-    /// Calls with events that may be in flight at a time, for one [`ingest`](crate::Client::ingest). What exceeds it waits.
+    /// The maximum number of concurrent requests for one [`ingest`](crate::Client::ingest). Further requests wait.
     pub calls_in_flight_max: usize,
 }
 
 impl ClientConfig {
-    /// Longer than a cluster takes to elect leaders, shorter than a person waits without a word.
+    /// The default for `give_up_after`: longer than a leader election, but short enough for interactive use.
     pub const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
 
-    /// As long as a node takes at most to answer each event of a batch.
+    /// The default for `call_wait_max`: the longest that a node takes to respond to every event in a batch.
     pub const CALL_WAIT_MAX: Duration = Duration::from_secs(10);
 
-    /// Enough to keep three nodes at work, and few enough that a slow one holds little back.
+    /// The default for `calls_in_flight_max`: enough to keep three nodes busy, but few enough that a slow node delays
+    /// few events.
     pub const CALLS_IN_FLIGHT_MAX: usize = 8;
 
-    /// The defaults, with these endpoints.
+    /// Returns the default configuration with the given endpoints.
     pub fn to(endpoints: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self {
             endpoints: endpoints.into_iter().map(Into::into).collect(),
@@ -54,22 +58,22 @@ impl ClientConfig {
     }
 }
 
-/// Why no client can be made of what it was told.
+/// The error returned when a [`ClientConfig`] is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// No node to ask.
-    #[error("`endpoints` is empty: name at least one node, such as `http://127.0.0.1:7400`")]
+    /// `endpoints` is empty.
+    #[error("`endpoints` is empty: specify at least one node, such as `http://127.0.0.1:7400`")]
     NoEndpoint,
-    /// One of the endpoints is no URL.
+    /// An endpoint is not a valid URL.
     #[error(transparent)]
     Endpoint(#[from] InvalidAddress),
-    /// The file of the authorities cannot be used.
+    /// The certificate authority file cannot be read or used.
     #[error(transparent)]
     Authority(#[from] baton_net::TlsError),
-    /// The key would be given away.
-    #[error("the key would cross the network in plain text to {0}: write `https://`")]
+    /// The API key would be sent over the network unencrypted.
+    #[error("the API key would be sent unencrypted to {0}: use `https://`")]
     KeyExposed(Address),
-    /// Nothing could ever be sent.
-    #[error("`calls_in_flight_max` is 0: write at least 1")]
+    /// `calls_in_flight_max` is 0, so no request could ever be sent.
+    #[error("`calls_in_flight_max` must be at least 1")]
     NoCalls,
 }

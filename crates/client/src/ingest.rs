@@ -17,11 +17,14 @@ use crate::hint::Hint;
 use delivery::{Bounds, Call, CallEnd, Delivery};
 
 impl Client {
-    /// Sends events until each is answered for good or the time is over. One answer per event, in their order.
+    /// Sends events, retrying until each has a final result or [`give_up_after`](crate::ClientConfig::give_up_after)
+    /// has passed. Returns one [`Answer`] per event, in the same order.
     ///
-    /// Events of one customer are taken in this order. It is as fast to give many events at once as it is to call this
-    /// with batches; two calls at the same time know nothing of each other, so give the events of a customer to one.
-    /// Dropping the future ends it; what was in flight then may have been taken.
+    /// Each customer's events are accepted in the order given. The client splits the events into batches itself, so
+    /// passing many at once is as fast as batching them yourself. Concurrent calls are not coordinated, so pass all of
+    /// a customer's events to the same call.
+    ///
+    /// Dropping the future stops sending. Events that were in flight may still have been accepted.
     pub fn ingest(&self, events: Vec<pb::Event>) -> BoxFuture<'_, Vec<Answer>> {
         Box::pin(async move {
             let bounds = Bounds {

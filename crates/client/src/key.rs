@@ -6,17 +6,17 @@ use std::str::FromStr;
 use baton_model::access::KEY_PREFIX;
 use tonic::codegen::http::HeaderValue;
 
-/// What `baton key create` has shown. It is never printed.
+/// An API key, as printed by `baton key create`. Its `Debug` output hides the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Key(String);
 
-/// A text that is no secret of a key. It is not repeated, as it may be another secret.
+/// The error for a string that is not an API key. It omits the string, which might be another secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("this is no key: give the one word that `baton key create` has shown, which begins with `baton_`")]
+#[error("invalid API key: expected a single word that starts with `baton_`, as printed by `baton key create`")]
 pub struct InvalidKey;
 
 impl Key {
-    /// The secret itself.
+    /// Returns the secret.
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -31,7 +31,7 @@ impl Key {
 impl FromStr for Key {
     type Err = InvalidKey;
 
-    /// Without what editors put around it.
+    /// Parses an API key, ignoring surrounding whitespace and a byte-order mark.
     fn from_str(text: &str) -> Result<Self, InvalidKey> {
         let text = text.trim_start_matches('\u{feff}').trim();
         let is_one = text.starts_with(KEY_PREFIX) && text.bytes().all(|byte| byte.is_ascii_graphic());

@@ -1,18 +1,23 @@
-//! A client that knows its way through a cluster. Any node takes any call; this client asks the right one at once, asks
-//! another when one is gone, and sends events until each is answered.
+//! A Rust client for a Baton cluster. Any node accepts any call, but this client sends each call directly to the shard
+//! leader when it knows it, fails over when a node is down, and retries events until each has a final result.
 //!
-//! * [`Client::ingest`] sends events. `retry` and `unknown` are sent again under the same `message_id`, so nothing happens
-//!   twice; the events of a customer are never taken out of order; the total time is bounded.
-//! * [`Client::ask`] makes any other call that may be repeated, [`Client::tell`] one that may not.
+//! * [`Client::connect`] creates a client from a [`ClientConfig`].
+//! * [`Client::ingest`] sends events and returns an [`Answer`] for each. Events whose result is `retry` or `unknown`
+//!   are resent with the same `message_id`, so none is processed twice. A customer's events are never accepted out of
+//!   order, and the total time is bounded.
+//! * [`Client::ask`] makes any other call that is safe to retry, and [`Client::tell`] makes one that is not. Both pass
+//!   your closure a [`Node`], which provides the gRPC service clients.
 //!
 //! ```text
-//! events ─▶ delivery (pure: what next, to whom, when to give up) ─▶ calls, a few at a time ─▶ nodes
+//! events ─▶ delivery (pure: batching, retries, deadlines) ─▶ a few concurrent calls ─▶ nodes
 //!               ▲                                                     │
-//!               └── answers ◀─────────────────────────────────────────┤
-//!           routes (pure: who leads which shard, who is suspect) ◀── hints, GetCluster
+//!               └── responses ◀───────────────────────────────────────┤
+//!           routes (pure: shard leaders, suspect nodes) ◀─────────────┘ hints, GetCluster
 //! ```
 //!
-//! A wrong route costs a detour, never an answer: nodes forward what another one leads.
+//! A stale route costs an extra hop but never fails a call, because nodes forward calls to the leader.
+//!
+//! The crate uses only the public gRPC API, and must not depend on the crates that implement a node.
 
 mod address;
 mod answer;

@@ -17,7 +17,8 @@ use baton_wire::pb::v1::suppression_service_client::SuppressionServiceClient;
 
 use crate::channel::Channel;
 
-/// One node. A call made here is made once, at this node, and never repeated. Clones share the connection.
+/// A connection to one node. Calls made through it go to that node only and are never retried. Clones share the
+/// connection.
 #[derive(Debug, Clone)]
 pub struct Node {
     channel: Channel,
@@ -28,67 +29,68 @@ impl Node {
         Self { channel }
     }
 
-    /// Takes events. A request that is too large is refused by the node, which says so better than a connection that ends.
+    /// Returns a client for sending events. It does not limit the request size, because the node rejects an oversized
+    /// request with a clearer error than a closed connection.
     pub fn events(&self) -> EventServiceClient<Channel> {
         EventServiceClient::new(self.channel.clone())
     }
 
-    /// Publishes documents.
+    /// Returns a client for publishing and reading documents.
     pub fn definitions(&self) -> DefinitionServiceClient<Channel> {
         DefinitionServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Knows customers.
+    /// Returns a client for inspecting and pausing customers.
     pub fn customers(&self) -> CustomerServiceClient<Channel> {
         CustomerServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Knows sends.
+    /// Returns a client for inspecting, retrying and resending messages.
     pub fn messages(&self) -> MessageServiceClient<Channel> {
         MessageServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Knows what journeys would do.
+    /// Returns a client for journey statistics, previews and simulations.
     pub fn journeys(&self) -> JourneyServiceClient<Channel> {
         JourneyServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Knows what journeys ask people.
+    /// Returns a client for approval requests.
     pub fn approvals(&self) -> ApprovalServiceClient<Channel> {
         ApprovalServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Has the suppression list.
+    /// Returns a client for the suppression list.
     pub fn suppressions(&self) -> SuppressionServiceClient<Channel> {
         SuppressionServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Has the items of catalogs.
+    /// Returns a client for catalog items.
     pub fn catalogs(&self) -> CatalogServiceClient<Channel> {
         CatalogServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Has the inboxes of customers.
+    /// Returns a client for customers' inboxes.
     pub fn inboxes(&self) -> InboxServiceClient<Channel> {
         InboxServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Knows how sources do.
+    /// Returns a client for inspecting and testing sources.
     pub fn sources(&self) -> SourceServiceClient<Channel> {
         SourceServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Reads everything the cluster knows, and restores it into a new one.
+    /// Returns a client for backing up a cluster and restoring into a new one.
     pub fn backups(&self) -> BackupServiceClient<Channel> {
         BackupServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Keeps keys.
+    /// Returns a client for managing API keys.
     pub fn access(&self) -> AccessServiceClient<Channel> {
         AccessServiceClient::new(self.channel.clone())
     }
 
-    /// Knows the cluster.
+    /// Returns a client for inspecting and managing the cluster.
     pub fn cluster(&self) -> ClusterServiceClient<Channel> {
         ClusterServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }

@@ -157,10 +157,11 @@ fn a_client_needs_somebody_to_ask() {
         assert_eq!(Client::connect(config).unwrap_err().to_string(), expected);
     };
     let none: [&str; 0] = [];
-    check(ClientConfig::to(none), "`endpoints` is empty: name at least one node, such as `http://127.0.0.1:7400`");
-    check(ClientConfig::to(["no place"]), "the endpoint `no place` is no URL: write one like `http://127.0.0.1:7400`");
+    check(ClientConfig::to(none), "`endpoints` is empty: specify at least one node, such as `http://127.0.0.1:7400`");
+    let invalid = ClientConfig::to(["no place"]);
+    check(invalid, "invalid endpoint `no place`: expected a URL such as `http://127.0.0.1:7400`");
     let exposed = ClientConfig { key: "baton_a".parse().ok(), ..ClientConfig::to(["http://a:1"]) };
-    check(exposed, "the key would cross the network in plain text to http://a:1: write `https://`");
+    check(exposed, "the API key would be sent unencrypted to http://a:1: use `https://`");
     let no_calls = ClientConfig { calls_in_flight_max: 0, ..ClientConfig::to(["a:1"]) };
-    check(no_calls, "`calls_in_flight_max` is 0: write at least 1");
+    check(no_calls, "`calls_in_flight_max` must be at least 1");
 }

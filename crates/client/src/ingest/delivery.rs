@@ -13,6 +13,7 @@ mod batches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use baton_model::plural::counted;
 use baton_wire::limits::REQUEST_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answered;
@@ -194,7 +195,8 @@ impl Delivery {
                 self.take(&call.events, results, &mut pauses);
             }
             CallEnd::Answered(results) => {
-                let fault = format!("{} events were given {} answers", call.events.len(), results.len());
+                let (events, results) = (counted(call.events.len(), "event"), counted(results.len(), "result"));
+                let fault = format!("the node returned {results} for {events}");
                 self.refuse(&call.events, &Status::internal(fault));
             }
             CallEnd::Refused(status) => self.refuse(&call.events, &status),
@@ -309,7 +311,7 @@ fn settled(result: pb::EventResult) -> Result<Answer, (String, Duration)> {
 }
 
 fn too_large(size: usize) -> Answer {
-    let message = format!("the event has {size} bytes: a request may have at most {REQUEST_BYTES_MAX}");
+    let message = format!("the event is {size} bytes, but a request is limited to {REQUEST_BYTES_MAX} bytes");
     Answer::Rejected(pb::Rejected { reason: "too_large".to_owned(), field: String::new(), message })
 }
 

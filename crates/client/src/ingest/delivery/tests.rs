@@ -137,5 +137,5 @@ fn a_fault_of_the_request_is_told_and_not_tried_again() {
     let answers: Vec<String> = delivery.into_answers().iter().map(told).collect();
     let [first, second, third] = answers.as_slice() else { panic!("{answers:?}") };
     assert_eq!([first.as_str(), second], ["refused no key"; 2]);
-    assert_eq!(third, "refused 1 events were given 2 answers");
+    assert_eq!(third, "refused the node returned 2 results for 1 event");
 }
