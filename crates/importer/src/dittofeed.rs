@@ -34,8 +34,8 @@ impl Segments {
     /// The id of the document. Without one, somebody has to write it.
     pub(crate) fn id(&self, id: &str, report: &mut Report) -> String {
         self.0.get(id).cloned().unwrap_or_else(|| {
-            let text =
-                "this segment is not in the files: name the file that has it, too, or write a `Segment` with this id";
+            let text = "this segment is not in the files: also pass the file that defines it, or write a `Segment` \
+                        with this ID";
             report.note(&format!("segment {id}"), text);
             id.to_owned()
         })
@@ -76,15 +76,14 @@ pub(crate) fn segment(resource: &Value, segments: &Segments, report: &mut Report
                 report.topic(node["subscriptionGroupId"].as_str().unwrap_or_default(), Some(default));
             }
             "Manual" => {
-                let text =
-                    format!("nobody is on the list `{id}` yet: send the trait `lists` with it for those who are");
+                let text = format!("the list `{id}` starts empty: add `{id}` to the `lists` trait of each member");
                 report.note(&format!("segment {id}"), text);
             }
             _ => (),
         }
     }
     let rule = segment::rule(definition, &id).unwrap_or_else(|what| {
-        report.note(&format!("segment {id}"), format!("its condition is left open, as there is none for: {what}"));
+        report.note(&format!("segment {id}"), format!("the condition is a placeholder: cannot convert {what}"));
         rule::open(&what)
     });
     report.add(Document::Segment(Segment { id, rule }));
@@ -105,7 +104,7 @@ pub(crate) fn journey(resource: &Value, file: &str, segments: &Segments, report:
         nodes.iter().map(|(key, node)| Outline { key, wanted: step::wanted(node), links: step::links(node) }).collect();
     let graph = Graph::new(definition["entryNode"]["child"].as_str().unwrap_or(EXIT), &outlines);
     for outline in outlines.iter().filter(|outline| !graph.reaches(outline.key)) {
-        report.note(&place, format!("nothing leads to the node `{}`: it is left out", outline.key));
+        report.note(&place, format!("skipped the node `{}` because it is unreachable", outline.key));
     }
     let reached = nodes.iter().filter(|(key, _)| graph.reaches(key));
     let topics: Vec<&str> = reached.filter_map(|(_, node)| node["subscriptionGroupId"].as_str()).collect();
@@ -119,8 +118,8 @@ pub(crate) fn journey(resource: &Value, file: &str, segments: &Segments, report:
         }
         report.purpose();
     } else {
-        let text = "its messages name no subscription group, so it became transactional: neither topics nor consent nor caps \
-                    hold them back. Write `category: marketing`, `topic` and `purpose` if it is not";
+        let text = "its messages have no subscription group, so it was imported as transactional: topics, consent and \
+                    frequency caps do not apply. If it is marketing, set `category: marketing`, `topic` and `purpose`";
         report.note(&place, text);
     }
     let steps = graph.steps(|key| {
@@ -129,7 +128,7 @@ pub(crate) fn journey(resource: &Value, file: &str, segments: &Segments, report:
     });
     if resource["status"].as_str().is_some_and(|status| status != "Running") {
         let text = format!(
-            "it does not run there ({}): leave it out, or it begins when this is published",
+            "it is not running in Dittofeed (status {}), but will start when published: remove it to prevent that",
             resource["status"]
         );
         report.note(&place, text);
@@ -155,21 +154,21 @@ fn entry(resource: &Value, place: &str, segments: &Segments, report: &mut Report
     let several = resource["canRunMultiple"] == true;
     if let Some(event) = entry["event"].as_str() {
         let Some(key) = entry["key"].as_str() else {
-            let text = "a customer is in it once at a time, where Dittofeed starts a run for each event: write `key` under `entry` \
-                        with what tells runs apart, if there should be several";
+            let text = "a customer has one enrolment at a time, whereas Dittofeed starts a run for each event: to \
+                        allow several, set `key` under `entry` to a value that distinguishes them";
             report.note(place, text);
             return (json!({"event": event}), None);
         };
         let key = path::field("event.properties", key).unwrap_or_else(|what| {
-            report.note(place, format!("the `key` of its entry is left open, as there is none for: {what}"));
+            report.note(place, format!("the `key` under `entry` is a placeholder: cannot convert {what}"));
             format!("? {what}")
         });
         let fields = json!({"event": event, "key": key});
         return (fields, once.filter(|_| !several));
     }
     let segment = segments.id(entry["segment"].as_str().unwrap_or_default(), report);
-    let text = "customers who are in the segment when this is published do not enter, as they may have been through it: write \
-                `existing: enter` under `entry` if they should";
+    let text = "customers who are already in the segment when you publish do not enter, because they may have \
+                completed the journey: set `existing: enter` under `entry` to enrol them";
     report.note(place, text);
     // A definition alone says only the one of two things.
     let returns = entry["reEnter"] == true && (several || resource.get("definition").is_none());

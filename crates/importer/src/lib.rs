@@ -1,13 +1,17 @@
-//! Journeys of other systems as documents of Baton, with a report of what could not be carried over.
+//! Converts Dittofeed journeys and PostHog workflows to Baton documents, and reports what could not be converted.
+//!
+//! [`import`] takes [`SourceFile`]s and returns [`Imported`]: the [`Document`]s, and [`Note`]s for the user to review.
+//! The crate does no I/O and depends on no other Baton crate, except in its tests.
 //!
 //! ```text
-//!                 ┌─ dittofeed ─┐   nodes that name each other   ┌─ documents ─▶ `baton validate`, `baton apply`
+//!                 ┌─ dittofeed ─┐          linked nodes          ┌─ documents ─▶ `baton validate`, `baton apply`
 //! JSON or YAML ──▶┤             ├──▶ (graph) ──▶ steps in order ─┤
 //!                 └─ posthog ───┘                                └─ notes
 //! ```
 //!
-//! Nothing is guessed, and nothing is dropped in silence. What has no counterpart is *left open*: a step without a type, or a
-//! condition that is no expression. Publishing refuses it, at that line, until somebody has written what is meant.
+//! The importer never guesses, and never drops anything silently. Where Baton has no equivalent, it emits a
+//! *placeholder*: a step without a type, or a condition that is not a valid expression. Publishing fails at that line
+//! until the user replaces the placeholder.
 
 mod dittofeed;
 mod document;
@@ -47,7 +51,7 @@ pub struct Imported {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ImportError {
     /// Neither JSON nor YAML.
-    #[error("{file}: this is neither JSON nor YAML: {reason}")]
+    #[error("{file}: not valid JSON or YAML: {reason}")]
     Unreadable {
         /// The file.
         file: String,
@@ -55,15 +59,15 @@ pub enum ImportError {
         reason: String,
     },
     /// An empty list.
-    #[error("{file}: there is nothing in it")]
+    #[error("{file}: the file contains nothing to import")]
     Empty {
         /// The file.
         file: String,
     },
     /// Something else.
     #[error(
-        "{file}: this is neither a journey or segment of Dittofeed (`entryNode`, `nodes`) nor a workflow of PostHog \
-         (`actions`, `edges`)"
+        "{file}: unrecognised format: expected a Dittofeed journey or segment (`entryNode`, `nodes`) or a PostHog \
+         workflow (`actions`, `edges`)"
     )]
     Unknown {
         /// The file.
@@ -100,7 +104,7 @@ pub fn import(files: &[SourceFile]) -> Result<Imported, ImportError> {
         } else if dittofeed::is_journey(resource) {
             dittofeed::journey(resource, stem(file), &segments, &mut report);
         } else if dittofeed::is_draft(resource) {
-            report.note(&format!("journey {}", resource["name"]), "it was never finished: it is left out");
+            report.note(&format!("journey {}", resource["name"]), "skipped because it is an unfinished draft");
         } else {
             return Err(ImportError::Unknown { file: (*file).to_owned() });
         }
@@ -133,7 +137,7 @@ fn resources(value: Value) -> Vec<Value> {
 impl Imported {
     /// The documents as one file, with the notes at its head.
     pub fn to_yaml(&self) -> String {
-        let heading = (!self.notes.is_empty()).then(|| "# To look at before this is published:\n".to_owned());
+        let heading = (!self.notes.is_empty()).then(|| "# Review before publishing:\n".to_owned());
         let notes = self.notes.iter().map(|Note { place, text }| format!("# * {place}: {text}\n"));
         let documents = self.documents.iter().map(|document| serde_saphyr::to_string(document).unwrap_or_default());
         heading.into_iter().chain(notes).collect::<String>() + &documents.collect::<Vec<_>>().join("---\n")

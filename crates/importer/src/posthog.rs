@@ -29,7 +29,7 @@ pub(crate) fn workflow(resource: &Value, file: &str, report: &mut Report) {
     let outlines: Vec<Outline<'_>> = flow.outlines();
     let graph = Graph::new(flow.first(), &outlines);
     for outline in outlines.iter().filter(|outline| !graph.reaches(outline.key)) {
-        report.note(&place, format!("nothing leads to the step `{}`: it is left out", outline.wanted));
+        report.note(&place, format!("skipped the step `{}` because it is unreachable", outline.wanted));
     }
     let marketing = flow.marketing();
     let topic = marketing.first().map(|first| (*first).to_owned());
@@ -37,7 +37,7 @@ pub(crate) fn workflow(resource: &Value, file: &str, report: &mut Report) {
         report.topic(topic, None);
     }
     for cohort in condition::cohorts(resource) {
-        report.note(&format!("segment {cohort}"), "write a `Segment` with this id: cohorts are not in the file");
+        report.note(&format!("segment {cohort}"), "write a `Segment` with this ID: the export has no cohorts");
     }
     let (category, purpose) = if topic.is_some() {
         report.purpose();
@@ -51,16 +51,16 @@ pub(crate) fn workflow(resource: &Value, file: &str, report: &mut Report) {
     });
     let entry::Frame { entry, audience, reentry, exit, goal } = entry::read(resource, flow.trigger(), &place, report);
     for (field, advice) in [
-        ("email_sending_rate_limit", "write `per_second` beside the provider in the configuration of the nodes"),
-        ("abort_action", "write at each step where it goes when it fails: `on_failed`, `on_4xx` or `on_error`"),
+        ("email_sending_rate_limit", "set `per_second` for the provider in the node configuration"),
+        ("abort_action", "handle failures at each step with `on_failed`, `on_4xx` or `on_error`"),
     ] {
         if resource.get(field).is_some_and(|value| !value.is_null() && *value != json!("")) {
-            report.note(&place, format!("`{field}` is not carried over: {advice}"));
+            report.note(&place, format!("`{field}` was not converted: {advice}"));
         }
     }
     if resource["status"].as_str().is_some_and(|status| status != "active") {
         let text = format!(
-            "it does not run there ({}): leave it out, or it begins when this is published",
+            "it is not active in PostHog (status {}), but will start when published: remove it to prevent that",
             resource["status"]
         );
         report.note(&place, text);

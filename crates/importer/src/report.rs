@@ -53,8 +53,8 @@ impl Report {
 
     /// The purpose of marketing messages.
     pub(crate) fn purpose(&mut self) {
-        let text = "no marketing message goes out before an event `Consent Changed` with `purpose: marketing` and `status: \
-                    granted`: send those that you know";
+        let text = "a customer receives no marketing messages until you send a `Consent Changed` event with `purpose: \
+                    marketing` and `status: granted`: send one for each existing consent";
         self.note("purpose marketing", text);
         self.add(Document::Purpose(Purpose { id: PURPOSE, legal_basis: "consent" }));
     }
@@ -63,8 +63,8 @@ impl Report {
     pub(crate) fn finish(mut self) -> Imported {
         for (id, default) in std::mem::take(&mut self.topics) {
             if default != Some("subscribed") {
-                let text = "nobody gets it before an event `Subscription Changed` says so: send those that you know, or write \
-                            `default: subscribed` if customers get it until they say no";
+                let text = "customers are unsubscribed until you send a `Subscription Changed` event: send one for \
+                            each existing subscriber, or set `default: subscribed` for an opt-out topic";
                 self.note(&format!("topic {id}"), text);
             }
             self.add(Document::Topic(Topic { id, default: default.unwrap_or("unsubscribed") }));
@@ -79,7 +79,7 @@ impl Report {
         };
         self.documents.sort_by_key(rank);
         if self.documents.first().is_some_and(|first| rank(first) < 3) {
-            self.note("channels, topics and purposes", "leave out those that you have published already");
+            self.note("channels, topics and purposes", "remove any that you have already published");
         }
         Imported { documents: self.documents, notes: self.notes }
     }

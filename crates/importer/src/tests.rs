@@ -91,7 +91,7 @@ fn a_segment_that_is_not_there_and_one_that_is_its_own_part_are_noted() {
     let text = format!(r#"{{"name": "Odd", "definition": {{"entryNode": {node}, "nodes": [{node}]}}}}"#);
     let yaml = import(&[SourceFile { name: "x".to_owned(), text }]).unwrap().to_yaml();
     assert!(
-        yaml.contains("segment odd: its condition is left open, as there is none for: a condition that is a part of"),
+        yaml.contains("segment odd: the condition is a placeholder: cannot convert a condition that contains itself"),
         "{yaml}"
     );
 }
@@ -102,8 +102,8 @@ fn other_files_are_refused_by_name() {
         let error = import(&[SourceFile { name: "x".to_owned(), text: text.to_owned() }]).unwrap_err();
         assert!(error.to_string().starts_with(expected), "{error}");
     };
-    check("{", "x: this is neither JSON nor YAML: ");
-    check("[]", "x: there is nothing in it");
-    check("7", "x: this is neither a journey or segment of Dittofeed (`entryNode`, `nodes`) nor a workflow of PostHog");
-    check("kind: Journey", "x: this is neither a journey");
+    check("{", "x: not valid JSON or YAML: ");
+    check("[]", "x: the file contains nothing to import");
+    check("7", "x: unrecognised format: expected a Dittofeed journey or segment (`entryNode`, `nodes`) or a PostHog");
+    check("kind: Journey", "x: unrecognised format");
 }

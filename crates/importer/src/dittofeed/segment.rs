@@ -49,14 +49,14 @@ impl Tree<'_> {
 
     fn parts(&self, node: &Value, depth: usize) -> Result<Vec<Value>, String> {
         if depth == DEPTH_MAX {
-            return Err("a condition that is a part of itself".to_owned());
+            return Err("a condition that contains itself or is nested too deeply".to_owned());
         }
-        let left = self.left.get().checked_sub(1).ok_or("so many conditions")?;
+        let left = self.left.get().checked_sub(1).ok_or("this many conditions")?;
         self.left.set(left);
         let children = node["children"].as_array().into_iter().flatten();
         let part = |child: &Value| {
             let node = self.nodes.get(child.as_str().unwrap_or_default());
-            self.rule(node.ok_or_else(|| format!("the node {child}, which is not there"))?, depth + 1)
+            self.rule(node.ok_or_else(|| format!("the missing node {child}"))?, depth + 1)
         };
         children.map(part).collect()
     }
@@ -65,7 +65,7 @@ impl Tree<'_> {
 /// Events that happened so many times: once, if nothing else is said.
 fn performed(node: &Value) -> Rule {
     if node["event"].as_str().is_some_and(|event| event.ends_with('*')) {
-        return Err(format!("all events that begin with {}", node["event"]));
+        return Err(format!("the wildcard event name {}", node["event"]));
     }
     let times = node["times"].as_u64().unwrap_or(1);
     let bound = match node["timesOperator"].as_str().unwrap_or("=") {

@@ -80,7 +80,7 @@ pub(super) fn draw<'a>(
             json!({"wait_for": {"branches": branches, "timeout": timeout, "on_timeout": target(&node["timeoutChild"])}})
         }
         other => {
-            place.note(format!("there is no counterpart of a `{other}`: write what the step does"));
+            place.note(format!("Baton has no equivalent of `{other}`: define this step yourself"));
             Value::Null
         }
     };
@@ -103,7 +103,7 @@ fn delay(variant: &Value, place: &mut Place<'_>) -> Value {
         }
         "UserProperty" => {
             let property = variant["userProperty"].as_str().unwrap_or_default();
-            place.note(format!("write the trait that has the date of the user property `{property}`, for `?`"));
+            place.note(format!("replace `?` with the trait that holds the date of the user property `{property}`"));
             let mut until = json!({"at": "customer.traits.?"});
             if variant["offsetSeconds"].as_u64().is_some_and(|offset| offset > 0) {
                 let sign = if variant["offsetDirection"] == "before" { "-" } else { "" };
@@ -123,7 +123,8 @@ fn message(node: &Value, topic: Option<&str>, place: &mut Place<'_>) -> Value {
     };
     place.report.channel(&channel);
     let template = variant["templateId"].as_str().unwrap_or_default();
-    place.report.note(&format!("template {template}"), "write a `Template` with this id: texts are not in the files");
+    let text = "write a `Template` with this ID: the export does not include message content";
+    place.report.note(&format!("template {template}"), text);
     let mut message = json!({"channel": channel, "template": template});
     if let Some(own) = node["subscriptionGroupId"].as_str().filter(|own| Some(*own) != topic) {
         message["topic"] = json!(own);
@@ -135,7 +136,8 @@ fn message(node: &Value, topic: Option<&str>, place: &mut Place<'_>) -> Value {
     }
     if let Some(provider) = variant["providerOverride"].as_str() {
         place.note(format!(
-            "it is sent by `{provider}`: write `providers: [..]` with the name that your configuration gives it"
+            "the message is sent through `{provider}`: set `providers: [..]` to that provider's name in your \
+             configuration"
         ));
     }
     message

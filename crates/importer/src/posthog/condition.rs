@@ -116,7 +116,7 @@ pub(super) fn events(filters: &Value) -> Result<Vec<Value>, String> {
     }
     let common = properties(filters, Scope::Event)?;
     let event = |event: &Value| {
-        let name = event["id"].as_str().or(event["name"].as_str()).ok_or("any event at all")?;
+        let name = event["id"].as_str().or(event["name"].as_str()).ok_or("a filter that matches any event")?;
         let mut conditions = properties(event, Scope::Event)?;
         conditions.extend(common.iter().cloned());
         let mut found = json!({"event": name});

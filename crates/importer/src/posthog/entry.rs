@@ -36,7 +36,7 @@ pub(super) fn read(resource: &Value, action: Option<&Value>, place: &str, report
         match properties(&person, Scope::Event) {
             Ok(rules) if rules.is_empty() => (),
             Ok(rules) => read.exit.push(json!({"when": rule::not(rule::all(rules)), "reason": "no_longer_matches"})),
-            Err(what) => report.note(place, format!("an early exit is not carried over: write an `exit` for {what}")),
+            Err(what) => report.note(place, format!("an early exit was not converted: write an `exit` for {what}")),
         }
     }
     if resource["conversion"].is_object() {
@@ -49,31 +49,31 @@ pub(super) fn read(resource: &Value, action: Option<&Value>, place: &str, report
 fn trigger_of(trigger: &Value, place: &str, report: &mut Report) -> (Value, Option<Value>) {
     let filters = &trigger["filters"];
     if filters["filter_test_accounts"] == true {
-        report.note(place, "test accounts enter, too: write what tells them apart under `audience`");
+        report.note(place, "test accounts are not filtered out: exclude them under `audience`");
     }
     match trigger["type"].as_str().unwrap_or_default() {
         "event" => {
-            let several = "a customer is in it once at a time, where PostHog starts a run for each event: write `key` under \
-                           `entry` with what tells runs apart, if there should be several";
+            let several = "a customer has one enrolment at a time, whereas PostHog starts a run for each event: to \
+                           allow several, set `key` under `entry` to a value that distinguishes them";
             match events(filters) {
                 Ok(events) if !events.is_empty() => {
                     report.note(place, several);
                     for other in &events[1..] {
                         let text = format!(
-                            "it starts by {} as well, and a journey has one entry: write another journey for it \
-                                            that has a step `start_journey`",
+                            "the event {} also starts the workflow, but a journey has only one entry: write a second \
+                             journey for that event, with a `start_journey` step",
                             other["event"]
                         );
                         report.note(place, text);
                     }
                     return (events[0].clone(), None);
                 }
-                Ok(_) => report.note(place, "its entry is left open, as it starts by any event: write which"),
-                Err(what) => report.note(place, format!("its entry is left open, as there is none for {what}")),
+                Ok(_) => report.note(place, "`entry` is a placeholder: any event starts the workflow, so choose one"),
+                Err(what) => report.note(place, format!("`entry` is a placeholder: cannot convert {what}")),
             }
         }
         "manual" | "webhook" | "tracking_pixel" => {
-            let text = "whoever started it sends an event `Journey Started` with `journey` and this id instead";
+            let text = "to start the journey, send a `Journey Started` event with `journey` set to this ID";
             report.note(place, text);
             return (json!({"api": true}), None);
         }
@@ -81,19 +81,19 @@ fn trigger_of(trigger: &Value, place: &str, report: &mut Report) -> (Value, Opti
         "schedule" | "batch" => {
             report.note(
                 place,
-                "its schedule is not in the file: write `entry: {schedule: {cron: ..}}`, or `{api: true}`",
+                "the export has no schedule: set `entry: {schedule: {cron: ..}}` or `{api: true}`",
             );
             return match properties(filters, Scope::Event) {
                 Ok(rules) if rules.is_empty() => (json!({}), None),
                 Ok(rules) => (json!({}), Some(rule::all(rules))),
                 Err(what) => {
-                    report.note(place, format!("its audience is left open, as there is no condition for {what}"));
+                    report.note(place, format!("`audience` is a placeholder: cannot convert {what}"));
                     (json!({}), Some(rule::open(&what)))
                 }
             };
         }
         other => {
-            report.note(place, format!("its entry is left open, as there is no counterpart of a trigger `{other}`"));
+            report.note(place, format!("`entry` is a placeholder: Baton has no equivalent of the trigger `{other}`"));
         }
     }
     (json!({}), None)
@@ -106,7 +106,7 @@ fn reentry(masking: &Value, place: &str, report: &mut Report) -> Option<Value> {
     if masking["threshold"].as_u64().is_some_and(|threshold| threshold > 1) || !PERSON.contains(&who) {
         report.note(
             place,
-            format!("`trigger_masking` by `{hash}` is not carried over: write `reentry`, and `key` under `entry`"),
+            format!("`trigger_masking` by `{hash}` was not converted: set `reentry`, and `key` under `entry`"),
         );
         return None;
     }
@@ -127,7 +127,7 @@ fn conversion(conversion: &Value, exits: bool, read: &mut Frame, place: &str, re
     let goals = goals.collect::<Result<Vec<_>, _>>().map(|goals| goals.concat());
     let conditions = properties(&json!({"properties": conversion["filters"]}), Scope::Enrolment);
     let (Ok(goals), Ok(conditions)) = (goals, conditions) else {
-        return report.note(place, "its conversion is not carried over: write a `goal`, and an `exit` with `as: goal`");
+        return report.note(place, "the conversion was not imported: write a `goal`, and an `exit` with `as: goal`");
     };
     if let Some(first) = goals.first() {
         let mut goal = first.clone();
@@ -137,7 +137,9 @@ fn conversion(conversion: &Value, exits: bool, read: &mut Frame, place: &str, re
         read.goal = Some(goal);
     }
     for other in goals.iter().skip(1) {
-        report.note(place, format!("{} is a goal as well, and a journey has one: it only ends it", other["event"]));
+        let text =
+            format!("{} is also a goal, but a journey has only one, so it only ends the journey", other["event"]);
+        report.note(place, text);
     }
     if exits {
         let as_goal = |mut exit: Value| {
@@ -147,6 +149,6 @@ fn conversion(conversion: &Value, exits: bool, read: &mut Frame, place: &str, re
         read.exit.extend(goals.into_iter().map(as_goal));
         read.exit.extend((!conditions.is_empty()).then(|| json!({"when": rule::all(conditions), "as": "goal"})));
     } else if !conditions.is_empty() {
-        report.note(place, "conversion by what a person has is not carried over: a `goal` is an event");
+        report.note(place, "conversion by person properties was not imported: a `goal` must be an event");
     }
 }

@@ -28,12 +28,13 @@ impl<'a> Step<'a, '_> {
         let (kind, config) = (action["type"].as_str().unwrap_or_default(), &action["config"]);
         let note = |report: &mut Report, text: String| report.note(&self.place(), text);
         if !action["output_variable"].is_null() {
-            note(report, "what it stores in variables is not carried over".to_owned());
+            note(report, "its output variables were not converted".to_owned());
         }
         let is_message = ["function_email", "function_sms", "function_push"].contains(&kind);
         let drawn = match kind {
             _ if !is_message && says_something(&action["filters"]) => {
-                let text = "it is passed over by people who do not fit its filters: write a `branch` before it, and what it does";
+                let text = "PostHog skips this step for people who do not match its filters: add a `branch` before \
+                            it, and define the step yourself";
                 note(report, text.to_owned());
                 Value::Null
             }
@@ -50,7 +51,7 @@ impl<'a> Step<'a, '_> {
             }
             other => {
                 let template = config["template_id"].as_str().map(|id| format!(" with `{id}`")).unwrap_or_default();
-                note(report, format!("there is no counterpart of a `{other}`{template}: write what the step does"));
+                note(report, format!("Baton has no equivalent of `{other}`{template}: define this step yourself"));
                 Value::Null
             }
         };
@@ -79,13 +80,13 @@ impl<'a> Step<'a, '_> {
     /// The rule of some filters, left open if there is none.
     fn when(&self, filters: &Value, report: &mut Report) -> Value {
         let rules = if names_events(filters) {
-            Err("what an event was: only waits look for events".to_owned())
+            Err("an event filter outside a wait step".to_owned())
         } else {
             properties(filters, Scope::Enrolment)
         };
         rules.map_or_else(
             |what| {
-                report.note(&self.place(), format!("a condition is left open, as there is none for {what}"));
+                report.note(&self.place(), format!("a condition is a placeholder: cannot convert {what}"));
                 rule::open(&what)
             },
             rule::all,
@@ -100,10 +101,10 @@ impl<'a> Step<'a, '_> {
         let mut variables = Variables::default();
         variables.hog(&format!("{{{expression}}}"), ToOwned::to_owned, &mut Vec::new());
         let at = variables.given().into_iter().map(|(_, at)| at).next().unwrap_or_else(|| {
-            report.note(&self.place(), format!("its instant is left open: write `{expression}` in CEL"));
+            report.note(&self.place(), format!("the time is a placeholder: rewrite `{expression}` in CEL"));
             json!(format!("? {expression}"))
         });
-        let text = "the date must say its offset, as in `2026-03-01T09:00:00+01:00`; without one the step fails";
+        let text = "the date must include a UTC offset, as in `2026-03-01T09:00:00+01:00`, or the step fails";
         report.note(&self.place(), text);
         let mut until = json!({"at": at});
         if let Some(offset) = config["delay_until"]["offset"].as_str().filter(|offset| !offset.is_empty()) {
@@ -125,7 +126,7 @@ impl<'a> Step<'a, '_> {
         }
         match config["timezone"].as_str().filter(|zone| !zone.is_empty()) {
             Some(zone) if config["use_person_timezone"] != true => window["timezone"] = json!(zone),
-            _ => report.note(&self.place(), "its hours are those of each customer's own time zone"),
+            _ => report.note(&self.place(), "the time window uses each customer's own time zone"),
         }
         window
     }
@@ -139,7 +140,7 @@ impl<'a> Step<'a, '_> {
                 Ok(events) if events.is_empty() => branches.push(json!({"when": self.when(filters, report)})),
                 Ok(events) => branches.extend(events),
                 Err(what) => {
-                    report.note(&self.place(), format!("a condition is left open, as there is none for {what}"));
+                    report.note(&self.place(), format!("a condition is a placeholder: cannot convert {what}"));
                     branches.push(json!({"when": rule::open(&what)}));
                 }
             }
@@ -192,12 +193,14 @@ impl<'a> Step<'a, '_> {
             .map(|(to, _)| to)
             .collect();
         for to in &others {
-            let text =
-                format!("it goes to `{to}`, and messages go to the customer: write a `call`, or what the step does");
+            let text = format!(
+                "the recipient is `{to}`, but Baton sends messages only to the customer: use a `call`, or define this \
+                 step yourself"
+            );
             report.note(&self.place(), text);
         }
         if ["cc", "bcc"].iter().any(|copy| email[*copy].as_str().is_some_and(|to| !to.is_empty())) {
-            report.note(&self.place(), "nobody gets a copy");
+            report.note(&self.place(), "`cc` and `bcc` were not converted, so no copies are sent");
         }
         others.is_empty()
     }
@@ -228,12 +231,12 @@ impl<'a> Step<'a, '_> {
         let (subject, html) = (read(subject), read(html));
         let text = read(text).or_else(|| html.as_deref().map(plain));
         for markup in left {
-            report.note(&self.place(), format!("its text has `{markup}`, which there is not: write what is meant"));
+            report.note(&self.place(), format!("the content uses `{markup}`, which has no equivalent: replace it"));
         }
         if email["from"]["email"].is_string() {
             report.note(
                 &self.place(),
-                format!("it comes from {}: senders are `from` of a provider", email["from"]["email"]),
+                format!("the sender is {}: set it as `from` on a provider", email["from"]["email"]),
             );
         }
         let id = format!("{}-{}", self.journey, self.graph.id(self.key));
@@ -242,7 +245,7 @@ impl<'a> Step<'a, '_> {
             message["vars"] = Value::Object(variables.given());
         }
         let text = text.unwrap_or_else(|| {
-            report.note(&format!("template {id}"), "its text is not in the file: write it");
+            report.note(&format!("template {id}"), "the export has no content for it: add the text");
             String::new()
         });
         report.add(Document::Template(Template { id, subject, text, html, vars: variables.declared() }));
@@ -250,7 +253,8 @@ impl<'a> Step<'a, '_> {
             message["topic"] = json!(own);
         }
         if self.topic.is_some() && flow::topic(action).is_none() {
-            let text = "it is transactional in a journey of marketing, where consent and topics hold it back: make it a journey of its own";
+            let text = "this transactional message is in a marketing journey, where consent and topics can block it: \
+                        move it to its own journey";
             report.note(&self.place(), text);
         }
         if says_something(&action["filters"]) {
@@ -280,15 +284,15 @@ impl<'a> Step<'a, '_> {
         if input("headers").as_object().is_some_and(|headers| headers.keys().any(|name| !is_content_type(name))) {
             report.note(
                 &self.place(),
-                "its headers are not carried over: write those that are no secrets under `headers`",
+                "its headers were not converted: add the non-secret ones under `headers`",
             );
         }
         for markup in left {
-            report.note(&self.place(), format!("it sends `{markup}`, which there is not: write what is meant"));
+            report.note(&self.place(), format!("the request uses `{markup}`, which has no equivalent: replace it"));
         }
         report.note(
             &self.place(),
-            "allow its host: `hosts` of a provider with `type = \"call\"`; secrets belong there, too",
+            "add its host to `hosts` of a provider with `type = \"call\"`, and configure any secrets there",
         );
         let method = input("method").as_str().unwrap_or("POST");
         let mut call = json!({"method": method, "url": url, "timeout": "1m"});
