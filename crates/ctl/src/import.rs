@@ -67,7 +67,7 @@ pub enum OpenError {
     #[error(transparent)]
     File(#[from] io::Error),
     /// Its columns do not say whose a row is.
-    #[error("no column says whose each row is")]
+    #[error("no column is mapped to the customer ID")]
     NoCustomer,
     /// It is no file of events, or not as it was said to be.
     #[error("{0}")]
@@ -109,7 +109,7 @@ impl Import {
         let source = Source::open(path, options.file.encoding)?;
         let beginning = source.text_beginning();
         let form = form::of(source.beginning(), &beginning, &source.ending(), !options.columns.is_empty());
-        let form = form.map_err(|what| OpenError::Refused(format!("this is {what}")))?;
+        let form = form.map_err(|what| OpenError::Refused(format!("the file is {what}")))?;
         let sources: Vec<&str> = options.columns.iter().map(|mapping| mapping.source.as_str()).collect();
         let refused = |error: RowError| OpenError::Refused(error.to_string());
         let table = match form {

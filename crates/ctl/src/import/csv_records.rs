@@ -76,7 +76,7 @@ impl<R: BufRead> Records<R> {
     /// The line of an open quote is given up, and what follows it is read again.
     fn give_up(&mut self, draft: Draft) -> RowError {
         let message =
-            "a quote opens a cell here and is never closed: close it, or write it twice if it belongs to the text";
+            "unterminated quoted field: add the closing quote, or double the quote if it is part of the value";
         let error = RowError::new(draft.quote_line, message);
         if let Some(after) = draft.after_line {
             let mut again = draft.after;
@@ -119,7 +119,7 @@ impl<R: BufRead> Iterator for Records<R> {
                     return Some(Ok(draft.finished()));
                 }
                 Step::More if draft.state != State::Quoted || draft.after_line.is_none() => {
-                    let message = format!("has more than {RECORD_BYTES_MAX} bytes: this is no CSV file");
+                    let message = format!("the row is longer than {RECORD_BYTES_MAX} bytes, so this is not a CSV file");
                     return Some(Err(RowError { ends_file: true, ..RowError::new(draft.line, message) }));
                 }
                 Step::More | Step::Broken => return Some(Err(self.give_up(draft))),

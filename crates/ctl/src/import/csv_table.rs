@@ -35,7 +35,7 @@ impl CsvTable {
         });
         // Of those that fit alike the first is the most usual.
         let best = candidates.reduce(|best, next| if next.1.fit() > best.1.fit() { next } else { best });
-        let (separator, candidate) = best.ok_or_else(|| RowError::new(1, "the file is empty: there is no heading"))?;
+        let (separator, candidate) = best.ok_or_else(|| RowError::new(1, "the file is empty: expected a header row"))?;
         Ok(Self { separator, heading: Arc::new(candidate.heading(sources)?) })
     }
 
@@ -105,8 +105,8 @@ impl CsvTable {
 
 fn not_utf8(column: &str) -> String {
     format!(
-        "column `{column}` is not UTF-8: save the file as `CSV UTF-8`, or say what it is, such as `--encoding windows-1252` for Excel in \
-         Western Europe"
+        "column `{column}` is not UTF-8: save the file as `CSV UTF-8`, or specify its encoding, such as `--encoding \
+         windows-1252` for Excel in Western Europe"
     )
 }
 
@@ -140,13 +140,13 @@ mod tests {
     #[test]
     fn what_is_no_row_of_the_table() {
         check("Orders,,\n\nid,total\n1,2\n,,\n   \n3,4,\n", &["id"], &["4: 1", "7: 3"]);
-        let fields = |line, count| format!("line {line}: there are {count} fields where the heading has 2");
+        let fields = |line, count| format!("line {line}: expected 2 fields as in the header, found {count}");
         check("id,total,\n1\n1,2,3\n1,2\n", &["id"], &[&fields(2, 1), &fields(3, 3), "4: 1"]);
     }
 
     #[test]
     fn an_empty_file_has_no_heading() {
         let error = CsvTable::find(b"\n", &["id"]).unwrap_err().to_string();
-        assert_eq!(error, "line 1: the file is empty: there is no heading");
+        assert_eq!(error, "line 1: the file is empty: expected a header row");
     }
 }

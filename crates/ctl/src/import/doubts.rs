@@ -45,7 +45,8 @@ impl Doubts {
             let is_new = self.floats.len() < FLOATS_MAX && self.floats.iter().all(|(known, _)| known != name);
             if let Some(id) = cell.as_str().map(trimmed).filter(|_| is_new) {
                 let warning = format!(
-                    "column `{name}` has ids that are written as floats, line {line}: `{id}`: add --integer-ids to read them without the fraction"
+                    "column `{name}` has IDs that are written as floats (line {line}: `{id}`): add --integer-ids to \
+                     read them without the fraction"
                 );
                 self.floats.push((name.to_owned(), warning));
             }
@@ -76,10 +77,15 @@ impl Doubts {
     /// One sentence for each doubt.
     pub(super) fn told(self) -> impl Iterator<Item = String> {
         let of_columns = self.columns.into_iter().flat_map(|Column { name, garbled, long_ids, rounded_ids }| {
-            let garbled = garbled.map(|text| format!("column `{name}` has letters of another encoding, {text}: export it as UTF-8"));
+            let garbled = garbled.map(|text| {
+                format!("column `{name}` has wrongly encoded characters ({text}): export the file as UTF-8")
+            });
             let is_rounded = long_ids >= LONG_IDS_MIN && long_ids == rounded_ids;
             let rounded = is_rounded.then(|| {
-                format!("all long numbers in column `{name}` end in zeros: a spreadsheet has rounded them; format it as text and export again")
+                format!(
+                    "all long numbers in column `{name}` end in zeros, so a spreadsheet has probably rounded them: \
+                     format the column as text and export again"
+                )
             });
             garbled.into_iter().chain(rounded)
         });
@@ -110,7 +116,7 @@ mod tests {
         }
         let told: Vec<String> = doubts.told().collect();
         assert_eq!(told.len(), 2);
-        assert!(told[0].starts_with("column `city` has letters of another encoding, line 2: `KÃ¶ln`"), "{told:?}");
+        assert!(told[0].starts_with("column `city` has wrongly encoded characters (line 2: `KÃ¶ln`"), "{told:?}");
         assert!(told[1].starts_with("all long numbers in column `order` end in zeros"), "{told:?}");
     }
 }

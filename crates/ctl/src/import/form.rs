@@ -13,18 +13,18 @@ pub(super) enum Form {
 
 /// How other files begin, what they are, and what to do about it.
 const OTHERS: [(&[u8], &str); 13] = [
-    (b"\xd0\xcf\x11\xe0", "an old workbook, or one with a password: save it as .xlsx or `CSV UTF-8`"),
+    (b"\xd0\xcf\x11\xe0", "a legacy or password-protected workbook: save it as .xlsx or `CSV UTF-8`"),
     (b"PAR1", "a Parquet file: export CSV or JSON"),
     (b"Obj\x01", "an Avro file: export CSV or JSON"),
     (b"ORC", "an ORC file: export CSV or JSON"),
     (b"SQLite format 3", "an SQLite database: export CSV or JSON"),
     (b"%PDF", "a PDF file: export CSV or JSON"),
-    (b"BZh", "packed by bzip2: unpack it first"),
-    (b"\x28\xb5\x2f\xfd", "packed by zstd: unpack it first"),
-    (b"\xfd7zXZ", "packed by xz: unpack it first"),
-    (b"7z\xbc\xaf", "packed by 7-Zip: unpack it first"),
+    (b"BZh", "compressed with bzip2: decompress it first"),
+    (b"\x28\xb5\x2f\xfd", "compressed with zstd: decompress it first"),
+    (b"\xfd7zXZ", "compressed with xz: decompress it first"),
+    (b"7z\xbc\xaf", "compressed with 7-Zip: decompress it first"),
     (b"<", "HTML or XML: export CSV or JSON"),
-    (b"{\\rtf", "a text of a word processor: export CSV or JSON"),
+    (b"{\\rtf", "an RTF document: export CSV or JSON"),
     (b"PK\x05\x06", "an empty archive"),
 ];
 

@@ -1,5 +1,7 @@
 //! The row of a table that names its columns: not always the first, since exports put titles above it.
 
+use baton_model::plural::counted;
+
 use super::reading::trimmed;
 use super::row::RowError;
 
@@ -60,11 +62,9 @@ impl Candidate {
             [place] => Ok(place),
             [] => {
                 let known: Vec<&str> = names.iter().map(String::as_str).filter(|name| !name.is_empty()).collect();
-                Err(RowError::new(line, format!("there is no column `{source}`: there are {}", known.join(", "))))
+                Err(RowError::new(line, format!("column `{source}` not found; the header has {}", known.join(", "))))
             }
-            _ => {
-                Err(RowError::new(line, format!("there are two columns `{source}`: rename the one that is not meant")))
-            }
+            _ => Err(RowError::new(line, format!("two columns are named `{source}`: rename one of them"))),
         };
         let places = sources.iter().map(place).collect::<Result<_, _>>()?;
         Ok(Heading { row, line, names, places })
@@ -76,7 +76,8 @@ impl Heading {
     pub(super) fn fault(&self, cells: usize, is_empty: impl Fn(usize) -> bool) -> Option<String> {
         let width = self.names.len();
         let has_more = (width..cells).any(|place| !is_empty(place));
-        (cells < width || has_more).then(|| format!("there are {cells} fields where the heading has {width}"))
+        (cells < width || has_more)
+            .then(|| format!("expected {} as in the header, found {cells}", counted(width, "field")))
     }
 
     /// Names that stand above two columns.
@@ -126,13 +127,13 @@ mod tests {
 
     #[test]
     fn what_is_missing_or_there_twice_is_named() {
-        check(&["id,total,"], &["customer"], "line 1: there is no column `customer`: there are id, total");
+        check(&["id,total,"], &["customer"], "line 1: column `customer` not found; the header has id, total");
         check(
             &["Title", "id,total"],
             &["id", "customer"],
-            "line 2: there is no column `customer`: there are id, total",
+            "line 2: column `customer` not found; the header has id, total",
         );
-        check(&["id,id,total"], &["id"], "line 1: there are two columns `id`: rename the one that is not meant");
-        check(&["ID,Id"], &["id"], "line 1: there are two columns `id`: rename the one that is not meant");
+        check(&["id,id,total"], &["id"], "line 1: two columns are named `id`: rename one of them");
+        check(&["ID,Id"], &["id"], "line 1: two columns are named `id`: rename one of them");
     }
 }

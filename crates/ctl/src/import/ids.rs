@@ -80,7 +80,7 @@ fn each_float_in(prefix: &str, name: &str, value: &mut Value, columns: &[Mapping
 pub(super) fn check_decoded(id: &str) -> Result<(), String> {
     if id.contains(char::REPLACEMENT_CHARACTER) {
         return Err(format!(
-            "the id `{id}` has lost characters: name the right `--encoding`, or export the file again as UTF-8"
+            "the ID `{id}` has undecodable characters: pass the correct `--encoding`, or export the file as UTF-8"
         ));
     }
     Ok(())

@@ -46,8 +46,8 @@ impl Import {
             let words = name.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty());
             let field = words.collect::<Vec<_>>().join("_").to_lowercase();
             if let Some(other) = columns[1..].iter().find(|known| known.field() == field) {
-                let both = format!("the columns `{}` and `{name}` would both be `{field}`", other.source);
-                return Err(OpenError::Refused(format!("{both}: rename one, or name its field with --map")));
+                let both = format!("the columns `{}` and `{name}` would both become `{field}`", other.source);
+                return Err(OpenError::Refused(format!("{both}: rename one, or give it another field with --map")));
             }
             if !field.is_empty() {
                 columns.push(Mapping::of_column(field, name));
@@ -86,7 +86,7 @@ impl Import {
         let Some(Value::String(id)) = id else {
             return Err(RowError::new(
                 line,
-                format!("`{}` names no item: write a text or a whole number", columns[0].source),
+                format!("`{}` has no valid item ID: expected a string or an integer", columns[0].source),
             ));
         };
         ids::check_decoded(&id).map_err(|message| RowError::new(line, message))?;

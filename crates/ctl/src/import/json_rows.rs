@@ -62,7 +62,7 @@ fn fault(text: &Text, error: &serde_json::Error) -> RowError {
         let begin = String::from_utf8_lossy(&content[..content.len().min(SHOWN_BYTES_MAX)]);
         return RowError::new(
             text.line,
-            format!("expected an object, such as {{\"userId\": \"ada\"}}, and found `{begin}`"),
+            format!("expected an object such as {{\"userId\": \"ada\"}}, found `{begin}`"),
         );
     }
     let place = format!(" at line {} ", error.line());

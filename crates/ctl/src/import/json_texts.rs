@@ -52,7 +52,7 @@ impl<R: BufRead> Texts<R> {
             return Some(Ok(self.finished(draft)));
         }
         let is_cut_off = std::mem::take(&mut self.place.is_in_array);
-        is_cut_off.then(|| Err(RowError::new(self.place.line, "the file ends within an array: is it whole?")))
+        is_cut_off.then(|| Err(RowError::new(self.place.line, "the file ends inside an array; it may be truncated")))
     }
 
     fn finished(&mut self, mut draft: Draft) -> Text {
@@ -92,7 +92,7 @@ impl<R: BufRead> Iterator for Texts<R> {
                 return Some(Ok(self.finished(draft)));
             }
             if draft.bytes.len() > VALUE_BYTES_MAX {
-                let message = format!("has more than {VALUE_BYTES_MAX} bytes: write one event a line");
+                let message = format!("the value is longer than {VALUE_BYTES_MAX} bytes: put one event on each line");
                 return Some(Err(RowError { ends_file: true, ..RowError::new(draft.line, message) }));
             }
         }

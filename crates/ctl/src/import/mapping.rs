@@ -39,11 +39,14 @@ pub struct Mapping {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MappingError {
     /// Not two sides.
-    #[error("`{0}` has no `=`: write FIELD=COLUMN, such as `customer_id=id` or `properties.total=amount:number`")]
+    #[error(
+        "missing `=` in `{0}`: expected FIELD=COLUMN, such as `customer_id=id` or `properties.total=amount:number`"
+    )]
     NoSides(String),
     /// The field does not exist.
     #[error(
-        "events have no field `{0}`: write customer_id, message_id, type, name, timestamp, or properties.X, context.X, traits.X"
+        "unknown event field `{0}`: expected customer_id, message_id, type, name, timestamp, properties.X, context.X \
+         or traits.X"
     )]
     Field(String),
 }
@@ -71,7 +74,7 @@ impl Mapping {
     /// `FIELD=COLUMN[:READING]` of an item, which may have any field.
     pub fn of_item(text: &str) -> Result<Self, String> {
         let sides = text.split_once('=').filter(|(field, _)| !field.is_empty());
-        let (field, source) = sides.ok_or("write FIELD=COLUMN, such as `price=Price:number`")?;
+        let (field, source) = sides.ok_or("expected FIELD=COLUMN, such as `price=Price:number`")?;
         let mapping: Self =
             format!("properties.field={source}").parse().map_err(|error: MappingError| error.to_string())?;
         Ok(Self { reading: mapping.reading, ..Self::of_column(field.to_owned(), &mapping.source) })

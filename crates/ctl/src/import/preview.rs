@@ -19,7 +19,7 @@ const VALUE_CHARS_MAX: usize = 30;
 /// What is known of a file.
 #[derive(Debug)]
 pub struct Preview {
-    /// What the file is, such as `CSV with ; between cells, heading in line 1`.
+    /// What the file is, such as `CSV delimited by tabs, with the header on line 1`.
     pub form: String,
     /// Its columns; for JSON the paths that are mapped.
     pub columns: Vec<PreviewColumn>,
@@ -101,7 +101,7 @@ fn checked(imported: Imported) -> Result<Imported, RowError> {
 }
 
 fn doubles(heading: &Heading) -> Vec<String> {
-    heading.doubles().into_iter().map(|name| format!("two columns are called `{name}`")).collect()
+    heading.doubles().into_iter().map(|name| format!("two columns are named `{name}`")).collect()
 }
 
 impl Import {
@@ -113,10 +113,11 @@ impl Import {
                     b'\t' => "tabs".to_owned(),
                     separator => format!("`{}`", char::from(separator)),
                 };
-                format!("CSV with {separator} between its cells, the heading is in line {}", table.heading.line)
+                format!("CSV delimited by {separator}, with the header on line {}", table.heading.line)
             }
             Table::Workbook(workbook) => {
-                format!("a workbook; the heading is in line {} of sheet `{}`", workbook.heading.line, workbook.sheet)
+                let (line, sheet) = (workbook.heading.line, &workbook.sheet);
+                format!("Excel workbook, with the header on line {line} of sheet `{sheet}`")
             }
         }
     }

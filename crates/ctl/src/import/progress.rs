@@ -81,7 +81,7 @@ pub enum ProgressError {
         source: io::Error,
     },
     /// It is no note.
-    #[error("{path} is no note of an import: {source}")]
+    #[error("{path} is not an import progress file: {source}")]
     Malformed {
         /// The note.
         path: String,
@@ -89,7 +89,7 @@ pub enum ProgressError {
         source: serde_json::Error,
     },
     /// It is of another import.
-    #[error("{path} belongs to the import of {of}: name another file for --resume, or delete it")]
+    #[error("{path} belongs to the import of {of}: pass a different file to --resume, or delete it")]
     Other {
         /// The note.
         path: String,

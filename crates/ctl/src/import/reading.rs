@@ -76,12 +76,12 @@ impl Reading {
         if is_nothing {
             return Ok(None);
         }
-        self.value(text, column).map(Some).map_err(|fault| format!("`{text}` of column `{}` {fault}", column.name))
+        self.value(text, column).map(Some).map_err(|fault| format!("`{text}` in column `{}` {fault}", column.name))
     }
 
     fn value(self, text: &str, column: &Column<'_>) -> Result<Value, String> {
         match self {
-            Self::Id if is_of_totals(text) => Err("is a row of totals, not of a customer: delete it".to_owned()),
+            Self::Id if is_of_totals(text) => Err("marks a row of totals, not a customer: delete the row".to_owned()),
             // Python's form of a long id that has become a float.
             Self::Id if text.contains("e+") => sound(&text.replace("e+", "E+"), column).map(|_| text.into()),
             Self::AsItIs | Self::Text | Self::Verbatim | Self::Id => sound(text, column),
@@ -124,7 +124,7 @@ fn as_it_is(cell: &Value) -> Value {
 
 /// A text that no spreadsheet has damaged.
 fn sound(text: &str, column: &Column<'_>) -> Result<Value, String> {
-    let advice = |fault| format!("{fault}, or take it as it is with `{}:text`", column.name);
+    let advice = |fault| format!("{fault}, or import it unchanged with `{}:text`", column.name);
     damage::of(text).map_or_else(|| Ok(text.into()), |fault| Err(advice(fault)))
 }
 
@@ -149,7 +149,7 @@ fn is_of_totals(text: &str) -> bool {
 
 fn number_of(text: &str, decimal: Option<DecimalSign>, column: &Column<'_>) -> Result<Value, String> {
     let name = column.name;
-    let written = number::written(text).ok_or("is no number")?;
+    let written = number::written(text).ok_or("is not a number")?;
     let decimal = match &written {
         number::Written::Either { sign, .. } if decimal.is_none() => {
             let plain = column.has_plain_points && *sign == DecimalSign::Point;
@@ -159,25 +159,23 @@ fn number_of(text: &str, decimal: Option<DecimalSign>, column: &Column<'_>) -> R
     };
     written.number(decimal).map(Value::Number).map_err(|error| match error {
         NumberError::Ambiguous => format!(
-            "has a fraction or a thousand: write `{name}:number-comma` if fractions stand after a comma in this column, or \
-             `{name}:number-point`"
+            "has an ambiguous separator: use `{name}:number-comma` if this column has decimal commas, or \
+             `{name}:number-point` if it has decimal points"
         ),
-        NumberError::Inexact => format!("has more digits than a number keeps: write `{name}:text`"),
+        NumberError::Inexact => format!("has too many digits to store as a number: use `{name}:text`"),
     })
 }
 
 fn known(text: &str) -> Result<time::Written, String> {
     not_a_day_number(text)?;
-    time::written(text).ok_or_else(|| "is no time that is known here: write it as `2026-05-01T09:00:00Z`".to_owned())
+    time::written(text).ok_or_else(|| "is not a recognised time: use a format like `2026-05-01T09:00:00Z`".to_owned())
 }
 
 /// `46082.375` is how a spreadsheet counts days.
 fn not_a_day_number(text: &str) -> Result<(), String> {
     let is_of_our_time = text.parse::<f64>().is_ok_and(|number| (20_000.0..80_000.0).contains(&number));
     if is_of_our_time && !text.contains(['e', 'E']) {
-        return Err(
-            "is the number of a day in a spreadsheet: format the column as a date there and export again".to_owned()
-        );
+        return Err("is a spreadsheet serial date: format the column as a date and export again".to_owned());
     }
     Ok(())
 }
@@ -203,12 +201,11 @@ fn time_fault(error: &TimeError, reading: &str, column: &Column<'_>) -> String {
     let name = column.name;
     match error {
         TimeError::Order => format!(
-            "can be two days: write `{name}:{reading}-dmy` if the day stands first in this column, or `{name}:{reading}-mdy`"
+            "is an ambiguous date: use `{name}:{reading}-dmy` if the day comes first in this column, or \
+             `{name}:{reading}-mdy` if the month does"
         ),
-        TimeError::Place => {
-            "does not say of which zone it is: add --timezone, such as `--timezone Europe/Berlin`".to_owned()
-        }
-        TimeError::Day => "is on a day that does not exist".to_owned(),
+        TimeError::Place => "has no time zone: add --timezone, such as `--timezone Europe/Berlin`".to_owned(),
+        TimeError::Day => "is a date that does not exist".to_owned(),
     }
 }
 

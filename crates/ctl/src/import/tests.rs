@@ -153,9 +153,9 @@ fn a_workbook_has_dates_and_sheets() {
         import_with("orders.xlsx", WORKBOOK, Options { columns, constants, file })
     };
     let error = read(&[], None).err().unwrap().to_string();
-    assert_eq!(error, "several sheets can be meant: add --sheet with one of Orders, Orders Copy");
+    assert_eq!(error, "several sheets match: add --sheet with one of Orders, Orders Copy");
     let error = read(&[], Some("Notes")).err().unwrap().to_string();
-    assert_eq!(error, "sheet `Notes`, line 1: there is no column `customer`: there are hello");
+    assert_eq!(error, "sheet `Notes`, line 1: column `customer` not found; the header has hello");
 
     let events = read(&[], Some("Orders")).unwrap().into_iter().map(|row| row.unwrap());
     let told = events.map(|Imported { line, event, .. }| {
@@ -177,7 +177,7 @@ fn a_workbook_has_dates_and_sheets() {
     assert_eq!(rounded.len(), 1);
     assert!(
         rounded[0]
-            .starts_with("line 5: `1.234567890123457E+17` of column `ref` is a number that a spreadsheet has rounded")
+            .starts_with("line 5: `1.234567890123457E+17` in column `ref` is a number that a spreadsheet has rounded")
     );
 }
 
@@ -194,11 +194,11 @@ fn columns_become_fields() {
         told(import("a.csv", text.as_bytes(), &columns, &["name=Order Completed"]).unwrap()),
         [
             r#"2: {"customer_id":"7","message_id":"derived","name":"Order Completed","properties":{"gift":{"is":true},"total":11.77},"timestamp":"1997-01-01T09:00:00Z","type":"EVENT_TYPE_TRACK"}"#,
-            "line 3: `x` of column `amount` is no number",
-            "line 4: `maybe` of column `gift` is neither true nor false",
-            "line 5: there are 1 fields where the heading has 4",
+            "line 3: `x` in column `amount` is not a number",
+            "line 4: `maybe` in column `gift` is neither true nor false",
+            "line 5: expected 4 fields as in the header, found 1",
             r#"6: {"customer_id":"11","historical":true,"message_id":"derived","name":"Order Completed","properties":{"total":1},"type":"EVENT_TYPE_TRACK"}"#,
-            "line 7: column `id` names no customer",
+            "line 7: column `id` has no customer ID",
         ]
     );
 }
@@ -213,7 +213,7 @@ fn json_is_mapped_by_paths() {
     assert_eq!(event.timestamp, "2026-03-01T09:00:00Z");
     assert_eq!(json::from_pb(event)["context"], json!({"locale": "de"}));
     let error = import("a.jsonl", text.as_bytes(), &["customer_id=id"], &[]).unwrap_err().to_string();
-    assert_eq!(error, "no object has `id`: the first has event, properties");
+    assert_eq!(error, "no object has the field `id`; the first object has event, properties");
 }
 
 #[test]
@@ -226,12 +226,12 @@ fn a_file_that_cannot_be_meant_is_refused_before_anything_is_sent() {
         "a.csv",
         "id,total\n",
         &["customer_id=customer"],
-        "line 1: there is no column `customer`: there are id, total",
+        "line 1: column `customer` not found; the header has id, total",
     );
-    check("a.csv", "id,id\n", &["customer_id=id"], "line 1: there are two columns `id`");
-    check("A.CSV", "id,total\n1,2\n", &[], "no column says whose each row is");
-    check("a.xlsx", "PK\x03\x04 and nothing", &["customer_id=id"], "this is no workbook of Excel");
-    check("a.xls", "<html></html>", &["customer_id=id"], "this is HTML or XML: export CSV or JSON");
+    check("a.csv", "id,id\n", &["customer_id=id"], "line 1: two columns are named `id`");
+    check("A.CSV", "id,total\n1,2\n", &[], "no column is mapped to the customer ID");
+    check("a.xlsx", "PK\x03\x04 and nothing", &["customer_id=id"], "the file is not an Excel workbook");
+    check("a.xls", "<html></html>", &["customer_id=id"], "the file is HTML or XML: export CSV or JSON");
     check("a.csv", "", &["customer_id=id"], "line 1: the file is empty");
 }
 
@@ -255,7 +255,7 @@ fn an_id_that_the_named_encoding_cannot_decode_is_refused() {
         b"{\"userId\": \"Zo\xeb\", \"event\": \"Seen\"}",
         Options { file, ..Options::default() },
     );
-    assert!(told(rows.unwrap())[0].contains("has lost characters"));
+    assert!(told(rows.unwrap())[0].contains("has undecodable characters"));
 }
 
 #[test]
@@ -346,11 +346,11 @@ fn a_mapping_that_cannot_be_meant_says_what_to_write() {
         let error = text.parse::<Mapping>().unwrap_err().to_string();
         assert!(error.starts_with(expected), "{error}");
     };
-    check("customer_id", "`customer_id` has no `=`: write FIELD=COLUMN");
-    check("user=id", "events have no field `user`: write customer_id,");
-    check("props.total=amount", "events have no field `props.total`:");
-    check("properties.=amount", "events have no field `properties.`:");
-    check("properties=amount", "events have no field `properties`:");
+    check("customer_id", "missing `=` in `customer_id`: expected FIELD=COLUMN");
+    check("user=id", "unknown event field `user`: expected customer_id,");
+    check("props.total=amount", "unknown event field `props.total`:");
+    check("properties.=amount", "unknown event field `properties.`:");
+    check("properties=amount", "unknown event field `properties`:");
 }
 
 #[test]
@@ -365,7 +365,7 @@ fn a_note_brings_an_import_back_to_where_it_was() {
     let again = Progress::open(&path, "orders.jsonl").unwrap();
     assert_eq!((again.place(), again.counts()), (place, counts));
     let other = Progress::open(&path, "other.jsonl").unwrap_err().to_string();
-    assert!(other.ends_with("belongs to the import of orders.jsonl: name another file for --resume, or delete it"));
+    assert!(other.ends_with("belongs to the import of orders.jsonl: pass a different file to --resume, or delete it"));
     std::fs::write(
         &path,
         r#"{"source":"orders.jsonl","line":500,"counts":{"accepted":500,"duplicates":0,"rejected":0,"unreadable":0}}"#,

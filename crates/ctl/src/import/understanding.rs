@@ -42,7 +42,8 @@ impl Import {
         }
         let (Some(example), true) = (example, self.source.is_seen_whole()) else { return Ok(()) };
         let known: Vec<&str> = example.keys().map(String::as_str).collect();
-        Err(OpenError::Refused(format!("no object has `{}`: the first has {}", missing[0], known.join(", "))))
+        let message = format!("no object has the field `{}`; the first object has {}", missing[0], known.join(", "));
+        Err(OpenError::Refused(message))
     }
 
     /// The event that a row says, without a message id if the row has none.
@@ -84,7 +85,7 @@ impl Import {
             first.filter(|_| is_missing)
         };
         if let Some(mapping) = missing(Mapping::is_of_customer) {
-            return Err(format!("column `{}` names no customer", mapping.source));
+            return Err(format!("column `{}` has no customer ID", mapping.source));
         }
         if missing(Mapping::is_of_time).is_some() {
             // It happened at some time, which is not now: it must not trigger anything.
@@ -186,7 +187,7 @@ impl Import {
         let mapping = &self.options.columns[place];
         let proofs = self.proofs(place);
         match mapping.reading(matches!(self.table, Table::Json)) {
-            Reading::AsItIs => "as it is".to_owned(),
+            Reading::AsItIs => "unchanged".to_owned(),
             Reading::Text | Reading::Verbatim => "text".to_owned(),
             Reading::Id => "id".to_owned(),
             Reading::Truth => "yes or no".to_owned(),

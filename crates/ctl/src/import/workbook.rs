@@ -48,12 +48,12 @@ impl Workbook {
             return Err(too_large());
         }
         let mut workbook =
-            Xlsx::new(Cursor::new(bytes)).map_err(|error| format!("this is no workbook of Excel: {error}"))?;
+            Xlsx::new(Cursor::new(bytes)).map_err(|error| format!("the file is not an Excel workbook: {error}"))?;
         let visible = workbook.sheets_metadata().iter().filter(|sheet| sheet.visible == SheetVisible::Visible);
         let names: Vec<String> = visible.map(|sheet| sheet.name.clone()).collect();
         let names = match sheet {
             Some(name) if names.iter().any(|known| known == name) => vec![name.to_owned()],
-            Some(name) => return Err(format!("there is no sheet `{name}`: there are {}", names.join(", "))),
+            Some(name) => return Err(format!("sheet `{name}` not found; the workbook has {}", names.join(", "))),
             None => names,
         };
         let mut found = Vec::new();
@@ -66,7 +66,7 @@ impl Workbook {
         found.retain(|(_, candidate)| candidate.fit().0 == best);
         if found.len() > 1 && !sources.is_empty() {
             let names: Vec<&str> = found.iter().map(|(name, _)| name.as_str()).collect();
-            return Err(format!("several sheets can be meant: add --sheet with one of {}", names.join(", ")));
+            return Err(format!("several sheets match: add --sheet with one of {}", names.join(", ")));
         }
         let (sheet, candidate) = found.swap_remove(0);
         let heading = candidate.heading(sources).map_err(|error| format!("sheet `{sheet}`, {error}"))?;
@@ -129,7 +129,7 @@ fn rows(workbook: &mut Xlsx<Cursor<Vec<u8>>>, sheet: &str, most: usize) -> Resul
 }
 
 fn too_large() -> String {
-    "the workbook is too large to be held in memory: save the sheet as `CSV UTF-8`".to_owned()
+    "the workbook is too large to load into memory: save the sheet as `CSV UTF-8`".to_owned()
 }
 
 /// A cell as the other formats have it: a date is a text without a zone.

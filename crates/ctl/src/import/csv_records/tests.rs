@@ -24,8 +24,7 @@ fn check(text: &str, expected: &[&str]) {
     }
 }
 
-const OPEN: &str =
-    "a quote opens a cell here and is never closed: close it, or write it twice if it belongs to the text";
+const OPEN: &str = "unterminated quoted field: add the closing quote, or double the quote if it is part of the value";
 
 #[test]
 fn cells_in_quotes_may_hold_anything() {

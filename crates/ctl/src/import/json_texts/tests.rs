@@ -40,6 +40,6 @@ fn a_value_that_is_cut_off_costs_only_its_line() {
     check("\"a\":1}\nnonsense\n{\"b\":2}\n", &["1 \"a\":1}|", "2 nonsense|", "3 {\"b\":2}|"]);
     check(
         "[{\"a\":1},\n{\"b\":",
-        &["1 {\"a\":1}", "2 {\"b\":|", "line 2: the file ends within an array: is it whole?"],
+        &["1 {\"a\":1}", "2 {\"b\":|", "line 2: the file ends inside an array; it may be truncated"],
     );
 }

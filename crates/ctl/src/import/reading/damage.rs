@@ -21,13 +21,13 @@ const ERRORS: [&str; 14] = [
 /// Says what has become of a text that stood for something else; `None` if it looks sound.
 pub(super) fn of(text: &str) -> Option<&'static str> {
     if ERRORS.contains(&text) {
-        return Some("is an error of a spreadsheet: mend it there");
+        return Some("is a spreadsheet error: fix it in the spreadsheet");
     }
     if text.len() >= 3 && text.bytes().all(|one| one == b'#') {
-        return Some("is what a spreadsheet writes if a column is too narrow: widen it and export again");
+        return Some("is what a spreadsheet shows when a column is too narrow: widen the column and export again");
     }
     is_rounded(text)
-        .then_some("is a number that a spreadsheet has rounded: format the column as text there and export again")
+        .then_some("is a number that a spreadsheet has rounded: format the column as text and export again")
 }
 
 /// `1.23457E+11`, as spreadsheets show an id of more than eleven digits.

@@ -53,22 +53,22 @@ fn typed_columns_give_typed_values() {
 fn what_cannot_be_meant_says_what_to_write() {
     let check = |reading, cell: &str, expected: &str| {
         let error = read(reading, &json!(cell), &[], true).unwrap_err();
-        assert!(error.starts_with(&format!("`{cell}` of column `c` {expected}")), "{error}");
+        assert!(error.starts_with(&format!("`{cell}` in column `c` {expected}")), "{error}");
     };
-    check(Reading::Number(None), "many", "is no number");
-    check(Reading::Number(None), "1,250", "has a fraction or a thousand: write `c:number-comma`");
-    check(Reading::Number(None), "18446744073709551616", "has more digits than a number keeps");
+    check(Reading::Number(None), "many", "is not a number");
+    check(Reading::Number(None), "1,250", "has an ambiguous separator: use `c:number-comma`");
+    check(Reading::Number(None), "18446744073709551616", "has too many digits to store as a number");
     check(Reading::Truth, "maybe", "is neither true nor false");
     check(Reading::Id, "1.23457E+11", "is a number that a spreadsheet has rounded: format the column as text");
-    check(Reading::Id, "Total", "is a row of totals");
+    check(Reading::Id, "Total", "marks a row of totals");
     check(Reading::Id, "1.2345678901234568e+18", "is a number that a spreadsheet has rounded");
-    check(Reading::Text, "#REF!", "is an error of a spreadsheet");
-    check(Reading::Moment(None), "01/03/2026 09:00", "can be two days: write `c:time-dmy`");
-    check(Reading::Date(None), "01/03/2026", "can be two days: write `c:date-dmy`");
-    check(Reading::Moment(None), "2026-03-01 09:00", "does not say of which zone it is: add --timezone");
-    check(Reading::Moment(None), "46082.375", "is the number of a day in a spreadsheet");
-    check(Reading::Time(None), "yesterday", "is no time that is known here");
-    check(Reading::Date(None), "31/02/2026", "is on a day that does not exist");
+    check(Reading::Text, "#REF!", "is a spreadsheet error");
+    check(Reading::Moment(None), "01/03/2026 09:00", "is an ambiguous date: use `c:time-dmy`");
+    check(Reading::Date(None), "01/03/2026", "is an ambiguous date: use `c:date-dmy`");
+    check(Reading::Moment(None), "2026-03-01 09:00", "has no time zone: add --timezone");
+    check(Reading::Moment(None), "46082.375", "is a spreadsheet serial date");
+    check(Reading::Time(None), "yesterday", "is not a recognised time");
+    check(Reading::Date(None), "31/02/2026", "is a date that does not exist");
 }
 
 #[test]
