@@ -14,7 +14,7 @@ use baton_wire::pb::v1 as pb;
 
 /// What is told of a life that cannot be told from its beginning.
 pub(crate) const BEGINS_LATE: &str =
-    "\nthe first events of this customer are no longer kept: what followed from them is missing";
+    "\nthis customer's earliest events are no longer stored, so the decisions that they caused are missing";
 
 /// An instant as people write it; empty if there is none.
 pub fn when(instant: Option<google::Timestamp>) -> String {

@@ -19,7 +19,7 @@ pub fn attempts(message: &pb::Message) -> impl Iterator<Item = String> {
 /// Who was asked and what they answered, such as `relay: 550 5.1.1 no such user`.
 pub fn said(attempt: &pb::Attempt, chars_max: usize) -> String {
     let pb::Attempt { provider, outcome, answer, .. } = attempt;
-    let who = if outcome == "not_asked" { "nobody was asked" } else { provider };
+    let who = if outcome == "not_asked" { "no provider was called" } else { provider };
     let what = if answer.is_empty() { outcome } else { answer };
     one_line(&if who.is_empty() { what.to_owned() } else { format!("{who}: {what}") }, chars_max)
 }
@@ -44,7 +44,7 @@ mod tests {
             (attempt("relay", "retry", "451 \u{1b}[31mlater\r\n", 1), "relay: 451 [31mlater"),
             (attempt("file", "accepted", "", 1), "file: accepted"),
             (attempt("", "accepted", "", 1), "accepted"),
-            (attempt("", "not_asked", "rests: relay", 7), "nobody was asked: rests: relay (7 times)"),
+            (attempt("", "not_asked", "rests: relay", 7), "no provider was called: rests: relay (7 times)"),
         ] {
             let message = pb::Message { attempts: vec![attempt], ..pb::Message::default() };
             let lines: Vec<String> = attempts(&message).collect();

@@ -57,7 +57,7 @@ fn headline(explained: &pb::ExplainResponse) -> String {
 fn standing(message: &pb::Message) -> String {
     let reason = if message.reason.is_empty() { String::new() } else { format!(" ({})", refused_by(message)) };
     let pb::Message { channel, step, journey, customer_id, state, .. } = message;
-    format!("{channel} {step} of {journey} to {customer_id}: {state}{reason}")
+    format!("{channel} {step} of journey {journey} to {customer_id}: {state}{reason}")
 }
 
 /// What refused a message, by the name it has in its policy. A node of an earlier release says the code alone.
@@ -188,7 +188,8 @@ mod tests {
             "Waits\n1970-01-01T00:00:00Z  refused  require_before first  `first`\n    did: Order Completed is false"
         );
         let whole = explanation(&explained, true);
-        for part in ["email  of  to : deferred (require_before)", "passed   consent  granted", "went on", "released"] {
+        let standing = "email  of journey  to : deferred (require_before)";
+        for part in [standing, "passed   consent  granted", "went on", "released"] {
             assert!(whole.contains(part), "{part}: {whole}");
         }
     }

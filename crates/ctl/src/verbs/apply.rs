@@ -1,5 +1,6 @@
 //! `baton apply`
 
+use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
@@ -16,20 +17,20 @@ pub struct Apply {
     /// Also delete every published document that is not in these files
     #[arg(long)]
     prune: bool,
-    /// What happens to customers who are in a journey that is pruned [default: finish]
-    #[arg(long, value_enum, requires = "prune")]
+    /// What happens to customers who are enrolled in a pruned journey [default: finish]
+    #[arg(long, value_name = "ACTION", value_enum, requires = "prune")]
     running: Option<Running>,
-    /// Say what would happen, and publish nothing
+    /// Show what would change, without publishing anything
     #[arg(long)]
     dry_run: bool,
-    /// Do not wait until every shard decides under the new version
+    /// Do not wait until every shard uses the new version
     #[arg(long)]
     no_wait: bool,
-    /// The version that the documents were taken from: publish nothing if one of them was changed since
+    /// Version that your edits are based on; nothing is published if one of the documents has changed since
     #[arg(long, value_name = "VERSION")]
     edited: Option<u64>,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -52,7 +53,7 @@ impl Apply {
         let response = response.map_err(failure)?;
         if self.prune && !response.pruned {
             let problem =
-                format!("the node ignored --prune and deleted nothing; version {} is in force", response.version);
+                format!("the node ignored --prune and deleted nothing; the current version is {}", response.version);
             return Err(Failure::new(Exit::Refused, problem, "upgrade all nodes first"));
         }
         let text = note.into_iter().chain([text(&response, self.dry_run, running)]).collect::<Vec<_>>().join("\n");
@@ -65,28 +66,33 @@ pub(super) fn text(response: &pb::ApplyResponse, dry_run: bool, running: Running
     let mut lines = changed.clone();
     let verb = if dry_run { "would be deleted" } else { "deleted" };
     lines.extend(deleted.iter().map(|pb::DeletedDefinition { name, enrolment_count }| {
+        let enrolments = counted(enrolment_count, "enrolment");
         match (enrolment_count, running) {
             (0, _) => format!("{name} {verb}"),
-            (count, Running::Finish) => {
-                format!("{name} {verb}: {count} enrolments finish (`--running exit` ends them)")
+            (_, Running::Finish) => {
+                format!("{name} {verb}: {enrolments} will finish (use `--running exit` to end enrolments immediately)")
             }
-            (count, Running::Exit) => format!("{name} {verb}: {count} enrolments exit"),
+            (_, Running::Exit) => format!("{name} {verb}: {enrolments} will exit"),
         }
     }));
     let gone = if deleted.is_empty() { String::new() } else { format!(", {} {verb}", deleted.len()) };
+    let documents = |count: usize| counted(count, "document");
     lines.push(match (changed.len(), dry_run) {
         (0, _) if deleted.is_empty() => {
-            format!("nothing changed: version {version} stays, with all {unchanged_count} documents of the set")
+            format!("nothing changed: still at version {version}, {} unchanged", counted(unchanged_count, "document"))
         }
-        (0, true) => format!("{} documents would be deleted from version {version}", deleted.len()),
-        (0, false) => format!("version {version}: {} documents deleted", deleted.len()),
+        (0, true) => format!("{} would be deleted from version {version}", documents(deleted.len())),
+        (0, false) => format!("version {version}: {} deleted", documents(deleted.len())),
         (count, true) => {
-            format!("{count} documents would be published{gone}, {unchanged_count} are as in version {version}")
+            format!("{} would be published{gone}, {unchanged_count} unchanged from version {version}", documents(count))
         }
-        (count, false) => format!("version {version}: {count} documents published{gone}, {unchanged_count} unchanged"),
+        (count, false) => {
+            format!("version {version}: {} published{gone}, {unchanged_count} unchanged", documents(count))
+        }
     });
     if !pending_shards.is_empty() {
-        lines.push(format!("{} shards do not decide under it yet: {pending_shards:?}", pending_shards.len()));
+        let (shards, are) = (counted(pending_shards.len(), "shard"), agreeing(pending_shards.len(), "is", "are"));
+        lines.push(format!("{shards} {are} not using this version yet: {pending_shards:?}"));
     }
     lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
     lines.join("\n")
@@ -101,17 +107,17 @@ mod tests {
         let check = |response, dry_run, expected: &str| assert_eq!(text(&response, dry_run, Running::Finish), expected);
         let changed = vec!["Journey/a".to_owned()];
         let published = pb::ApplyResponse { version: 2, changed, unchanged_count: 5, ..Default::default() };
-        check(published.clone(), false, "Journey/a\nversion 2: 1 documents published, 5 unchanged");
-        check(published.clone(), true, "Journey/a\n1 documents would be published, 5 are as in version 2");
+        check(published.clone(), false, "Journey/a\nversion 2: 1 document published, 5 unchanged");
+        check(published.clone(), true, "Journey/a\n1 document would be published, 5 unchanged from version 2");
         let nothing = pb::ApplyResponse { changed: vec![], ..published.clone() };
-        check(nothing, false, "nothing changed: version 2 stays, with all 5 documents of the set");
+        check(nothing, false, "nothing changed: still at version 2, 5 documents unchanged");
         let warned = pb::ApplyResponse { warnings: vec!["no link".to_owned()], ..published.clone() };
-        check(warned, false, "Journey/a\nversion 2: 1 documents published, 5 unchanged\nwarning: no link");
+        check(warned, false, "Journey/a\nversion 2: 1 document published, 5 unchanged\nwarning: no link");
         let pending = pb::ApplyResponse { pending_shards: vec![1, 4], ..published };
         check(
             pending,
             false,
-            "Journey/a\nversion 2: 1 documents published, 5 unchanged\n2 shards do not decide under it yet: [1, 4]",
+            "Journey/a\nversion 2: 1 document published, 5 unchanged\n2 shards are not using this version yet: [1, 4]",
         );
     }
 }

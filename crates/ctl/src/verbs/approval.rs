@@ -9,48 +9,48 @@ use crate::reading::when;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Failure, table};
 
-/// Answer what journeys ask people.
+/// List, approve and reject the approval requests of journeys.
 #[derive(Debug, clap::Subcommand)]
 pub enum ApprovalVerb {
-    /// Open questions
+    /// List pending approval requests
     List(ListApprovals),
-    /// Say yes: the journey continues
+    /// Approve a request, so that the journey continues
     Approve(Decide),
-    /// Say no
+    /// Reject a request
     Reject(Decide),
 }
 
-/// Open questions.
+/// List pending approval requests.
 #[derive(Debug, clap::Args)]
 pub struct ListApprovals {
-    /// Only what this person or team is asked
-    #[arg(long, default_value = "", hide_default_value = true)]
-    who: String,
-    /// Only of this journey
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// Only requests assigned to this person or team
+    #[arg(long, alias = "who", value_name = "NAME", default_value = "", hide_default_value = true)]
+    assignee: String,
+    /// Only requests from this journey
+    #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     journey: String,
     #[command(flatten)]
     limit: Limit,
 }
 
-/// An answer.
+/// A decision on an approval request.
 #[derive(Debug, clap::Args)]
 pub struct Decide {
-    /// The customer that the question is about
+    /// ID of the customer that the request is about
     customer_id: String,
-    /// Which question, 32 hexadecimal digits; `baton approval list` has them
+    /// ID of the request (32 hexadecimal digits), as shown by `baton approval list`
     approval_id: String,
-    /// Why
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// Reason for the decision
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     reason: String,
-    /// Who answers
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
-    /// Which of the candidates, if the question shows some
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// Candidate to choose, if the request offers candidates
+    #[arg(long, value_name = "CANDIDATE", default_value = "", hide_default_value = true)]
     choice: String,
-    /// How sure you are of it, 0 to 1
-    #[arg(long, default_value_t = 1.0)]
+    /// Your confidence in the choice, from 0 to 1
+    #[arg(long, value_name = "NUMBER", default_value_t = 1.0)]
     confidence: f64,
 }
 
@@ -66,7 +66,7 @@ impl ApprovalVerb {
 
 impl ListApprovals {
     async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let Self { who, journey, limit } = self;
+        let Self { assignee: who, journey, limit } = self;
         let mut request =
             pb::ListApprovalsRequest { who, journey, page_size: PAGE_SIZE, ..pb::ListApprovalsRequest::default() };
         let mut approvals = Vec::new();
@@ -80,8 +80,8 @@ impl ListApprovals {
                 break !is_last;
             }
         };
-        let heading = ["ID", "CUSTOMER", "JOURNEY", "STEP", "WHO", "SINCE", "UNTIL", "SHOWS"];
-        let text = table(heading, approvals.iter().map(row)) + &limit.note(is_cut, "questions");
+        let heading = ["ID", "CUSTOMER", "JOURNEY", "STEP", "ASSIGNEE", "REQUESTED", "EXPIRES", "DETAILS"];
+        let text = table(heading, approvals.iter().map(row)) + &limit.note(is_cut, "requests");
         Ok(Answer::new(list("approvals", approvals.iter().map(json::from_pb), is_cut), text))
     }
 }

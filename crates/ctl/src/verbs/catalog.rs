@@ -2,6 +2,7 @@
 
 mod upload;
 
+use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
@@ -9,27 +10,27 @@ use super::paging::{Limit, PAGE_SIZE, list};
 use crate::table::table;
 use crate::{Answer, Connection, Failure};
 
-/// Upload the items that messages show.
+/// Manage the items of catalogs.
 #[derive(Debug, clap::Subcommand)]
 pub enum CatalogVerb {
-    /// Add and change items by the rows of a file
+    /// Add or update items from a file
     Upload(upload::Upload),
-    /// The items that were uploaded
+    /// List uploaded items
     List(ListItems),
-    /// Remove items that were uploaded
+    /// Remove uploaded items
     Remove {
-        /// The id of a Catalog document
+        /// ID of the catalog
         catalog: String,
-        /// The ids of the items
+        /// IDs of the items to remove
         #[arg(required = true)]
         items: Vec<String>,
     },
 }
 
-/// The items that were uploaded.
+/// List uploaded items.
 #[derive(Debug, clap::Args)]
 pub struct ListItems {
-    /// The id of a Catalog document
+    /// ID of the catalog
     catalog: String,
     #[command(flatten)]
     limit: Limit,
@@ -42,7 +43,8 @@ impl CatalogVerb {
             Self::List(verb) => verb.run(connection).await,
             Self::Remove { catalog, items } => {
                 let count = remove(connection, &catalog, &items).await?;
-                Ok(Answer::new(serde_json::json!({"item_count": count}), format!("items of {catalog}: {count}")))
+                let text = format!("catalog {catalog} has {}", counted(count, "item"));
+                Ok(Answer::new(serde_json::json!({"item_count": count}), text))
             }
         }
     }
@@ -58,7 +60,7 @@ impl ListItems {
         let is_cut = usize::try_from(count.await?).is_ok_and(|count| count > items.len());
         let values: Vec<_> = items.iter().map(json::from_pb).collect();
         let rows = items.iter().zip(&values).map(|(item, value)| [item.id.clone(), value["fields"].to_string()]);
-        let text = if items.is_empty() { "no item was uploaded".to_owned() } else { table(["id", "fields"], rows) };
+        let text = if items.is_empty() { "no uploaded items".to_owned() } else { table(["ID", "FIELDS"], rows) };
         let text = text + &self.limit.note(is_cut, "items");
         Ok(Answer::new(list("items", values, is_cut), text))
     }

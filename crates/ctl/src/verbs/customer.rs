@@ -10,20 +10,27 @@ mod timeline;
 
 use crate::{Answer, Connection, Failure};
 
-/// Ask about one customer, and hold one.
+/// Inspect, pause and resume customers.
 #[derive(Debug, clap::Subcommand)]
 pub enum CustomerVerb {
-    /// What is known of a customer, where they stand and what happens next
+    /// Show a customer's profile, segments, enrolments and pending messages
     Get(get::GetCustomer),
-    /// Who has a mail address or a phone number
+    /// Find customers by email address or phone number
     Find(find::Find),
-    /// What happened to a customer and what was decided on it
+    /// Show a customer's events and the decisions that they caused
     Timeline(timeline::Timeline),
-    /// Why a message was sent or not, a segment entered, a journey refused
+    /// Explain a decision about a message, a segment or a journey
+    ///
+    /// Shows why a message was or was not sent, why the customer is or is not in a segment, or why they did or did not
+    /// enter a journey.
     Explain(explain::Explain),
-    /// Hold a customer's messages and steps
+    /// Pause a customer's messages and journey steps
+    ///
+    /// Events, profile updates and exits are still processed while the customer is paused.
     Pause(pause::Pause),
-    /// Resume a held customer
+    /// Resume a paused customer
+    ///
+    /// Timers that became due during the pause fire in order.
     Resume(resume::Resume),
 }
 

@@ -13,33 +13,33 @@ use crate::{Answer, Connection, Failure};
 /// Delete documents.
 #[derive(Debug, clap::Args)]
 pub struct Delete {
-    /// The kind of the documents, such as `journey`
+    /// Kind of the documents, such as `journey`
     #[arg(value_parser = kind)]
     kind: String,
-    /// The ids of the documents
+    /// IDs of the documents
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
-    /// What happens to customers who are in a deleted journey
-    #[arg(long, value_enum, default_value_t)]
+    /// What happens to customers who are enrolled in a deleted journey
+    #[arg(long, value_name = "ACTION", value_enum, default_value_t)]
     running: Running,
-    /// Report what would happen, and delete nothing
+    /// Show what would change, without deleting anything
     #[arg(long)]
     dry_run: bool,
     /// Do not wait until every shard uses the new version
     #[arg(long)]
     no_wait: bool,
     /// Your name, for the audit log
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
 /// What happens to the enrolments of a deleted journey.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Running {
-    /// They finish the journey and get its remaining messages
+    /// Let them finish the journey and receive its remaining messages
     #[default]
     Finish,
-    /// They exit now, and their waiting messages are cancelled
+    /// Remove them from the journey now, and cancel their pending messages
     Exit,
 }
 
@@ -73,7 +73,7 @@ impl Delete {
 /// The failure of a publish or a deletion, with advice.
 pub(super) fn failure(status: Status) -> Failure {
     let advice = match status.get_details_error_info().map(|info| info.reason).as_deref() {
-        Some("EDITED_MEANWHILE") => "`baton get -o json` shows the new text, and the version to name",
+        Some("EDITED_MEANWHILE") => "run `baton get -o json` to see the current text and the version for --edited",
         Some("STILL_REFERENCED") => {
             "change or delete those documents first; enrolments must finish, follow a newer version, or exit, and pending messages must be sent or dropped"
         }

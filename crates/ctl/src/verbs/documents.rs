@@ -13,7 +13,9 @@ const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
 /// Where documents are.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Sources {
-    /// A file, a folder with all `.yaml`, `.yml` and `.json` files under it that are not hidden, or `-` for standard input
+    /// File or directory of documents; `-` reads standard input
+    ///
+    /// A directory is searched recursively for `.yaml`, `.yml` and `.json` files. Hidden files are skipped.
     #[arg(short, long = "file", value_name = "PATH", required = true)]
     pub files: Vec<PathBuf>,
 }
@@ -33,8 +35,8 @@ impl Sources {
             }
         }
         if files.is_empty() {
-            let advice = "put documents into .yaml, .yml or .json files, or name a file";
-            return Err(Failure::usage("there are no documents in what was named", advice));
+            let advice = "save the documents as .yaml, .yml or .json files, or pass the path of a file";
+            return Err(Failure::usage("no documents found in the given paths", advice));
         }
         Ok(files)
     }
@@ -48,7 +50,7 @@ pub(super) fn note(files: &[pb::DocumentFile]) -> Option<String> {
     };
     let is_empty = files.iter().all(|file| !file.text.lines().any(is_said));
     let names = || files.iter().map(|file| file.name.as_str()).collect::<Vec<_>>().join(", ");
-    is_empty.then(|| format!("there are no documents in {}: only empty lines and comments", names()))
+    is_empty.then(|| format!("no documents found in {}: only blank lines and comments", names()))
 }
 
 fn read_folder(folder: &Path, files: &mut Vec<pb::DocumentFile>) -> Result<(), Failure> {
@@ -78,7 +80,7 @@ fn read_file(path: &Path) -> Result<pb::DocumentFile, Failure> {
     let bytes = fs::read(path).map_err(|error| Failure::file(path, &error))?;
     let text = decode(bytes).ok_or_else(|| {
         let message = format!("{} is neither UTF-8 nor UTF-16", path.display());
-        Failure::new(Exit::Refused, message, "save it as UTF-8, or name another file")
+        Failure::new(Exit::Refused, message, "save it as UTF-8, or use another file")
     })?;
     // Where lines end in a carriage return alone, the first comment would have no end.
     let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
@@ -153,7 +155,7 @@ mod tests {
     #[test]
     fn files_without_a_document_are_told() {
         let file = |text: &str| pb::DocumentFile { name: "a.yaml".to_owned(), text: text.to_owned() };
-        let expected = "there are no documents in a.yaml, a.yaml: only empty lines and comments";
+        let expected = "no documents found in a.yaml, a.yaml: only blank lines and comments";
         assert_eq!(note(&[file(""), file("\u{feff}# later\n\n---\n  # more\n")]).unwrap(), expected);
         assert_eq!(note(&[file(""), file("# a topic\nkind: Topic\n")]), None);
         assert_eq!(note(&[file("\u{feff}kind: Topic\n")]), None);
@@ -171,7 +173,7 @@ mod tests {
     #[test]
     fn a_folder_without_documents_and_a_missing_file_are_errors() {
         let folder = tempfile::tempdir().unwrap();
-        assert_eq!(names(&[folder.path()]).unwrap_err().message, "there are no documents in what was named");
+        assert_eq!(names(&[folder.path()]).unwrap_err().message, "no documents found in the given paths");
         let missing = names(&[&folder.path().join("x.yaml")]).unwrap_err();
         assert!(missing.message.contains("x.yaml: "), "{}", missing.message);
     }

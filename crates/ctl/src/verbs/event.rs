@@ -10,9 +10,9 @@ pub(super) use send::pair;
 /// Send events.
 #[derive(Debug, clap::Subcommand)]
 pub enum EventVerb {
-    /// Send one event and say what became of it
+    /// Send one event and show the result
     Send(Box<send::SendEvent>),
-    /// Send the events of a file: JSON, CSV or a workbook
+    /// Import events from a JSON, CSV or Excel file
     Import(Box<import::ImportEvents>),
 }
 

@@ -11,12 +11,12 @@ use crate::{Answer, Connection, Exit, Failure};
 /// Show one published document.
 #[derive(Debug, clap::Args)]
 pub struct Get {
-    /// Such as `journey`
+    /// Kind of the document, such as `journey`
     #[arg(value_parser = kind)]
     kind: String,
-    /// Its id
+    /// ID of the document
     id: String,
-    /// As it was in this version of the documents; the newest if left out
+    /// Version of the documents to read from [default: the latest]
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     version: u64,
 }

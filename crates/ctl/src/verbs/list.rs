@@ -9,10 +9,10 @@ use super::kind::{advise, kind};
 use super::paging::{Limit, PAGE_SIZE, list};
 use crate::{Answer, Connection, Failure, reading, table};
 
-/// Show which documents are published.
+/// List published documents.
 #[derive(Debug, clap::Args)]
 pub struct List {
-    /// Only this kind, such as `journeys`
+    /// Kind of document to list, such as `journeys` [default: all kinds]
     #[arg(default_value = "", hide_default_value = true, value_parser = kind)]
     kind: String,
     #[command(flatten)]

@@ -10,22 +10,22 @@ mod show;
 
 use crate::{Answer, Connection, Failure};
 
-/// Ask about messages.
+/// Inspect, retry and resend messages.
 #[derive(Debug, clap::Subcommand)]
 pub enum MessageVerb {
-    /// Messages that match, the newest first, with every attempt to deliver them
+    /// List messages and their delivery attempts, newest first
     List(list::ListMessages),
-    /// What a message says, as the customer got it
+    /// Show the content of a message as the customer received it
     Show(show::ShowMessage),
-    /// Report what became of a message that was sent
+    /// Report the outcome of a sent message, such as a delivery or a bounce
     Report(report::ReportMessage),
-    /// Whether a phone number has said stop; or say it for the number
+    /// Show or change whether a phone number has opted out
     OptOut(opt_out::OptOut),
-    /// Send a message again that had been accepted, as a new one
+    /// Send an accepted message again as a new message
     Resend(resend::ResendMessage),
-    /// Retry a failed or dead message, or all that match a filter
+    /// Retry a failed or dead message, or all messages that match a filter
     Retry(retry::RetryMessages),
-    /// Give a message up whose retries are exhausted
+    /// Drop a dead message (one whose retries are exhausted)
     Drop(dead::DeadMessage),
 }
 

@@ -10,8 +10,8 @@ pub(super) const PAGE_SIZE: i32 = 500;
 /// How many entries are shown when nobody says: enough for a look, and no flood.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct Limit {
-    /// Show at most this many; 0 shows all
-    #[arg(long, default_value_t = 1_000)]
+    /// Maximum number of results to show; 0 shows all
+    #[arg(long, value_name = "COUNT", default_value_t = 1_000)]
     limit: usize,
 }
 
@@ -32,7 +32,10 @@ impl Limit {
 
     /// What to tell below a list that was cut.
     pub(super) fn note(&self, is_cut: bool, what: impl Display) -> String {
-        if is_cut { format!("\nonly the first {} {what}: --limit 0 shows all", self.limit) } else { String::new() }
+        if !is_cut {
+            return String::new();
+        }
+        format!("\nlist of {what} truncated to the first {}; use --limit 0 to show all", self.limit)
     }
 }
 

@@ -6,19 +6,19 @@ use baton_wire::pb::v1 as pb;
 use super::paging::{Limit, PAGE_SIZE, list};
 use crate::{Answer, Connection, Failure, table};
 
-/// Ask who is in which segment.
+/// List segments and their members.
 #[derive(Debug, clap::Subcommand)]
 pub enum SegmentVerb {
-    /// The segments, and how many customers are in each
+    /// List segments with their member counts
     List,
-    /// Who is in a segment
+    /// List the customers in a segment
     Members(Members),
 }
 
-/// Who is in a segment.
+/// List the customers in a segment.
 #[derive(Debug, clap::Args)]
 pub struct Members {
-    /// The segment
+    /// ID of the segment
     segment: String,
     #[command(flatten)]
     limit: Limit,
@@ -37,7 +37,7 @@ async fn segments(connection: &Connection) -> Result<Answer, Failure> {
     let call = async |node: baton_client::Node, request| node.customers().list_segments(request).await;
     let found = connection.client().ask(pb::ListSegmentsRequest::default(), call).await?;
     let row = |segment: &pb::SegmentSize| {
-        let more = if segment.building { ", and counting" } else { "" };
+        let more = if segment.building { " (still building)" } else { "" };
         [segment.id.clone(), format!("{}{more}", segment.members)]
     };
     let text = table(["SEGMENT", "MEMBERS"], found.segments.iter().map(row));

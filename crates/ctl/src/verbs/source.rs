@@ -5,17 +5,17 @@ mod trial;
 
 use crate::{Answer, Connection, Failure};
 
-/// Ask how sources do, and try a payload.
+/// Inspect sources and test payloads.
 #[derive(Debug, clap::Subcommand)]
 pub enum SourceVerb {
-    /// The sources, and what became of what they got
+    /// List sources with their state and counters
     List,
-    /// One source: its partitions, what keeps it from working, and the last payloads that are no events
+    /// Show a source's partitions, problems and recent unusable payloads
     Show {
-        /// Which
+        /// ID of the source
         source: String,
     },
-    /// What a payload would become; nothing is taken
+    /// Show the events that a payload would produce (dry run)
     Try(trial::Trial),
 }
 

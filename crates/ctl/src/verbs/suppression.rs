@@ -19,23 +19,23 @@ const CAUSES: [&str; 5] = ["stop", "bounce", "complaint", "unsubscribe", "manual
 /// Manage the suppression list.
 #[derive(Debug, clap::Subcommand)]
 pub enum SuppressionVerb {
-    /// List the entries of one address, or of all
+    /// List the entries for one address or for all addresses
     List(ListEntries),
     /// Stop messages to an address, whichever customer has it
     Add(Add),
     /// Allow messages to an address again
     Lift(Lift),
-    /// Add the addresses of a file, such as the list of another provider
+    /// Import addresses from a file, such as an export from another provider
     Import(import::ImportEntries),
-    /// Write all active entries to a CSV file that `import` reads
+    /// Export all active entries to a CSV file that `import` can read
     Export(export::Export),
 }
 
 /// Which entries are meant.
 #[derive(Debug, clap::Args)]
 struct EntryFilter {
-    /// Only entries for this type of channel
-    #[arg(long = "type", value_parser = TYPES)]
+    /// Only entries for this channel type
+    #[arg(long = "type", value_name = "TYPE", value_parser = TYPES)]
     channel_type: Option<String>,
     /// Only entries with this cause
     #[arg(long, value_parser = CAUSES)]
@@ -46,14 +46,14 @@ struct EntryFilter {
 #[derive(Debug, clap::Args)]
 struct By {
     /// Your name, for the audit log
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
 /// List entries.
 #[derive(Debug, clap::Args)]
 pub struct ListEntries {
-    /// An email address or a phone number, in any spelling
+    /// Email address or phone number, in any format
     address: Option<String>,
     #[command(flatten)]
     filter: EntryFilter,
@@ -67,19 +67,20 @@ pub struct ListEntries {
 /// Add an entry.
 #[derive(Debug, clap::Args)]
 pub struct Add {
-    /// An email address, or a phone number with its country code
+    /// Email address, or phone number with its country code
     address: String,
-    /// The type of channel [default: email for an address with @, else sms and whatsapp]
-    #[arg(long = "type", value_parser = TYPES)]
+    /// Channel type [default: email if the address contains @, otherwise sms and whatsapp]
+    #[arg(long = "type", value_name = "TYPE", value_parser = TYPES)]
     channel_type: Option<String>,
-    /// The cause. A later subscription lifts only `unsubscribe`
+    /// Cause of the suppression; a later subscription lifts only `unsubscribe`
     #[arg(long, value_parser = CAUSES, default_value = "manual")]
     cause: String,
-    /// `everything`, `marketing` or `topic:ID` [default: marketing for an unsubscribe, else everything]
+    /// Messages to stop: `everything`, `marketing` or `topic:ID` [default: marketing for an unsubscribe, otherwise
+    /// everything]
     #[arg(long)]
     scope: Option<String>,
-    /// Why; kept with the entry and in the audit log
-    #[arg(long)]
+    /// Reason, stored with the entry and in the audit log
+    #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     #[command(flatten)]
     by: By,
@@ -88,18 +89,18 @@ pub struct Add {
 /// Lift entries.
 #[derive(Debug, clap::Args)]
 pub struct Lift {
-    /// An email address or a phone number, in any spelling
+    /// Email address or phone number, in any format
     address: String,
     #[command(flatten)]
     filter: EntryFilter,
     /// Only entries with this scope: `everything`, `marketing` or `topic:ID`
     #[arg(long)]
     scope: Option<String>,
-    /// The customer who has the address; needed only with `--type chat`
-    #[arg(long)]
+    /// ID of the customer who has the address; required only with `--type chat`
+    #[arg(long, value_name = "ID")]
     customer: Option<String>,
-    /// Why; kept with the entry and in the audit log
-    #[arg(long)]
+    /// Reason, stored with the entry and in the audit log
+    #[arg(long, value_name = "TEXT")]
     reason: String,
     #[command(flatten)]
     by: By,
@@ -179,7 +180,7 @@ impl Add {
         let request = pb::AddSuppressionRequest { workspace: 0, suppression: Some(suppression), by: self.by.by };
         let added =
             connection.client().ask(request, async |node, request| node.suppressions().add(request).await).await?;
-        Ok(Answer::new(json::from_pb(&added), if added.changed { "suppressed" } else { "it was suppressed already" }))
+        Ok(Answer::new(json::from_pb(&added), if added.changed { "suppressed" } else { "already suppressed" }))
     }
 }
 
@@ -198,7 +199,7 @@ impl Lift {
         };
         let lifted =
             connection.client().ask(request, async |node, request| node.suppressions().lift(request).await).await?;
-        Ok(Answer::new(json::from_pb(&lifted), if lifted.changed { "lifted" } else { "no such entry was active" }))
+        Ok(Answer::new(json::from_pb(&lifted), if lifted.changed { "lifted" } else { "no matching active entry" }))
     }
 }
 

@@ -6,12 +6,16 @@ mod which;
 
 use crate::{Answer, Connection, Failure};
 
-/// Look at templates before they go out.
+/// Preview and test templates.
 #[derive(Debug, clap::Subcommand)]
 pub enum TemplateVerb {
-    /// A template as it would go out to a customer, with everything that is missing; nothing is sent
+    /// Render a template for a customer without sending it
+    ///
+    /// Also lists every missing value that would prevent the message from being sent.
     Preview(preview::PreviewTemplate),
-    /// Send a template, as it would go out to a customer, to one address of yours; it is no message to the customer
+    /// Send a test message to an address of your choice
+    ///
+    /// The template is rendered for a customer, but the test does not count as a message to that customer.
     SendTest(send_test::SendTest),
 }
 

@@ -1,12 +1,13 @@
 //! `baton validate`
 
+use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
 use super::documents::{self, Sources};
 use crate::{Answer, Connection, Exit, Failure, reading};
 
-/// Say what is wrong with documents.
+/// Check documents for errors.
 #[derive(Debug, clap::Args)]
 pub struct Validate {
     #[command(flatten)]
@@ -24,13 +25,15 @@ impl Validate {
         response.changes.clear();
         let value = json::from_pb(&response);
         if response.errors.is_empty() {
-            let text = || format!("valid: {} documents are new or changed", response.changed.len());
+            let count = response.changed.len();
+            let text =
+                || format!("valid: {} {} new or changed", counted(count, "document"), agreeing(count, "is", "are"));
             let warnings = response.warnings.iter().map(|warning| format!("warning: {warning}"));
             let lines: Vec<String> = std::iter::once(note.unwrap_or_else(text)).chain(warnings).collect();
             return Ok(Answer::new(value, lines.join("\n")));
         }
         let mut lines: Vec<String> = response.errors.iter().map(reading::document_error).collect();
-        lines.push(format!("{} errors", response.errors.len()));
+        lines.push(counted(response.errors.len(), "error"));
         Ok(Answer { exit: Exit::Refused, ..Answer::new(value, lines.join("\n")) })
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::PathBuf;
 
+use baton_model::plural::counted;
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 
@@ -20,20 +21,21 @@ const BATCH_BYTES_MAX: usize = 512 * 1024;
 /// The most problems that are told one by one; the others are counted.
 const PROBLEMS_TOLD_MAX: usize = 20;
 
-/// Add and change items by the rows of a file.
+/// Add or update items from a file.
 #[derive(Debug, clap::Args)]
 pub struct Upload {
-    /// The id of a Catalog document
+    /// ID of the catalog
     catalog: String,
-    /// JSON, CSV or .xlsx, also packed by gzip; `-` is standard input
+    /// JSON, CSV or .xlsx file, optionally compressed with gzip; `-` reads standard input
     file: PathBuf,
-    /// The column with the ids of the items
+    /// Column that contains the item IDs
     #[arg(long, value_name = "COLUMN", default_value = "id")]
     id: String,
-    /// FIELD=COLUMN, such as `price=Unit Price:number`; other columns are texts, named as their heading
+    /// Mapping of a column to a field, such as `price=Unit Price:number`; other columns become string fields named
+    /// after their headers
     #[arg(long = "map", value_name = "FIELD=COLUMN", value_parser = Mapping::of_item)]
     columns: Vec<Mapping>,
-    /// The file is the whole catalog: remove the items and fields that it does not have
+    /// Treat the file as the whole catalog, and remove items and fields that are not in it
     #[arg(long)]
     replace: bool,
     #[command(flatten)]
@@ -59,7 +61,8 @@ impl Upload {
         let import = Import::of_items(&self.file, &self.id, options).map_err(|error| match error {
             OpenError::File(error) => Failure::file(&self.file, &error),
             error => {
-                Failure::new(Exit::Refused, error.to_string(), "--id names the column with the ids, --map any other")
+                let advice = "use --id to name the column with the item IDs, and --map for other columns";
+                Failure::new(Exit::Refused, error.to_string(), advice)
             }
         })?;
         let (mut tally, mut batch, mut bytes) = (Tally::default(), Vec::new(), 0);
@@ -125,14 +128,16 @@ impl Tally {
         self.problems.sort();
         let (taken, rejected, removed, count) = (self.taken.len(), self.problems.len(), self.removed, self.count);
         self.problems.truncate(PROBLEMS_TOLD_MAX);
-        let mut text = format!("{taken} taken, {rejected} rejected, {removed} removed; items of {catalog}: {count}");
+        let items = counted(count, "item");
+        let mut text =
+            format!("{taken} accepted, {rejected} rejected, {removed} removed; catalog {catalog} has {items}");
         for (line, message) in &self.problems {
             // Writing to a text cannot fail.
             let _ = write!(text, "\nline {line}: {message}");
         }
         text.extend(self.warning.iter().map(|warning| format!("\n{warning}")));
         if keeps_others {
-            text.push_str("\nno item is removed unless the file has items and all are taken");
+            text.push_str("\nno items were removed: --replace needs a non-empty file in which every item is accepted");
         }
         let problems: Vec<_> =
             self.problems.iter().map(|(line, message)| json!({"line": line, "message": message})).collect();

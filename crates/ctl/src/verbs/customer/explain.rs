@@ -7,19 +7,20 @@ use baton_wire::pb::v1::explain_request::Subject;
 use jiff::Timestamp;
 
 use super::staleness::{self, MayBeStale};
+use crate::verbs::kind::advise_if_deleted;
 use crate::{Answer, Connection, Failure, reading};
 
-/// Why a message was sent or not, a customer is in a segment or not, a journey was entered or not.
+/// Explain a decision about a message, a segment or a journey.
 #[derive(Debug, clap::Args)]
 pub struct Explain {
-    /// Whose
+    /// ID of the customer
     customer_id: String,
     #[command(flatten)]
     about: About,
-    /// As it was then, RFC 3339, from the events that are kept
-    #[arg(long, value_name = "WHEN", conflicts_with = "stale")]
+    /// Point in time to explain (RFC 3339), reconstructed from the stored events
+    #[arg(long, value_name = "TIME", conflicts_with = "stale")]
     as_of: Option<Timestamp>,
-    /// Show each decision with the documents behind it, the checks that passed, and every part of a rule
+    /// Show every decision with the documents it used, the checks that passed, and every part of each rule
     #[arg(short, long)]
     verbose: bool,
     #[command(flatten)]
@@ -30,13 +31,13 @@ pub struct Explain {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 struct About {
-    /// A message, 32 hexadecimal digits
+    /// ID of the message to explain (32 hexadecimal digits)
     #[arg(long, value_name = "ID")]
     message: Option<String>,
-    /// A segment
+    /// ID of the segment whose membership to explain
     #[arg(long, value_name = "ID")]
     segment: Option<String>,
-    /// A journey: its entries, refusals and exits
+    /// ID of the journey whose entries, refusals and exits to explain
     #[arg(long, value_name = "ID")]
     journey: Option<String>,
 }
@@ -57,9 +58,10 @@ impl Explain {
             .ask_about(&request.customer_id.clone(), request, async |node, request| {
                 node.customers().explain(request).await
             })
-            .await?;
+            .await
+            .map_err(|status| advise_if_deleted(status.into()))?;
         let text = match reading::explanation(&explained, self.verbose) {
-            text if text.is_empty() => "nothing was decided about it".to_owned(),
+            text if text.is_empty() => "no decisions were found".to_owned(),
             text => text,
         };
         let note = if explained.begins_late {

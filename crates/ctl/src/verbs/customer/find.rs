@@ -6,10 +6,10 @@ use serde_json::json;
 
 use crate::{Answer, Connection, Exit, Failure};
 
-/// Who has an address.
+/// Find customers by address.
 #[derive(Debug, clap::Args)]
 pub struct Find {
-    /// A mail address, or a phone number with its country code
+    /// Email address, or phone number with its country code
     address: String,
 }
 
@@ -21,8 +21,9 @@ impl Find {
         let call = async |node: baton_client::Node, request| node.customers().find(request).await;
         let found = connection.client().ask(request, call).await?.holders.pop().unwrap_or_default().customer_ids;
         if found.is_empty() {
-            let advice = "the traits `email` and `phone` are searched, each as a whole";
-            return Err(Failure::new(Exit::NotFound, format!("no customer has `{}`", self.address), advice));
+            let advice = "use the complete address; it must match a customer's whole `email` or `phone` trait";
+            let message = format!("no customer has the address `{}`", self.address);
+            return Err(Failure::new(Exit::NotFound, message, advice));
         }
         Ok(Answer::new(json!({"customer_ids": found}), found.join("\n")))
     }

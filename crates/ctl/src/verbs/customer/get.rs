@@ -1,5 +1,6 @@
 //! `baton customer get`
 
+use baton_model::plural::counted;
 use baton_model::redaction::Pseudonym;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
@@ -9,10 +10,10 @@ use super::staleness::{self, MayBeStale};
 use crate::reading::{refused_by, when};
 use crate::{Answer, Connection, Failure, table};
 
-/// What is known of a customer.
+/// Show a customer.
 #[derive(Debug, clap::Args)]
 pub struct GetCustomer {
-    /// Whom
+    /// ID of the customer
     customer_id: String,
     #[command(flatten)]
     staleness: MayBeStale,
@@ -44,7 +45,7 @@ fn time_zones(customer: &pb::Customer) -> Vec<[String; 3]> {
     let counts = known.map_or(&customer.fallback_zone, |known| &customer.time_zones[known].zone);
     let unknown = unknown.iter().map(|pb::StatedZone { source, text, .. }| {
         let value =
-            format!("{source} is `{text}`: {counts} counts instead; write an IANA name such as `Europe/Berlin`");
+            format!("{source} is `{text}`, so {counts} is used instead; expected an IANA name such as `Europe/Berlin`");
         ["time zone".to_owned(), "unknown".to_owned(), value]
     });
     let known = known.map(|known| &customer.time_zones[known]).map(|pb::StatedZone { source, text, zone }| {
@@ -86,7 +87,7 @@ fn text(customer: &pb::Customer, traits: &Value, pseudonym: Pseudonym) -> String
     }
     for message in &customer.pending_messages {
         let value = format!(
-            "{} {} of {}: {} {}",
+            "{} {} of journey {}: {} {}",
             message.channel,
             message.step,
             message.journey,
@@ -96,17 +97,18 @@ fn text(customer: &pb::Customer, traits: &Value, pseudonym: Pseudonym) -> String
         facts.push(["pending".to_owned(), message.id.clone(), value.trim_end().to_owned()]);
     }
     if let Some(pause) = &customer.pause {
-        facts.push(["held".to_owned(), format!("by {}", pause.by), pause.reason.clone()]);
+        facts.push(["paused".to_owned(), format!("by {}", pause.by), pause.reason.clone()]);
     }
     if let Some(parking) = &customer.parking {
         let pb::Parking { since, definitions_version, stored_events, .. } = parking;
-        let waiting = if *stored_events > 0 { format!("; {stored_events} events wait") } else { String::new() };
+        let waiting =
+            if *stored_events > 0 { format!("; {} waiting", counted(stored_events, "event")) } else { String::new() };
         let why = format!("since {}: decisions failed under version {definitions_version}{waiting}", when(*since));
         facts.push(["parked".to_owned(), parking.dead_letter.clone(), why]);
     }
     if customer.next_deadline.is_some() {
-        facts.push(["next".to_owned(), when(customer.next_deadline), String::new()]);
+        facts.push(["next timer".to_owned(), when(customer.next_deadline), String::new()]);
     }
     facts.push(["pseudonym".to_owned(), "in logs".to_owned(), pseudonym.to_string()]);
-    table(["WHAT", "WHICH", "VALUE"], facts)
+    table(["TYPE", "NAME", "VALUE"], facts)
 }

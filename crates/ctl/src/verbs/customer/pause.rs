@@ -8,19 +8,19 @@ use serde_json::json;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Failure};
 
-/// Hold a customer's messages and steps. Events, profile and exits continue.
+/// Pause a customer's messages and journey steps.
 #[derive(Debug, clap::Args)]
 pub struct Pause {
-    /// Whom
+    /// ID of the customer
     customer_id: String,
-    /// Who holds
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
-    /// Why
-    #[arg(long)]
+    /// Reason for the pause
+    #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// Until when, RFC 3339; until somebody resumes if left out
-    #[arg(long)]
+    /// Time at which the pause ends (RFC 3339) [default: when you resume the customer]
+    #[arg(long, value_name = "TIME")]
     until: Option<Timestamp>,
 }
 
@@ -28,8 +28,8 @@ impl Pause {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let Self { customer_id, by, reason, until } = self;
         let text = match until {
-            Some(until) => format!("{customer_id} is held until {until}"),
-            None => format!("{customer_id} is held until `baton customer resume {customer_id}`"),
+            Some(until) => format!("{customer_id} is paused until {until}"),
+            None => format!("{customer_id} is paused until you run `baton customer resume {customer_id}`"),
         };
         let value = json!({"customer_id": customer_id, "held": true, "until": until.map(|until| until.to_string())});
         let until = until.map(instant::to_pb);

@@ -6,13 +6,13 @@ use serde_json::json;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Failure};
 
-/// Resume a held customer. Deadlines that have passed fire in order.
+/// Resume a paused customer.
 #[derive(Debug, clap::Args)]
 pub struct Resume {
-    /// Whom
+    /// ID of the customer
     customer_id: String,
-    /// Who resumes them
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -20,7 +20,7 @@ impl Resume {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let Self { customer_id, by } = self;
         let answer =
-            Answer::new(json!({"customer_id": customer_id, "held": false}), format!("{customer_id} is resumed"));
+            Answer::new(json!({"customer_id": customer_id, "held": false}), format!("{customer_id} was resumed"));
         let request = pb::ResumeCustomerRequest { workspace: 0, customer_id, by };
         connection
             .client()

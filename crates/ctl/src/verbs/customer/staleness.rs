@@ -6,7 +6,7 @@ use baton_wire::pb::v1::Staleness;
 /// Whether an answer may be stale.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct MayBeStale {
-    /// Take what the node has, or one that has it, without asking the leader; says how old that may be
+    /// Read from any replica without contacting the leader, and report how stale the result may be
     #[arg(long)]
     pub(super) stale: bool,
 }
@@ -16,10 +16,10 @@ pub(super) fn note(staleness: Option<&Staleness>) -> String {
     match staleness {
         None => String::new(),
         Some(Staleness { at_most: Some(Duration { seconds, nanos }) }) => {
-            format!("\nstale: what happened in the last {seconds}.{:03} s may be missing", nanos / 1_000_000)
+            format!("\nstale: changes from the last {seconds}.{:03} s may be missing", nanos / 1_000_000)
         }
         Some(Staleness { at_most: None }) => {
-            "\nstale: anything may be missing, the node has heard of no leader since it was started".to_owned()
+            "\nstale: any change may be missing; the node has not seen a leader since it started".to_owned()
         }
     }
 }
@@ -46,8 +46,8 @@ mod tests {
     fn an_answer_says_how_old_it_may_be() {
         let cases = [
             (None, ""),
-            (Some(of(Some(1_050))), "\nstale: what happened in the last 1.050 s may be missing"),
-            (Some(of(None)), "\nstale: anything may be missing, the node has heard of no leader since it was started"),
+            (Some(of(Some(1_050))), "\nstale: changes from the last 1.050 s may be missing"),
+            (Some(of(None)), "\nstale: any change may be missing; the node has not seen a leader since it started"),
         ];
         for (staleness, expected) in cases {
             assert_eq!(note(staleness.as_ref()), expected);

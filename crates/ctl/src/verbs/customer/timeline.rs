@@ -7,10 +7,10 @@ use super::staleness::{self, MayBeStale};
 use crate::verbs::paging::{Limit, PAGE_SIZE, list};
 use crate::{Answer, Connection, Failure, reading};
 
-/// What happened to a customer.
+/// Show a customer's timeline.
 #[derive(Debug, clap::Args)]
 pub struct Timeline {
-    /// Whose
+    /// ID of the customer
     customer_id: String,
     #[command(flatten)]
     limit: Limit,
@@ -42,7 +42,7 @@ impl Timeline {
                 break !is_last;
             }
         };
-        let text = reading::timeline(&entries) + &self.limit.note(is_cut, "entries, newest first");
+        let text = reading::timeline(&entries) + &self.limit.note(is_cut, "entries (newest first)");
         let mut value = list("entries", entries.iter().map(json::from_pb), is_cut);
         if let Some(age) = &age {
             value["staleness"] = json::from_pb(age);

@@ -17,29 +17,30 @@ const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// The most problems that are told one by one; the others are counted.
 const PROBLEMS_TOLD_MAX: usize = 20;
 
-/// Send the events of a file.
+/// Import events from a file.
 #[derive(Debug, clap::Args)]
 pub struct ImportEvents {
-    /// JSON, CSV or .xlsx, also packed by gzip; `-` is standard input
+    /// JSON, CSV or .xlsx file, optionally compressed with gzip; `-` reads standard input
     file: PathBuf,
-    /// FIELD=COLUMN, such as `customer_id=id` or `properties.total=amount:number`; in JSON the column is a path
+    /// Mapping of a column to an event field, such as `customer_id=id` or `properties.total=amount:number`; for JSON,
+    /// the column is a path
     #[arg(long = "map", value_name = "FIELD=COLUMN")]
     columns: Vec<Mapping>,
-    /// FIELD=VALUE, the same in every event, such as `name=Order Completed`
+    /// Field to set to the same value in every event, such as `name=Order Completed`
     #[arg(long = "set", value_name = "FIELD=VALUE")]
     constants: Vec<Mapping>,
-    /// Show how the file is understood, and send nothing
+    /// Show how the file would be interpreted, without sending anything
     #[arg(long)]
     preview: bool,
     #[command(flatten)]
     file_options: FileOptions,
-    /// Keep in this file how far the import has come, and continue from there
+    /// File in which to record progress, so that an interrupted import resumes where it stopped
     #[arg(long, value_name = "FILE")]
     resume: Option<PathBuf>,
-    /// Events in one call
-    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u16).range(1..=1000))]
+    /// Number of events per request
+    #[arg(long, value_name = "COUNT", default_value_t = 500, value_parser = clap::value_parser!(u16).range(1..=1000))]
     batch: u16,
-    /// The events update what is known and trigger nothing
+    /// Update customer data without triggering journeys or messages
     #[arg(long)]
     historical: bool,
 }
@@ -119,8 +120,9 @@ impl ImportEvents {
             return Ok((events, false));
         }
         if import.is_stream() {
-            let message = "the note is of other rows than those that come now";
-            return Err(Failure::new(Exit::Refused, message, "name another file for --resume, or delete it"));
+            let message = "the progress file was written for different rows than this input contains";
+            let advice = "pass a different file to --resume, or delete the progress file";
+            return Err(Failure::new(Exit::Refused, message, advice));
         }
         note.begin_anew();
         watch.begin_anew();
@@ -141,7 +143,7 @@ impl Failure {
             OpenError::File(error) => Self::file(path, &error),
             OpenError::NoCustomer => Self::new(Exit::Usage, error.to_string(), advice),
             OpenError::Refused(message) => {
-                Self::new(Exit::Refused, message, "see how a file is understood with --preview")
+                Self::new(Exit::Refused, message, "add --preview to see how the file is interpreted")
             }
         }
     }

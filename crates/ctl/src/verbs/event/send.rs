@@ -11,30 +11,30 @@ use crate::{Answer, Connection, Exit, Failure};
 /// Send one event.
 #[derive(Debug, clap::Args)]
 pub struct SendEvent {
-    /// Whose
+    /// ID of the customer
     customer_id: String,
-    /// What happened, such as `Order Completed`; may be left out for an identify event
+    /// Event name, such as `Order Completed`; omit it to send an identify event
     #[arg(default_value = "", hide_default_value = true)]
     name: String,
-    /// What happened in detail: `total=11.77`; what is no JSON is text
+    /// Event property, such as `total=11.77`; a value that is not valid JSON is sent as a string
     #[arg(short, long = "property", value_name = "NAME=VALUE", value_parser = pair)]
     properties: Vec<(String, Value)>,
     /// All properties as a JSON object
     #[arg(long, value_name = "JSON", value_parser = json_object)]
     properties_json: Option<Map<String, Value>>,
-    /// What is known of the customer: `email=ada@example.com`; makes it an identify event if no name is given
+    /// Customer trait, such as `email=ada@example.com`; without an event name, this sends an identify event
     #[arg(short, long = "trait", value_name = "NAME=VALUE", value_parser = pair)]
     traits: Vec<(String, Value)>,
-    /// Where and how: `timezone=Europe/Berlin`
+    /// Context field, such as `timezone=Europe/Berlin`
     #[arg(short, long = "context", value_name = "NAME=VALUE", value_parser = pair)]
     context: Vec<(String, Value)>,
-    /// When it happened, RFC 3339; now if left out
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// Time of the event (RFC 3339) [default: now]
+    #[arg(long, value_name = "TIME", default_value = "", hide_default_value = true)]
     timestamp: String,
-    /// Its own id, by which a repeat is known; drawn if left out
-    #[arg(long)]
+    /// Unique ID of the event, used to detect duplicates [default: a random ID]
+    #[arg(long, value_name = "ID")]
     message_id: Option<String>,
-    /// Update what is known and trigger nothing
+    /// Update customer data without triggering journeys or messages
     #[arg(long)]
     historical: bool,
 }
@@ -84,13 +84,13 @@ fn object(fields: impl IntoIterator<Item = (String, Value)>) -> (Option<Struct>,
 
 /// `NAME=VALUE`, where the value is JSON if it can be read so.
 pub(in crate::verbs) fn pair(text: &str) -> Result<(String, Value), String> {
-    let (name, value) = text.split_once('=').ok_or_else(|| format!("`{text}` has no `=`: write NAME=VALUE"))?;
+    let (name, value) = text.split_once('=').ok_or_else(|| format!("missing `=` in `{text}`: expected NAME=VALUE"))?;
     let value = serde_json::from_str(value).unwrap_or_else(|_| Value::from(value));
     Ok((name.to_owned(), value))
 }
 
 fn json_object(text: &str) -> Result<Map<String, Value>, String> {
-    serde_json::from_str(text).map_err(|error| format!("it is no JSON object: {error}"))
+    serde_json::from_str(text).map_err(|error| format!("expected a JSON object: {error}"))
 }
 
 fn answer(message_id: &str, outcome: Outcome) -> Result<Answer, Failure> {
@@ -107,7 +107,7 @@ fn answer(message_id: &str, outcome: Outcome) -> Result<Answer, Failure> {
         }
         Outcome::Duplicate => {
             let value = json!({"message_id": message_id, "result": "duplicate"});
-            Answer::new(value, format!("duplicate: {message_id} was taken before, nothing happened again"))
+            Answer::new(value, format!("duplicate: {message_id} was already accepted and was not processed again"))
         }
         Outcome::Rejected(rejected) => {
             let pb::Rejected { reason, field, message } = rejected;
@@ -117,8 +117,10 @@ fn answer(message_id: &str, outcome: Outcome) -> Result<Answer, Failure> {
         }
         Outcome::Unanswered(reason) => {
             let value = json!({"message_id": message_id, "result": "unanswered", "reason": reason});
-            let text =
-                format!("no answer ({reason}): send it again with --message-id {message_id}, nothing happens twice");
+            let text = format!(
+                "unanswered ({reason}): send the event again with --message-id {message_id}; it will not be \
+                 processed twice"
+            );
             Answer { exit: Exit::Unavailable, ..Answer::new(value, text) }
         }
         Outcome::Refused(status) => return Err(Failure::from(*status)),

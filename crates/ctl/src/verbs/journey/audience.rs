@@ -5,12 +5,12 @@ use baton_wire::pb::v1 as pb;
 
 use crate::{Answer, Connection, Failure, table};
 
-/// Who would get a message.
+/// Show who would receive a message.
 #[derive(Debug, clap::Args)]
 pub struct Audience {
-    /// The journey
+    /// ID of the journey
     journey: String,
-    /// Its message step
+    /// ID of a message step in the journey
     step: String,
 }
 
@@ -23,9 +23,9 @@ impl Audience {
             if audience.next_page_token.is_empty() {
                 let all = [
                     ("sent", &audience.sent),
-                    ("held", &audience.held),
+                    ("deferred", &audience.held),
                     ("not sent", &audience.not_sent),
-                    ("kept out", &audience.kept_out),
+                    ("not enrolled", &audience.kept_out),
                 ];
                 let rows = all.into_iter().flat_map(|(fate, counts)| {
                     counts.iter().map(move |one| {
@@ -34,7 +34,7 @@ impl Audience {
                 });
                 return Ok(Answer::new(
                     json::from_pb(&audience),
-                    table(["WOULD BE", "REASON", "CUSTOMERS", "SUCH AS"], rows),
+                    table(["WOULD BE", "REASON", "CUSTOMERS", "EXAMPLES"], rows),
                 ));
             }
             request.page_token = audience.next_page_token;

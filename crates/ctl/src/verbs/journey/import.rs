@@ -8,10 +8,10 @@ use serde_json::json;
 
 use crate::{Answer, Failure};
 
-/// Turn journeys of Dittofeed and workflows of PostHog into documents.
+/// Convert Dittofeed journeys and PostHog workflows to Baton documents.
 #[derive(Debug, clap::Args)]
 pub struct Import {
-    /// What the other system exports, JSON or YAML: journeys, and the segments that they name. `-` is standard input
+    /// JSON or YAML exports of the journeys and of the segments that they use; `-` reads standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
 }
@@ -21,7 +21,7 @@ impl Import {
     pub(in crate::verbs) fn run(&self) -> Result<Answer, Failure> {
         let files = self.files.iter().map(|path| read(path)).collect::<Result<Vec<_>, _>>()?;
         let imported = baton_importer::import(&files)
-            .map_err(|error| Failure::usage(error.to_string(), "export the journey as JSON, and name that file"))?;
+            .map_err(|error| Failure::usage(error.to_string(), "export the journey as JSON, and pass that file"))?;
         Ok(Answer::new(json!(imported), imported.to_yaml()))
     }
 }

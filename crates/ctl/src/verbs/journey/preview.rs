@@ -6,7 +6,7 @@ use baton_wire::pb::v1 as pb;
 use crate::verbs::documents::Sources;
 use crate::{Answer, Connection, Failure, table};
 
-/// What publishing documents would do at once.
+/// Show how publishing documents would affect enrolments.
 #[derive(Debug, clap::Args)]
 pub struct Preview {
     #[command(flatten)]
@@ -24,7 +24,7 @@ impl Preview {
             let [stay, go_on, exit, enter, send] = counts;
             [journey.clone(), stay, go_on, exit, enter, send]
         };
-        let heading = ["JOURNEY", "STAY", "GO ON", "EXIT", "ENTER", "SEND NOW"];
+        let heading = ["JOURNEY", "STAY", "MOVE", "EXIT", "ENTER", "SEND NOW"];
         let text = table(heading, preview.journeys.iter().map(row));
         Ok(Answer::new(json::from_pb(&preview), text))
     }

@@ -15,22 +15,23 @@ use crate::verbs::documents::Sources;
 use crate::verbs::paging::PAGE_SIZE;
 use crate::{Answer, Connection, Failure};
 
-/// Let a life happen again under other documents.
+/// Replay a customer's history against draft documents.
 #[derive(Debug, clap::Args)]
 pub struct Simulate {
-    /// Whose life
+    /// ID of the customer
     customer_id: String,
-    /// Documents that take the place of published ones: a file, or a folder with `.yaml`, `.yml` and `.json` files
+    /// Draft documents to use instead of the published ones: a file, or a directory of `.yaml`, `.yml` and `.json`
+    /// files
     #[arg(short, long = "file", value_name = "PATH")]
     files: Vec<PathBuf>,
-    /// Events that happen instead of what is recorded: JSON, as for `baton event import`
+    /// JSON file of events to replay instead of the recorded history, in the format of `baton event import`
     #[arg(long, value_name = "FILE")]
     events: Option<PathBuf>,
-    /// Show only where decisions differ from those under this version, or `then` for those that were made
+    /// Version to compare with, or `then` for the decisions that were actually made; only differences are shown
     #[arg(long, value_name = "VERSION")]
     against: Option<Against>,
-    /// Until when to let time pass, RFC 3339; now if left out
-    #[arg(long)]
+    /// Time at which the simulation ends (RFC 3339) [default: now]
+    #[arg(long, value_name = "TIME")]
     until: Option<Timestamp>,
 }
 
@@ -49,7 +50,7 @@ impl FromStr for Against {
     fn from_str(text: &str) -> Result<Self, String> {
         match text {
             "then" => Ok(Self::Then),
-            number => number.parse().map(Self::Version).map_err(|_| "write a version, or `then`".to_owned()),
+            number => number.parse().map(Self::Version).map_err(|_| "expected a version number or `then`".to_owned()),
         }
     }
 }
@@ -65,7 +66,7 @@ impl Simulate {
         let Some(against) = against else {
             let lines: Vec<String> = new.decisions.iter().map(line).collect();
             let value = json!({"decisions": new.decisions.iter().map(json::from_pb).collect::<Vec<_>>()});
-            return Ok(Answer::new(value, told(&lines, "nothing is decided", new.begins_late)));
+            return Ok(Answer::new(value, told(&lines, "no decisions", new.begins_late)));
         };
         let other = match against {
             Against::Then => pb::SimulateRequest { as_decided: true, ..request },
@@ -136,7 +137,7 @@ fn read_events(path: &Path) -> Result<Vec<pb::Event>, Failure> {
     let events = import.events(|bytes| bytes).map_err(|error| Failure::file(path, &error))?;
     let event = |event: Result<Imported, RowError>| match event {
         Ok(Imported { event, .. }) => Ok(event),
-        Err(error) => Err(Failure::usage(format!("{}: {error}", path.display()), "mend that line")),
+        Err(error) => Err(Failure::usage(format!("{}: {error}", path.display()), "fix that line")),
     };
     events.map(event).collect()
 }

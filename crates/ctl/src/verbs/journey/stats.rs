@@ -9,25 +9,25 @@ use tonic::Code;
 
 use crate::{Answer, Connection, Failure, table};
 
-/// What has become of enrolments, and where the others stand.
+/// Show journey statistics.
 #[derive(Debug, clap::Args)]
 pub struct Stats {
-    /// Only this journey, with its experiments
+    /// ID of one journey to show, with its experiments [default: all journeys]
     #[arg(default_value = "", hide_default_value = true)]
     journey: String,
-    /// What rows tell apart
-    #[arg(long, value_delimiter = ',')]
+    /// Dimensions to group by, separated by commas
+    #[arg(long, value_name = "DIMENSION", value_delimiter = ',')]
     by: Vec<By>,
-    /// Only so many days, in the cluster's zone
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    /// Number of days to include, in the cluster's time zone
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     days: Option<u32>,
-    /// No day after this one, such as 2024-03-31
-    #[arg(long, value_name = "DAY")]
+    /// Last day to include, such as 2024-03-31
+    #[arg(long, value_name = "DATE")]
     until: Option<String>,
     /// Only the journey as it was at this version of the documents
     #[arg(long, value_name = "VERSION")]
     at_version: Option<u64>,
-    /// Only enrolments to which a split step gave a variant
+    /// Only enrolments that this split step assigned to this variant
     #[arg(long, num_args = 2, value_names = ["STEP", "VARIANT"])]
     variant: Vec<String>,
 }
@@ -63,8 +63,8 @@ impl Stats {
                 if let (Value::Object(value), Value::Object(more)) = (&mut value, json::from_pb(&stats)) {
                     value.extend(more);
                 }
-                text =
-                    format!("{text}\n\nfigures, in which exits `as: goal` are goals too:\n\n{}", figures::text(&stats));
+                let heading = "detailed statistics (exits with `as: goal` also count as goals):";
+                text = format!("{text}\n\n{heading}\n\n{}", figures::text(&stats));
             }
             Err(status) if matches!(status.code(), Code::Unimplemented | Code::FailedPrecondition | Code::NotFound) => {
             }

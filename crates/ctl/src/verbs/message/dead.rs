@@ -9,12 +9,12 @@ use crate::{Answer, Connection, Failure};
 /// A message whose retries are exhausted.
 #[derive(Debug, clap::Args)]
 pub struct DeadMessage {
-    /// Whose
+    /// ID of the customer
     customer_id: String,
-    /// Which, 32 hexadecimal digits; `baton message list --state dead` has them
+    /// ID of the message (32 hexadecimal digits), as shown by `baton message list --state dead`
     message_id: String,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -26,6 +26,6 @@ impl DeadMessage {
         let request = pb::DropMessageRequest { workspace: 0, customer_id, message_id, by };
         let call = async |node: baton_client::Node, request| node.messages().drop(request).await;
         connection.client().ask_about(&about, request, call).await?;
-        Ok(Answer::new(value, "it is given up, and its journey continues"))
+        Ok(Answer::new(value, "message dropped; its journey continues"))
     }
 }

@@ -18,7 +18,7 @@ const LACK_CHARS_MAX: usize = 300;
 /// The most attempts of one message that are shown; `baton customer explain` shows more.
 const ATTEMPTS_SHOWN_MAX: usize = 10;
 
-/// Messages that match.
+/// List messages.
 #[derive(Debug, clap::Args)]
 pub struct ListMessages {
     #[command(flatten)]
@@ -30,19 +30,19 @@ pub struct ListMessages {
 /// Selects messages.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct Filter {
-    /// Only of this customer
-    #[arg(long)]
+    /// Only messages to this customer
+    #[arg(long, value_name = "ID")]
     customer: Option<String>,
-    /// Only of this journey
-    #[arg(long)]
+    /// Only messages from this journey
+    #[arg(long, value_name = "ID")]
     journey: Option<String>,
-    /// Only on this channel
-    #[arg(long)]
+    /// Only messages on this channel
+    #[arg(long, value_name = "ID")]
     channel: Option<String>,
-    /// Only in this state, such as `failed`, or with this report, such as `bounced`
+    /// Only messages in this state, such as `failed`, or with this report, such as `bounced`
     #[arg(long)]
     pub(super) state: Option<String>,
-    /// Only those decided at or after this time, such as 2026-03-31T09:00:00Z
+    /// Only messages decided at or after this time, such as 2026-03-31T09:00:00Z
     #[arg(long, value_name = "TIME")]
     since: Option<Timestamp>,
 }
@@ -104,7 +104,7 @@ impl ListMessages {
         let is_cut = !is_whole || messages.len() < found;
         let heading =
             ["ID", "CUSTOMER", "JOURNEY", "STEP", "CHANNEL", "STATE", "SINCE", "DECIDED", "REPORTED", "REASON"];
-        let what = if is_of_all && !is_whole { "messages by shard and customer" } else { "messages" };
+        let what = if is_of_all && !is_whole { "messages (by shard and customer)" } else { "messages" };
         let text = table(heading, messages.iter().map(row)) + &self.limit.note(is_cut, what);
         Ok(Answer::new(list("messages", messages.iter().map(json::from_pb), is_cut), text))
     }
@@ -153,7 +153,7 @@ fn why(message: &pb::Message) -> String {
         if is_by_attempt && attempt.time == *state_time { said } else { format!("{} {said}", when(attempt.time)) }
     }));
     if let Some(more @ 1..) = attempts.len().checked_sub(ATTEMPTS_SHOWN_MAX) {
-        lines.push(format!("and {more} before: `baton customer explain` shows them"));
+        lines.push(format!("and {more} earlier: see `baton customer explain`"));
     }
     if !message.retried_as.is_empty() {
         lines.push(format!("retried as {}", message.retried_as));
@@ -215,7 +215,7 @@ mod tests {
         );
         check("attempting", vec![greylisted()], "render\n1970-01-01T00:00:00Z relay: 451 4.7.1 [2Jlater");
         let mut many = vec!["1970-01-01T00:00:00Z relay: 451 4.7.1 [2Jlater"; ATTEMPTS_SHOWN_MAX];
-        many.push("and 70 before: `baton customer explain` shows them");
+        many.push("and 70 earlier: see `baton customer explain`");
         check("dead", vec![greylisted(); 80], &many.join("\n"));
     }
 }

@@ -7,22 +7,22 @@ use crate::reading::when;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Failure};
 
-/// Whether messages go to a phone number.
+/// Show or change whether a phone number has opted out.
 #[derive(Debug, clap::Args)]
 pub struct OptOut {
-    /// With its country code
+    /// Phone number with its country code
     phone: String,
-    /// On which channels
-    #[arg(long = "type", default_value = "sms", value_parser = ["sms", "whatsapp"])]
+    /// Channel type
+    #[arg(long = "type", value_name = "TYPE", default_value = "sms", value_parser = ["sms", "whatsapp"])]
     channel_type: String,
-    /// Stop them, as if the number had replied STOP
+    /// Opt the number out, as if it had replied STOP
     #[arg(long, conflicts_with = "start")]
     stop: bool,
-    /// Start them again, as if it had replied START
+    /// Opt the number back in, as if it had replied START
     #[arg(long)]
     start: bool,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -46,10 +46,10 @@ impl OptOut {
             connection.client().ask(request, async |node, request| node.messages().get_opt_out(request).await).await?
         };
         let text = match said.time {
-            None => "it has never said stop".to_owned(),
+            None => "this number has never opted out".to_owned(),
             time => format!(
                 "{} since {}, by {}",
-                if said.stopped { "stopped" } else { "started again" },
+                if said.stopped { "opted out" } else { "opted back in" },
                 when(time),
                 said.by
             ),

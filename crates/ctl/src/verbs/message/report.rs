@@ -21,21 +21,21 @@ enum Fate {
     Unsubscribed,
 }
 
-/// Report what became of a message that was sent.
+/// Report the outcome of a sent message.
 #[derive(Debug, clap::Args)]
 pub struct ReportMessage {
-    /// Whose
+    /// ID of the customer
     customer_id: String,
-    /// Which, 32 hexadecimal digits
+    /// ID of the message (32 hexadecimal digits)
     message_id: String,
-    /// What became of it
+    /// Outcome to report
     #[arg(value_enum, ignore_case = true)]
     outcome: Fate,
-    /// When, RFC 3339; now if left out
+    /// Time of the outcome (RFC 3339) [default: now]
     #[arg(long)]
     time: Option<Timestamp>,
-    /// What the provider said
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// Details from the provider
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     detail: String,
 }
 
@@ -52,7 +52,7 @@ impl ReportMessage {
             Fate::Bounced => pb::MessageOutcome::Bounced,
             Fate::Complained => pb::MessageOutcome::Complained,
         };
-        let answer = Answer::new(json!({"message_id": self.message_id, "reported": true}), "the report is taken");
+        let answer = Answer::new(json!({"message_id": self.message_id, "reported": true}), "report accepted");
         let request = pb::ReportOutcomeRequest {
             workspace: 0,
             customer_id: self.customer_id,

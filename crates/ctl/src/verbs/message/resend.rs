@@ -7,21 +7,21 @@ use serde_json::json;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Failure};
 
-/// Send a message again that had been accepted, as a new one.
+/// Send an accepted message again as a new message.
 #[derive(Debug, clap::Args)]
 pub struct ResendMessage {
-    /// Whose
+    /// ID of the customer
     customer_id: String,
-    /// Which, 32 hexadecimal digits; `baton message list --customer ID` has them
+    /// ID of the message (32 hexadecimal digits), as shown by `baton message list --customer ID`
     message_id: String,
-    /// Why
-    #[arg(long)]
+    /// Reason for resending the message
+    #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
-    /// What this wish is called: it is granted once, however often you ask; a new one if left out
-    #[arg(long)]
+    /// Idempotency key: repeating the command with the same value resends only once [default: a random ID]
+    #[arg(long, value_name = "ID")]
     request_id: Option<String>,
 }
 
@@ -46,9 +46,9 @@ pub(super) fn told(message: &pb::Message) -> String {
         detail => format!("{reason}: {detail}"),
     };
     match state.as_str() {
-        "deferred" => format!("it waits ({why}), and goes out as {id}"),
-        "released" | "attempting" | "accepted" => format!("it goes out again, as {id}"),
-        state => format!("it does not go out again: {id} is {state} ({why})"),
+        "deferred" => format!("deferred ({why}); will be sent as {id}"),
+        "released" | "attempting" | "accepted" => format!("sending again as {id}"),
+        state => format!("not sent again: {id} is {state} ({why})"),
     }
 }
 
@@ -59,9 +59,9 @@ mod tests {
     #[test]
     fn whoever_asks_hears_whether_it_goes_out() {
         for (state, reason, detail, expected) in [
-            ("accepted", "", "", "it goes out again, as 7"),
-            ("deferred", "quiet_hours", "`night`", "it waits (quiet_hours: `night`), and goes out as 7"),
-            ("cancelled", "suppression_list", "", "it does not go out again: 7 is cancelled (suppression_list)"),
+            ("accepted", "", "", "sending again as 7"),
+            ("deferred", "quiet_hours", "`night`", "deferred (quiet_hours: `night`); will be sent as 7"),
+            ("cancelled", "suppression_list", "", "not sent again: 7 is cancelled (suppression_list)"),
         ] {
             let [id, state, reason, detail] = ["7", state, reason, detail].map(ToOwned::to_owned);
             assert_eq!(told(&pb::Message { id, state, reason, detail, ..Default::default() }), expected);

@@ -22,15 +22,15 @@ const CALLS_MAX: usize = 8;
 /// Retry one message, or all that match a filter.
 #[derive(Debug, clap::Args)]
 pub struct RetryMessages {
-    /// The customer of a single message
+    /// ID of the customer, to retry a single message
     #[arg(requires = "message_id", required_unless_present = "Filter", conflicts_with = "Filter")]
     customer_id: Option<String>,
-    /// Its id, 32 hexadecimal digits; `baton message list --state failed` shows them
+    /// ID of the message (32 hexadecimal digits), as shown by `baton message list --state failed`
     message_id: Option<String>,
     #[command(flatten)]
     filter: Filter,
-    /// Who asks
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
@@ -63,7 +63,7 @@ impl RetryMessages {
                     let error = status.message();
                     (
                         json!({"message_id": id, "retried": false, "error": error}),
-                        error.replacen("message_id:", "it", 1),
+                        error.strip_prefix("message_id: ").unwrap_or(error).to_owned(),
                     )
                 }
             };
@@ -83,13 +83,13 @@ impl RetryMessages {
     async fn matching(&self, connection: &Connection) -> Result<Vec<pb::Message>, Failure> {
         if self.filter.has_empty_value() {
             return Err(Failure::usage(
-                "a filter is empty, and would match every message",
-                "give it a value, or leave it out",
+                "a filter has an empty value and would match every message",
+                "give the filter a value, or omit it",
             ));
         }
         let wanted = self.filter.state.as_deref();
         if let Some(state) = wanted.filter(|state| !STATES.contains(state)) {
-            let advice = format!("set --state to one of {}, or leave it out", STATES.join(", "));
+            let advice = format!("set --state to one of {}, or omit it", STATES.join(", "));
             return Err(Failure::usage(format!("`{state}` messages cannot be retried"), advice));
         }
         let mut messages = Vec::new();
@@ -133,9 +133,9 @@ fn is_about_all(status: &Status) -> bool {
 fn describe(id: &str, response: &pb::RetryMessageResponse) -> (Value, String) {
     let mut value = json!({"message_id": id, "retried": !response.already_retried && !is_stopped(response)});
     let Some(retry) = &response.message else {
-        return (value, "it is tried again as soon as it may go out".to_owned());
+        return (value, "will be retried as soon as sending is allowed".to_owned());
     };
     value["message"] = json::from_pb(retry);
-    let already = || format!("it was already retried as {}, which is {}", retry.id, retry.state);
+    let already = || format!("already retried as {}, which is {}", retry.id, retry.state);
     (value, if response.already_retried { already() } else { told(retry) })
 }

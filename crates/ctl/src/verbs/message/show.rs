@@ -10,14 +10,14 @@ use crate::{Answer, Connection, Failure};
 /// The most characters of a line above the text; nobody writes a longer subject on purpose.
 const LINE_CHARS_MAX: usize = 1_000;
 
-/// What a message says, as the customer got it.
+/// Show the content of a message.
 #[derive(Debug, clap::Args)]
 pub struct ShowMessage {
-    /// Whose
+    /// ID of the customer
     customer_id: String,
-    /// Which, 32 hexadecimal digits; `baton message list --customer` has them
+    /// ID of the message (32 hexadecimal digits), as shown by `baton message list --customer ID`
     message_id: String,
-    /// Show the HTML of a mail instead of its text
+    /// Show the HTML part of an email instead of its text part
     #[arg(long)]
     html: bool,
 }
@@ -38,7 +38,7 @@ impl ShowMessage {
 /// The lines above the text that have something to say, and the text.
 fn text(content: &pb::MessageContent, data: &str, wants_html: bool) -> String {
     let sent = match when(content.attempt_time) {
-        at if at.is_empty() => "not yet; it would say this".to_owned(),
+        at if at.is_empty() => "not yet (this is a preview)".to_owned(),
         at => at,
     };
     let lines = [
@@ -47,15 +47,15 @@ fn text(content: &pb::MessageContent, data: &str, wants_html: bool) -> String {
         ("to", &content.to),
         ("sent", &sent),
         ("subject", &content.subject),
-        ("held", &content.held.as_ref().map(held_template).unwrap_or_default()),
+        ("provider template", &content.held.as_ref().map(held_template).unwrap_or_default()),
         ("data", &data.to_owned()),
     ];
     let lines = lines.into_iter().filter(|(_, value)| !value.is_empty());
     let above =
         lines.fold(String::new(), |above, (name, value)| above + name + ": " + &one_line(value, LINE_CHARS_MAX) + "\n");
     let below = match (wants_html, content.text.is_empty(), content.html.is_empty()) {
-        (true, _, true) => "it has no HTML",
-        (false, true, false) => "it has HTML alone: --html shows it",
+        (true, _, true) => "the message has no HTML part",
+        (false, true, false) => "the message has only an HTML part; use --html to show it",
         (true, ..) => &content.html,
         (false, ..) => &content.text,
     };
@@ -77,17 +77,17 @@ mod tests {
             text: "Hello,\r\n\u{1b}[2Jyou".to_owned(),
             ..Default::default()
         };
-        let above = "from: Shop <hello@shop.example>\nto: ada@example.org\nsent: not yet; it would say this\n";
+        let above = "from: Shop <hello@shop.example>\nto: ada@example.org\nsent: not yet (this is a preview)\n";
         let html = pb::MessageContent { html: "<p>Hello".to_owned(), text: String::new(), ..content.clone() };
         let parameters = vec!["Ada".to_owned(), "A-7".to_owned()];
         let held = Some(pb::HeldTemplate { name: "shipped".to_owned(), language: "en_US".to_owned(), parameters });
         let held = pb::MessageContent { held, text: "Hello".to_owned(), ..content.clone() };
         for (content, wants_html, expected) in [
-            (&held, false, "subject: Hi to: eve\nheld: shipped in en_US, {{1}} Ada, {{2}} A-7\n\nHello"),
+            (&held, false, "subject: Hi to: eve\nprovider template: shipped in en_US, {{1}} Ada, {{2}} A-7\n\nHello"),
             (&content, false, "subject: Hi to: eve\n\nHello,\n[2Jyou"),
-            (&content, true, "subject: Hi to: eve\n\nit has no HTML"),
+            (&content, true, "subject: Hi to: eve\n\nthe message has no HTML part"),
             (&html, true, "subject: Hi to: eve\n\n<p>Hello"),
-            (&html, false, "subject: Hi to: eve\n\nit has HTML alone: --html shows it"),
+            (&html, false, "subject: Hi to: eve\n\nthe message has only an HTML part; use --html to show it"),
         ] {
             assert_eq!(text(content, "", wants_html), format!("{above}{expected}"));
         }

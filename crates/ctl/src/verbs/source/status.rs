@@ -1,5 +1,6 @@
 //! `baton source list` and `baton source show`
 
+use baton_model::plural::counted;
 use baton_model::printable::one_line;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{health, json};
@@ -27,7 +28,7 @@ pub(super) async fn list(connection: &Connection) -> Result<Answer, Failure> {
 
 pub(super) async fn show(connection: &Connection, source: String) -> Result<Answer, Failure> {
     if source.is_empty() {
-        return Err(Failure::usage("no source is named", "`baton source list` shows them"));
+        return Err(Failure::usage("the source ID is empty", "run `baton source list` to see the sources"));
     }
     let listed = ask(connection, source).await?;
     let source = listed.sources.first().cloned().unwrap_or_default();
@@ -47,11 +48,13 @@ async fn ask(connection: &Connection, source: String) -> Result<pb::ListSourcesR
 
 fn text(source: &pb::SourceStatus) -> String {
     let pb::SourceStatus { id, origin, payloads, events, unmatched, set_aside, refused, last_refusal, .. } = source;
+    let (payloads, events) = (counted(payloads, "payload"), counted(events, "event"));
     let mut lines = vec![
         format!("{id}: {origin}, {}", state(source)),
-        format!("{payloads} payloads: {events} events, {unmatched} items that no line takes, {set_aside} set aside"),
+        format!("{payloads}: {events}, {}, {set_aside} set aside", counted(unmatched, "unmatched item")),
     ];
-    lines.extend((*refused > 0).then(|| format!("{refused} requests refused; the last: {last_refusal}")));
+    let requests = counted(refused, "request");
+    lines.extend((*refused > 0).then(|| format!("{requests} refused; most recent: {last_refusal}")));
     lines.extend(source.problems.iter().cloned().chain(source.partitions.iter().filter_map(health::loss)));
     if !source.partitions.is_empty() {
         let row = |partition: &pb::PartitionStatus| {
@@ -63,9 +66,9 @@ fn text(source: &pb::SourceStatus) -> String {
             table(["PARTITION", "NODE", "NEXT OFFSET", "LAG"], source.partitions.iter().map(row))
         ));
     }
-    for (heading, set_aside) in [("set aside", true), ("taken by no line", false)] {
+    for (heading, set_aside) in [("set aside", true), ("unmatched", false)] {
         let mut leftovers = source.leftovers.iter().filter(|leftover| leftover.set_aside == set_aside).peekable();
-        lines.extend(leftovers.peek().map(|_| format!("\nlast {heading}:")));
+        lines.extend(leftovers.peek().map(|_| format!("\nrecently {heading}:")));
         for pb::Leftover { reason, time, partition, offset, excerpt, .. } in leftovers {
             let place =
                 partition.zip(*offset).map(|(partition, offset)| format!(", partition {partition}, offset {offset}"));
@@ -96,7 +99,7 @@ fn missing(listed: &pb::ListSourcesResponse) -> String {
     listed
         .missing_nodes
         .iter()
-        .map(|node| format!("\nnode {node} does not answer: what it knows is missing"))
+        .map(|node| format!("\nnode {node} is unreachable, so its data is not included"))
         .collect::<Vec<_>>()
         .concat()
 }

@@ -10,22 +10,22 @@ use serde_json::Value;
 use crate::verbs::documents::{Sources, decode};
 use crate::{Answer, Connection, Exit, Failure};
 
-/// What a payload would become.
+/// Show the events that a payload would produce.
 #[derive(Debug, clap::Args)]
 pub struct Trial {
-    /// A file with the body of a request or the value of a record, or `-` for standard input
+    /// File that contains a request body or a record value; `-` reads standard input
     #[arg(value_name = "PAYLOAD")]
     payload: PathBuf,
-    /// With which source, if there are several
+    /// ID of the source to use, if there are several
     #[arg(long, value_name = "ID")]
     source: Option<String>,
-    /// Documents that are not published yet: a file or a folder
+    /// File or directory of draft documents to use instead of the published ones
     #[arg(short, long = "file", value_name = "PATH")]
     files: Vec<PathBuf>,
-    /// A header of the payload
+    /// Header to send with the payload
     #[arg(short = 'H', long = "header", value_name = "NAME: VALUE", value_parser = header)]
     headers: Vec<(String, String)>,
-    /// The key of a Kafka record, or the subject of a NATS message
+    /// Key of the Kafka record, or subject of the NATS message
     #[arg(long, value_name = "TEXT")]
     key: Option<String>,
 }
@@ -58,7 +58,8 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 fn header(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once([':', '=']).ok_or("write it as `X-Shopify-Topic: orders/create`")?;
+    let (name, value) =
+        text.split_once([':', '=']).ok_or("expected a header such as `X-Shopify-Topic: orders/create`")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
@@ -89,7 +90,7 @@ fn text(tried: &pb::TrySourceResponse) -> String {
         lines.push(format!("{}: {reason}", if *set_aside { "set aside" } else { "unmatched" }));
     }
     if lines.is_empty() {
-        lines.push("nothing: the list that `each` names is empty".to_owned());
+        lines.push("no events: the list that `each` selects is empty".to_owned());
     }
     lines.join("\n")
 }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use baton_model::plural::counted;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
@@ -15,7 +16,7 @@ pub(super) const FORMULA_STARTS: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 /// Write entries to a file.
 #[derive(Debug, clap::Args)]
 pub struct Export {
-    /// The CSV file to write. Only you can read it, and it appears once it is complete
+    /// CSV file to write; it is readable only by you, and appears only when it is complete
     file: PathBuf,
     #[command(flatten)]
     filter: EntryFilter,
@@ -54,7 +55,8 @@ impl Export {
         }
         let complete = writer.into_inner().map_err(|error| failed(error.into_error()))?;
         complete.persist(&file).map_err(|error| failed(error.error))?;
-        Ok(Answer::new(json!({"entries": count}), format!("entries written to {}: {count}", file.display())))
+        let text = format!("{} written to {}", counted(count, "entry"), file.display());
+        Ok(Answer::new(json!({"entries": count}), text))
     }
 }
 

@@ -28,21 +28,24 @@ const PROBLEMS_LISTED_MAX: usize = 20;
 /// Add the rows of a file.
 #[derive(Debug, clap::Args)]
 pub struct ImportEntries {
-    /// CSV, JSON or .xlsx, also compressed with gzip. The columns `type`, `cause`, `scope`, `time`, `id` and `detail` are read if present
+    /// CSV, JSON or .xlsx file, optionally compressed with gzip
+    ///
+    /// The columns `type`, `cause`, `scope`, `time`, `id` and `detail` are read if present.
     file: PathBuf,
-    /// The column with the addresses [default: `address`, `email` or `phone`]
+    /// Column that contains the addresses [default: `address`, `email` or `phone`]
     #[arg(long, value_name = "COLUMN")]
     address: Option<String>,
-    /// The column that says when each address opted out [default: `time`; without one, now]
+    /// Column that contains the time of each opt-out [default: `time`, or the current time if there is no such column]
     #[arg(long, value_name = "COLUMN")]
     time: Option<String>,
-    /// The type of channel of rows that name none [default: email for an address with @, else sms and whatsapp]
-    #[arg(long = "type", value_parser = TYPES)]
+    /// Channel type for rows without one [default: email if the address contains @, otherwise sms and whatsapp]
+    #[arg(long = "type", value_name = "TYPE", value_parser = TYPES)]
     channel_type: Option<String>,
-    /// The cause of rows that name none
+    /// Cause for rows without one
     #[arg(long, value_parser = CAUSES, default_value = "manual")]
     cause: String,
-    /// The scope of rows that name none: `everything`, `marketing` or `topic:ID` [default: marketing for an unsubscribe, else everything]
+    /// Scope for rows without one: `everything`, `marketing` or `topic:ID` [default: marketing for an unsubscribe,
+    /// otherwise everything]
     #[arg(long)]
     scope: Option<String>,
     #[command(flatten)]
@@ -84,7 +87,7 @@ impl ImportEntries {
 
     /// Opens the file with its column of addresses, and that of times if it has one.
     fn open(&self) -> Result<import::Import, Failure> {
-        let advice = "--address names the column with the addresses, --time that with the times";
+        let advice = "use --address to name the address column, and --time to name the time column";
         let refused = |message: String| Failure::new(Exit::Refused, message, advice);
         let mut found = Vec::from_iter(self.address.as_deref());
         for column in ADDRESS_COLUMNS.into_iter().filter(|_| self.address.is_none()) {
@@ -94,9 +97,9 @@ impl ImportEntries {
             }
         }
         let address =
-            *found.first().ok_or_else(|| refused("no row has an `address`, `email` or `phone`".to_owned()))?;
+            *found.first().ok_or_else(|| refused("no row has an `address`, `email` or `phone` value".to_owned()))?;
         if let Some(phone) = found.iter().find(|other| other.starts_with("phone") && !address.starts_with("phone")) {
-            return Err(refused(format!("the file has both `{address}` and `{phone}`: import it once for each")));
+            return Err(refused(format!("the file has both `{address}` and `{phone}`: import it once per column")));
         }
         match self.open_with(address, Some(self.time.as_deref().unwrap_or("time")))? {
             Err(_) if self.time.is_none() => self.open_with(address, None)?.map_err(refused),
@@ -107,7 +110,7 @@ impl ImportEntries {
     /// The inner error says that the file lacks a column.
     fn open_with(&self, address: &str, time: Option<&str>) -> Result<Result<import::Import, String>, Failure> {
         let time = time.map(|column| Mapping::of_item(&format!("time={column}:time"))).transpose();
-        let columns = time.map_err(|error| Failure::usage(error, "--time names a column"))?.into_iter().collect();
+        let columns = time.map_err(|error| Failure::usage(error, "pass a column to --time"))?.into_iter().collect();
         let options = Options { columns, constants: Vec::new(), file: self.file_options.clone() };
         match import::Import::of_items(&self.file, address, options) {
             Err(OpenError::File(error)) => Err(Failure::file(&self.file, &error)),
@@ -177,7 +180,7 @@ impl Tally {
 
     fn answer(self) -> Answer {
         let Self { accepted, changed, rejected, problems } = self;
-        let summary = format!("{accepted} accepted, of which {changed} are new; {rejected} rejected");
+        let summary = format!("{accepted} accepted ({changed} new), {rejected} rejected");
         let lines: Vec<String> = std::iter::once(summary)
             .chain(problems.iter().map(|(line, message)| format!("line {line}: {message}")))
             .collect();

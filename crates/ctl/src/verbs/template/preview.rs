@@ -10,12 +10,12 @@ use super::which;
 use crate::reading::held_template;
 use crate::{Answer, Connection, Failure};
 
-/// A template as it would go out.
+/// Render a template for a customer.
 #[derive(Debug, clap::Args)]
 pub struct PreviewTemplate {
     #[command(flatten)]
     which: which::Which,
-    /// Write the HTML to this file, for a browser
+    /// File to write the HTML to, for viewing in a browser
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }
@@ -27,7 +27,7 @@ impl PreviewTemplate {
         let preview = connection.client().ask_about(&request.customer_id.clone(), request, call).await?;
         if let Some(path) = &self.html {
             if preview.html.is_empty() {
-                return Err(Failure::usage("the template has no HTML", "leave --html out"));
+                return Err(Failure::usage("the template has no HTML", "omit --html"));
             }
             // The sign in front tells a browser that it is UTF-8, which the header of a mail does.
             let page = format!("\u{feff}{}", preview.html);
@@ -45,11 +45,11 @@ fn text(preview: &pb::TemplatePreview, html_file: Option<String>) -> String {
     let mut lines = Vec::new();
     let mut line = |name: &str, value: String| lines.push(format!("{name:<9} {value}"));
     if *is_mail {
-        line("from", or(from, "the provider's own sender"));
+        line("from", or(from, "the provider's default sender"));
         line("reply to", or(reply_to, "the sender"));
     }
     line("to", if channel.is_empty() { to.clone() } else { format!("{} on {channel}", or(to, "no address")) });
-    line("language", or(language, "that for everybody"));
+    line("language", or(language, "default"));
     if !journey.is_empty() {
         let event = if event.is_empty() { String::new() } else { format!(", after {event}") };
         line("sent by", format!("step {step} of journey {journey}{event}"));
@@ -58,16 +58,16 @@ fn text(preview: &pb::TemplatePreview, html_file: Option<String>) -> String {
         line("subject", subject.clone());
     }
     if let Some(held) = held {
-        line("held", held_template(held));
+        line("template", format!("{} (provider template)", held_template(held)));
     }
     lines.push(format!("\n{}", text.trim_end()));
     match html_file {
-        Some(path) => lines.push(format!("\nthe HTML is in {path}")),
+        Some(path) => lines.push(format!("\nHTML written to {path}")),
         None if !html.is_empty() => lines.push(format!("\nHTML:\n{}", html.trim_end())),
         None => {}
     }
     if !holes.is_empty() {
-        lines.push("\nit would not go out:".to_owned());
+        lines.push("\nthis message would not be sent:".to_owned());
         lines.extend(holes.iter().map(hole));
     }
     let shown = |c: char| if c.is_control() && !['\n', '\t'].contains(&c) { '\u{fffd}' } else { c };
@@ -106,7 +106,7 @@ mod tests {
             event: "Signed Up".to_owned(),
             ..Default::default()
         };
-        let expected = "from      the provider's own sender\n\
+        let expected = "from      the provider's default sender\n\
                         reply to  case-7@shop.example\n\
                         to        ada@example.com on email\n\
                         language  de\n\
@@ -114,10 +114,10 @@ mod tests {
                         subject   Hello Ada\n\
                         \nHello \u{fffd}[31mAda,\n{{ vars.code }}\n\
                         \nHTML:\n<p>Hello\n\
-                        \nit would not go out:\n\
+                        \nthis message would not be sent:\n\
                         \x20 text: `vars.code` has no value for customer `ada`\n\
                         \x20 html: is too long";
         assert_eq!(text(&preview, None), expected);
-        assert!(text(&preview, Some("a.html".to_owned())).contains("\nthe HTML is in a.html\n"));
+        assert!(text(&preview, Some("a.html".to_owned())).contains("\nHTML written to a.html\n"));
     }
 }

@@ -7,25 +7,25 @@ use super::which;
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Exit, Failure};
 
-/// A template to one address.
+/// Send a test message.
 #[derive(Debug, clap::Args)]
 pub struct SendTest {
     #[command(flatten)]
     which: which::Which,
-    /// One address: a mailbox, or whatever the channel takes
+    /// Recipient: an email address, or the kind of address that the channel uses
     #[arg(long, value_name = "ADDRESS")]
     to: String,
-    /// Send it even if something is missing; its name stands there
-    #[arg(long)]
-    with_holes: bool,
-    /// Who asks, for `baton cluster audit`
-    #[arg(long, env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    /// Send the message even if values are missing; their names appear in their place
+    #[arg(long, alias = "with-holes")]
+    allow_missing: bool,
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
 impl SendTest {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let Self { which, to, with_holes, by } = self;
+        let Self { which, to, allow_missing: with_holes, by } = self;
         let request = pb::SendTestRequest { template: Some(which.read()?), to: to.clone(), with_holes, by };
         let call = async |node: baton_client::Node, request| node.definitions().send_test(request).await;
         Ok(answer(&to, &connection.client().tell(request, call).await?))
@@ -37,7 +37,7 @@ fn answer(to: &str, tested: &pb::SendTestResponse) -> Answer {
     let said = if answer.is_empty() { String::new() } else { format!(": {answer}") };
     let (exit, text) = match outcome.as_str() {
         "accepted" => (Exit::Done, format!("sent to {to}{said}")),
-        "unknown" => (Exit::Failed, format!("it may have gone out to {to}{said}")),
+        "unknown" => (Exit::Failed, format!("may have been sent to {to}{said}")),
         _ => (Exit::Failed, format!("not sent to {to}{said}")),
     };
     Answer { exit, ..Answer::new(json::from_pb(tested), text) }
@@ -57,6 +57,6 @@ mod tests {
         check("accepted", "2.0.0 Ok: queued", Exit::Done, "sent to me@shop.example: 2.0.0 Ok: queued");
         check("accepted", "", Exit::Done, "sent to me@shop.example");
         check("failed", "answered 550", Exit::Failed, "not sent to me@shop.example: answered 550");
-        check("unknown", "no answer", Exit::Failed, "it may have gone out to me@shop.example: no answer");
+        check("unknown", "no answer", Exit::Failed, "may have been sent to me@shop.example: no answer");
     }
 }

@@ -15,33 +15,35 @@ use crate::verbs::event::pair;
 /// A template and its customer.
 #[derive(Debug, clap::Args)]
 pub(super) struct Which {
-    /// The id of the template
+    /// ID of the template
     template: String,
-    /// The customer whom it is written for
+    /// ID of the customer to render the template for
     #[arg(long, value_name = "ID")]
     customer: String,
-    /// Documents that take the place of published ones: a file, or a folder with `.yaml`, `.yml` and `.json` files
+    /// Draft documents to use instead of the published ones: a file, or a directory of `.yaml`, `.yml` and `.json`
+    /// files
     #[arg(short, long = "file", value_name = "PATH")]
     files: Vec<PathBuf>,
-    /// The language, such as `de`; the customer's if left out
+    /// Language, such as `de` [default: the customer's language]
     #[arg(long, default_value = "", hide_default_value = true)]
     language: String,
-    /// The channel; that of the journey's step if left out
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// ID of the channel [default: the channel of the journey's step]
+    #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     channel: String,
-    /// As a step of this journey sends it; any that does if left out
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// ID of the journey to render the template for [default: any journey that sends it]
+    #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     journey: String,
-    /// As this step sends it
-    #[arg(long, default_value = "", hide_default_value = true)]
+    /// ID of the step to render the template for
+    #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     step: String,
-    /// A variable, in place of what the step gives: `code=WELCOME`
+    /// Variable that overrides the step's value, such as `code=WELCOME`
     #[arg(long = "var", alias = "vars", value_name = "NAME=VALUE", value_parser = pair)]
     vars: Vec<(String, Value)>,
-    /// A field of `context`: `cart_id=c-7`
+    /// Field of `context`, such as `cart_id=c-7`
     #[arg(long, value_name = "NAME=VALUE", value_parser = pair)]
     context: Vec<(String, Value)>,
-    /// The event that let the customer into the journey: a file with `{"name": .., "properties": {..}}`; the customer's own if left out
+    /// File that contains the journey's entry event, as `{"name": .., "properties": {..}}` [default: the customer's own
+    /// entry event]
     #[arg(long, value_name = "FILE")]
     event: Option<PathBuf>,
 }
@@ -75,7 +77,7 @@ fn read_event(path: &Path) -> Result<pb::Event, Failure> {
     event(&text).map_err(|reason| {
         Failure::usage(
             format!("{}: {reason}", path.display()),
-            r#"write an event such as {"name": "Order Completed", "properties": {"total": 12.5}}"#,
+            r#"use an event such as {"name": "Order Completed", "properties": {"total": 12.5}}"#,
         )
     })
 }
@@ -83,17 +85,17 @@ fn read_event(path: &Path) -> Result<pb::Event, Failure> {
 /// An event as people write it; services call its name `event`.
 fn event(text: &str) -> Result<pb::Event, String> {
     let event: Map<String, Value> =
-        serde_json::from_str(text).map_err(|error| format!("is no JSON object: {error}"))?;
+        serde_json::from_str(text).map_err(|error| format!("expected a JSON object: {error}"))?;
     let name = ["name", "event"].into_iter().find_map(|field| event.get(field).and_then(Value::as_str));
     let object = |field: &str| match event.get(field) {
         None | Some(Value::Null) => Ok(Default::default()),
         Some(Value::Object(fields)) => Ok(to_exact(fields)),
-        Some(_) => Err(format!("`{field}` is no object")),
+        Some(_) => Err(format!("`{field}` must be an object")),
     };
     let ((properties, properties_json), (context, context_json)) = (object("properties")?, object("context")?);
     Ok(pb::Event {
         r#type: pb::EventType::Track.into(),
-        name: name.ok_or("has no `name`")?.to_owned(),
+        name: name.ok_or("the event has no `name`")?.to_owned(),
         timestamp: event.get("timestamp").and_then(Value::as_str).unwrap_or_default().to_owned(),
         properties: Some(properties),
         properties_json,
@@ -120,8 +122,8 @@ mod tests {
             r#"{"event": "Order Completed", "properties": {"id": 820982911946154508}}"#,
             Ok(r#"{"id":820982911946154508}"#),
         );
-        check(r#"{"properties": {}}"#, Err("has no `name`"));
-        check(r#"{"name": "a", "properties": 1}"#, Err("`properties` is no object"));
-        assert!(event("name: a").unwrap_err().starts_with("is no JSON object: "));
+        check(r#"{"properties": {}}"#, Err("the event has no `name`"));
+        check(r#"{"name": "a", "properties": 1}"#, Err("`properties` must be an object"));
+        assert!(event("name: a").unwrap_err().starts_with("expected a JSON object: "));
     }
 }

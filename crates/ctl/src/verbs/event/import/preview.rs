@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use baton_model::plural::counted;
 use baton_wire::json;
 use serde_json::{Map, Value, json};
 
@@ -30,13 +31,13 @@ pub(super) fn answer(path: &Path, options: Options) -> Result<Answer, Failure> {
 }
 
 fn text(preview: &Preview, problems: &[String]) -> String {
-    let mut parts = vec![format!("this is {}", preview.form)];
+    let mut parts = vec![format!("format: {}", preview.form)];
     if !preview.columns.is_empty() {
         let row = |column: &PreviewColumn| {
             let field = if column.field.is_empty() { "-" } else { &column.field };
             [column.name.clone(), field.to_owned(), column.reading.clone(), column.examples.join(" · ")]
         };
-        parts.push(table(["COLUMN", "FIELD", "READ AS", "VALUES"], preview.columns.iter().map(row)));
+        parts.push(table(["COLUMN", "FIELD", "READ AS", "EXAMPLES"], preview.columns.iter().map(row)));
     }
     let told = |imported: &Imported| format!("line {}: {}", imported.line, Value::from(shown(imported)));
     let events = preview.events.iter().map(told);
@@ -44,11 +45,12 @@ fn text(preview: &Preview, problems: &[String]) -> String {
     let untold = preview.bad - u64::try_from(problems.len()).unwrap_or(0);
     let untold = (untold > 0).then(|| format!("and {untold} more"));
     parts.push(problems.iter().cloned().chain(untold).collect::<Vec<_>>().join("\n"));
-    parts.push(preview.doubts.iter().map(|doubt| format!("looks damaged: {doubt}")).collect::<Vec<_>>().join("\n"));
+    parts.push(preview.doubts.iter().map(|doubt| format!("warning: {doubt}")).collect::<Vec<_>>().join("\n"));
     parts.push(if preview.has_customers {
-        format!("{} events and {} rows that are none; nothing was sent", preview.good, preview.bad)
+        let (good, bad) = (counted(preview.good, "valid event"), counted(preview.bad, "invalid row"));
+        format!("{good} and {bad}; nothing was sent")
     } else {
-        "no column says whose each row is: add --map customer_id=COLUMN".to_owned()
+        "no column is mapped to the customer ID: add --map customer_id=COLUMN".to_owned()
     });
     parts.retain(|part| !part.is_empty());
     parts.join("\n\n")
@@ -81,11 +83,11 @@ mod tests {
         let lines: Vec<String> =
             answer.text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
         for expected in [
-            "this is CSV with `;` between its cells, the heading is in line 1",
+            "format: CSV delimited by `;`, with the header on line 1",
             "total properties.total number such as 1.234,50 12,50 · many · 1.250",
-            "line 3: `many` of column `total` is no number",
-            "looks damaged: two columns are called `id2`",
-            "2 events and 1 rows that are none; nothing was sent",
+            "line 3: `many` in column `total` is not a number",
+            "warning: two columns are named `id2`",
+            "2 valid events and 1 invalid row; nothing was sent",
         ] {
             assert!(lines.iter().any(|line| line == expected), "`{expected}` is not in\n{}", answer.text);
         }

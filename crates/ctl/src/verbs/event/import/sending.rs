@@ -1,6 +1,7 @@
 //! The events of a file in batches, and what becomes of them.
 
 use baton_client::Answer as Outcome;
+use baton_model::plural::{agreeing, counted};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
@@ -119,7 +120,7 @@ impl Tally {
             }
             Outcome::Unanswered(reason) => {
                 self.unanswered += 1;
-                self.problem(format!("line {line}: no answer ({reason})"));
+                self.problem(format!("line {line}: unanswered ({reason})"));
             }
             Outcome::Refused(status) => return Err(Failure::from(*status)),
         }
@@ -161,9 +162,9 @@ impl Tally {
         let Self { done, unanswered, problems, warned, warnings, .. } = self;
         let mut lines = Vec::new();
         if self.is_other {
-            lines.push("the note was of other rows, so the import began at the first".to_owned());
+            lines.push("the progress file is for different rows, so the import restarted at the first row".to_owned());
         } else if *done > 0 {
-            lines.push(format!("continued after line {done}; the numbers are those of the whole file"));
+            lines.push(format!("resumed after line {done}; the totals cover the whole file"));
         }
         lines.extend(problems.iter().cloned());
         let untold = rejected + unreadable + unanswered - u64::try_from(problems.len()).unwrap_or(0);
@@ -172,17 +173,20 @@ impl Tally {
         }
         lines.extend(warnings.iter().cloned());
         if *warned > 0 {
-            lines.push(format!("{warned} events were accepted with a warning"));
+            let were = agreeing(warned, "was", "were");
+            lines.push(format!("{} {were} accepted with a warning", counted(warned, "event")));
         }
         if self.timeless > 0 {
-            lines.push(format!("{} events have no time, so they are historical and trigger nothing", self.timeless));
+            let (events, are) = (counted(self.timeless, "event"), agreeing(self.timeless, "is", "are"));
+            lines.push(format!("{events} without a timestamp {are} treated as historical and will trigger nothing"));
         }
+        let duplicates = counted(duplicates, "duplicate");
         lines.push(format!(
-            "{accepted} accepted, {duplicates} duplicates, {rejected} rejected, {unreadable} unreadable, {unanswered} unanswered"
+            "{accepted} accepted, {duplicates}, {rejected} rejected, {unreadable} unreadable, {unanswered} unanswered"
         ));
         if *unanswered > 0 {
-            let how = if can_resume { "it continues where it stopped" } else { "nothing happens twice" };
-            lines.push(format!("the import stopped: run it again, {how}"));
+            let how = if can_resume { "it resumes where it stopped" } else { "no event is processed twice" };
+            lines.push(format!("the import stopped: run it again; {how}"));
         }
         lines.join("\n")
     }

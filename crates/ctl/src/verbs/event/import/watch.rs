@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use baton_model::plural::counted;
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// The time between two lines, and before the first: a short import says nothing.
@@ -42,7 +43,7 @@ impl Watch {
         let part = self.bar.length().filter(|length| *length > 0).map(|length| self.bar.position() * 100 / length);
         let part = part.map(|percent| format!(", {percent} % of the file")).unwrap_or_default();
         // Somebody who does not listen misses nothing that the answer does not say.
-        let _ = writeln!(std::io::stderr(), "{rows} rows{part}");
+        let _ = writeln!(std::io::stderr(), "{}{part}", counted(rows, "row"));
     }
 
     /// Warns at once, while the import can still be interrupted. The answer repeats it.

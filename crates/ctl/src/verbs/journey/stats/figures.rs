@@ -11,7 +11,7 @@ type Column = (&'static str, fn(&pb::Figures) -> u64);
 
 const MESSAGE_COLUMNS: [Column; 11] = [
     ("DECIDED", |row| row.decided),
-    ("HELD NOW", |row| total(&row.held_now)),
+    ("DEFERRED NOW", |row| total(&row.held_now)),
     ("NOT SENT", |row| total(&row.not_sent)),
     ("SENT", |row| row.sent),
     ("UNKNOWN", |row| row.unknown),
@@ -45,8 +45,8 @@ pub(super) fn text(stats: &pb::StatsResponse) -> String {
         let all = [
             ("refused", &row.refused),
             ("left", &row.left),
-            ("ended", &row.exited),
-            ("held now", &row.held_now),
+            ("exited", &row.exited),
+            ("deferred now", &row.held_now),
             ("not sent", &row.not_sent),
         ];
         all.into_iter().flat_map(move |(what, counts)| {
@@ -57,17 +57,17 @@ pub(super) fn text(stats: &pb::StatsResponse) -> String {
         })
     });
     let tables = [
-        filled(["OF", "ENTERED", "WAITING", "ENDED", "GOALS", "VALUE"], enrolments),
-        filled(after(&"OF", &MESSAGE_COLUMNS.map(|(heading, _)| heading)), messages),
-        filled(["OF", "WHAT", "BY", "COUNT"], reasons),
+        filled(["GROUP", "ENTERED", "WAITING", "EXITED", "GOALS", "VALUE"], enrolments),
+        filled(after(&"GROUP", &MESSAGE_COLUMNS.map(|(heading, _)| heading)), messages),
+        filled(["GROUP", "OUTCOME", "REASON OR BRANCH", "COUNT"], reasons),
         filled(
             ["EXPERIMENT", "ARM", "UNITS", "GOALS", "LIFT IN POINTS", "FINDING"],
             stats.experiments.iter().flat_map(arms),
         ),
-        stats.is_partial.then(|| "who waits is still being counted".to_owned()),
+        stats.is_partial.then(|| "waiting enrolments are still being counted".to_owned()),
     ];
     let text = tables.into_iter().flatten().collect::<Vec<_>>().join("\n\n");
-    if text.is_empty() { "nothing was counted".to_owned() } else { text }
+    if text.is_empty() { "no statistics were recorded".to_owned() } else { text }
 }
 
 fn total(counts: &[pb::Count]) -> u64 {
