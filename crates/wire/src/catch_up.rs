@@ -1,5 +1,7 @@
 //! The catch-up of a restored cluster, as health and the command line report it.
 
+use baton_model::plural::agreeing;
+
 use crate::health::Finding;
 use crate::instant;
 use crate::pb::admin::v1 as admin;
@@ -8,9 +10,10 @@ use crate::pb::admin::v1 as admin;
 pub fn finding(cluster: &admin::Cluster) -> Option<Finding> {
     if let Some(admin::CatchUp { backup_time, start_time }) = cluster.catch_up {
         let text = format!(
-            "the cluster is catching up from a backup of {}: it stores events and sends nothing. Preview with `baton cluster catch-up`, \
-             and finish with `baton cluster kill-switch --everything --off`. Add `--drop-before TIME` to both, with the time of \
-             the failure, or the messages that the old cluster sent after the backup are sent again",
+            "the cluster is catching up from a backup taken at {}: it stores events but sends no messages. Preview \
+             the result with `baton cluster catch-up`, then finish with `baton cluster kill-switch --everything \
+             --off`. Add `--drop-before TIME` to both commands, with the time of the failure; otherwise, messages \
+             that the old cluster sent after the backup will be sent again",
             backup_time.and_then(|time| instant::from_pb(time).ok()).unwrap_or_default()
         );
         return Some(Finding { text, since: start_time });
@@ -18,8 +21,10 @@ pub fn finding(cluster: &admin::Cluster) -> Option<Finding> {
     let shards: Vec<_> =
         cluster.shards.iter().filter(|shard| shard.catching_up).map(|shard| shard.id.to_string()).collect();
     let text = format!(
-        "shards {} are applying the events of the catch-up, and send nothing until they are done",
-        shards.join(", ")
+        "{} {} {} applying the events of the catch-up, and will send no messages until that is done",
+        agreeing(shards.len(), "shard", "shards"),
+        shards.join(", "),
+        agreeing(shards.len(), "is", "are")
     );
     (!shards.is_empty()).then_some(Finding { text, since: None })
 }

@@ -148,10 +148,10 @@ fn kind(number: i32) -> Result<EventKind, EventError> {
         Ok(pb::EventType::Group) => Ok(EventKind::Group),
         Ok(pb::EventType::Alias) => Ok(EventKind::Alias),
         Ok(pb::EventType::Unspecified) => {
-            Err(EventError::new("type", "is missing: write one such as EVENT_TYPE_TRACK"))
+            Err(EventError::new("type", "missing value: expected an event type such as EVENT_TYPE_TRACK"))
         }
         Err(_) => {
-            Err(EventError::new("type", format!("{number} is none this version knows: write 1 (TRACK) to 6 (ALIAS)")))
+            Err(EventError::new("type", format!("unknown event type {number}: expected 1 (TRACK) to 6 (ALIAS)")))
         }
     }
 }
@@ -160,11 +160,11 @@ fn kind(number: i32) -> Result<EventKind, EventError> {
 fn name(kind: EventKind, text: &str) -> Result<EventName, EventError> {
     let named_by_kind = matches!(kind, EventKind::Identify | EventKind::Group | EventKind::Alias);
     if named_by_kind && !text.is_empty() {
-        let message = format!("`{text}` would have no effect: leave it empty, or write EVENT_TYPE_TRACK as `type`");
+        let message = format!("`{text}` has no effect on this event type: omit the name, or use EVENT_TYPE_TRACK");
         return Err(EventError::new("name", message));
     }
     if kind == EventKind::Track && text.is_empty() {
-        return Err(EventError::new("name", "is empty: write what happened, such as `Order Completed`"));
+        return Err(EventError::new("name", "a track event needs a name, such as `Order Completed`"));
     }
     let text = if text.is_empty() { kind.name() } else { text };
     text_id("name", EventName::new(text))
@@ -184,16 +184,19 @@ fn timestamp(field: &str, text: &str) -> Result<Option<Timestamp>, EventError> {
         return Ok(None);
     }
     if text.len() > TIMESTAMP_BYTES_MAX {
-        let message =
-            format!("has {} bytes: write at most {TIMESTAMP_BYTES_MAX}, as `2026-05-01T09:00:00Z`", text.len());
+        let message = format!(
+            "too long ({} bytes): expected a timestamp of at most {TIMESTAMP_BYTES_MAX} bytes, such as \
+             `2026-05-01T09:00:00Z`",
+            text.len()
+        );
         return Err(EventError::new(field, message));
     }
     match text.parse::<Timestamp>() {
         Ok(instant) if instant >= instant::first() => Ok(Some(to_millis(instant))),
-        Ok(_) => Err(EventError::new(field, format!("`{text}` is before the year 1: leave it out"))),
+        Ok(_) => Err(EventError::new(field, format!("`{text}` is before the year 1: omit the field"))),
         Err(_) => {
             let message = format!(
-                "`{text}` is no RFC 3339 instant: write a date, a time and an offset, as `2026-05-01T09:00:00Z`"
+                "invalid timestamp `{text}`: expected an RFC 3339 date, time and offset, such as `2026-05-01T09:00:00Z`"
             );
             Err(EventError::new(field, message))
         }
@@ -231,7 +234,7 @@ fn check_weight(event: &Event) -> Result<(), EventError> {
     let max = Event::WEIGHT_MAX;
     Err(EventError::new(
         field,
-        format!("the event takes {bytes} bytes: send at most {max}, leave out what no rule reads"),
+        format!("the event is too large ({bytes} bytes; the limit is {max}): omit fields that no rule uses"),
     ))
 }
 

@@ -38,7 +38,8 @@ pub fn deciding(rule: &pb::Explain) -> Vec<&pb::Explain> {
 pub fn words(rule: &pb::Explain) -> String {
     let because = rule.operands.iter().find(|operand| operand.name == NO_VALUE_BECAUSE);
     if let Some(pb::Operand { value: Some(why), .. }) = because {
-        return format!("the rule has no value because {}", json::from_value(why).as_str().unwrap_or_default());
+        let why = json::from_value(why);
+        return format!("the rule could not be evaluated because {}", why.as_str().unwrap_or_default());
     }
     if let Some(misfit) = rule.operands.iter().find(|operand| !operand.detail.is_empty()) {
         return operand_words(misfit);
@@ -71,7 +72,7 @@ fn operand_words(operand: &pb::Operand) -> String {
         _ if !operand.detail.is_empty() => format!("{} {}", operand.name, operand.detail),
         _ if !operand.value_json.is_empty() => format!("{} = {}", operand.name, operand.value_json),
         Some(value) => format!("{} = {}", operand.name, json::from_value(value)),
-        None => format!("{} = nothing", operand.name),
+        None => format!("{} has no value", operand.name),
     }
 }
 
@@ -97,7 +98,7 @@ mod tests {
     fn a_rule_without_a_value_states_no_fact() {
         let operands = vec![Operand::new(NO_VALUE_BECAUSE, "it is too expensive")];
         let rule = to_pb(&Explain { operands, ..Explain::leaf("did: Page Viewed within P90D", false) });
-        assert_eq!(words(&rule), "the rule has no value because it is too expensive");
+        assert_eq!(words(&rule), "the rule could not be evaluated because it is too expensive");
     }
 
     #[test]
@@ -109,8 +110,8 @@ mod tests {
         let misfit = |is, meant| Some(Misfit::Kind { is, meant });
         check(Value::Int(7), None, "", "");
         check(Value::Int(820_982_911_946_154_508), None, "", "820982911946154508");
-        check(Value::Int(7), misfit(Kind::Number, Kind::Text), "is the number 7, not a text", "");
-        check("7".into(), misfit(Kind::Text, Kind::Number), "is the text \"7\", not a number", "");
+        check(Value::Int(7), misfit(Kind::Number, Kind::Text), "is the number 7, not a string", "");
+        check("7".into(), misfit(Kind::Text, Kind::Number), "is the string \"7\", not a number", "");
         check(true.into(), misfit(Kind::Bool, Kind::Number), "is true, not a number", "");
         check(Value::Null, misfit(Kind::Null, Kind::Number), "is null, not a number", "");
         check(Value::List(Vec::new()), misfit(Kind::List, Kind::Number), "is a list, not a number", "");

@@ -26,22 +26,22 @@ pub struct FieldsError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FieldsFault {
     /// The text is no JSON object.
-    #[error("it is not the text of a JSON object: {reason}")]
+    #[error("invalid JSON object: {reason}")]
     NotJson {
         /// What the parser says.
         reason: String,
     },
     /// A number that may have lost digits.
-    #[error("the number has more digits than are exact: write it as text, in quotes. {}", Self::EXACT)]
+    #[error("the number is too large to store exactly: send it as a string, in quotes. {}", Self::EXACT)]
     NotExact,
     /// The value has no kind.
-    #[error("the value has no kind: set `null_value` for null, or leave the field out")]
+    #[error("the value has no kind: set `null_value` for null, or omit the field")]
     NoKind,
     /// Not a number, or infinite.
-    #[error("the number is not finite: JSON has no such number, leave the field out")]
+    #[error("JSON cannot represent NaN or infinity: omit the field")]
     NotFinite,
     /// Nested too deeply.
-    #[error("objects and lists are nested deeper than {FIELDS_DEPTH_MAX}: make it flatter")]
+    #[error("objects and lists are nested more than {FIELDS_DEPTH_MAX} levels deep: flatten the value")]
     TooDeep,
     /// More values than an event can have. They were counted, not parsed.
     #[error("{}", too_many_values())]
@@ -49,7 +49,7 @@ pub enum FieldsFault {
 }
 
 impl FieldsFault {
-    const EXACT: &str = "Whole numbers are exact to 64 bits in the text of a JSON object, and below 2^53 elsewhere";
+    const EXACT: &str = "Integers are exact up to 64 bits in JSON-encoded objects, and below 2^53 elsewhere";
 }
 
 /// The fields of a JSON object, packed.
@@ -60,7 +60,7 @@ pub fn pack_json(text: &str) -> Result<Packed, FieldsError> {
     let fault = |reason| FieldsError { path: String::new(), fault: FieldsFault::NotJson { reason } };
     let value = serde_json::from_str(text).map_err(|error| fault(error.to_string()))?;
     let Value::Map(fields) = value else {
-        return Err(fault("write `{` first".to_owned()));
+        return Err(fault("expected `{` at the start".to_owned()));
     };
     let mut packer = Packer::new(fields.len());
     let packed = pack_read_fields(&fields, FIELDS_DEPTH_MAX, &mut packer);

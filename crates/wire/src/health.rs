@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::plural::{agreeing, counted};
 use jiff::Timestamp;
 
 use crate::instant;
@@ -30,7 +31,10 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
     let leaderless = cluster.shards.iter().filter(|shard| shard.leader == 0).map(|shard| shard.id.to_string());
     let leaderless: Vec<String> = leaderless.collect();
     if !leaderless.is_empty() {
-        findings.push(finding(format!("shards {} have no leader: their customers wait", leaderless.join(", "))));
+        findings.push(finding(match &leaderless[..] {
+            [shard] => format!("shard {shard} has no leader, so its customers are not being processed"),
+            all => format!("shards {} have no leader, so their customers are not being processed", all.join(", ")),
+        }));
     }
     if cluster.shards.is_empty() {
         findings.push(finding("there are no shards yet: not all nodes have joined".to_owned()));
@@ -44,7 +48,9 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
     let wanted = REPLICAS.min(cluster.nodes.len());
     let few = cluster.shards.iter().filter(|shard| shard.replicas.len() < wanted).count();
     if few > 0 {
-        findings.push(finding(format!("{few} shards have fewer than {wanted} replicas: baton cluster plan")));
+        let (shards, have, replicas) =
+            (counted(few, "shard"), agreeing(few, "has", "have"), counted(wanted, "replica"));
+        findings.push(finding(format!("{shards} {have} fewer than {replicas}: run `baton cluster plan`")));
     }
     findings.extend(failing_providers(cluster));
     findings.extend(of_nodes(cluster, |node| &node.delivery_problems).map(finding));
@@ -82,11 +88,8 @@ fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
             _ => format!(" on nodes {}", nodes.join(", ")),
         };
         let waiting: u64 = failing.iter().map(|(_, failing)| failing.waiting).sum();
-        let when = when(since);
-        Finding {
-            text: format!("provider {provider}: {answer} (since {when}{nodes}; messages that wait: {waiting})"),
-            since,
-        }
+        let (when, waiting) = (when(since), counted(waiting, "message"));
+        Finding { text: format!("provider {provider}: {answer} (since {when}{nodes}; {waiting} waiting)"), since }
     };
     by_name.into_iter().map(line).collect()
 }
@@ -113,10 +116,10 @@ pub fn of_sources(listed: &pb::ListSourcesResponse, now: Timestamp) -> Vec<Findi
 pub fn loss(partition: &pb::PartitionStatus) -> Option<String> {
     let pb::PartitionStatus { partition, lost_records, loss_time, .. } = partition;
     let what = match lost_records {
-        0 => {
-            "the topic was recreated and is read from its beginning; unread records of the old one are lost".to_owned()
-        }
-        count => format!("{count} records were gone before they were read"),
+        0 => "the topic was recreated and is being read from the beginning; unread records of the old topic are lost"
+            .to_owned(),
+        1 => "1 record was deleted before it was read".to_owned(),
+        count => format!("{count} records were deleted before they were read"),
     };
     loss_time.map(|_| format!("partition {partition}: {what} ({})", when(*loss_time)))
 }
@@ -155,13 +158,11 @@ mod tests {
             (vec![node(1, &[])], None),
             (
                 vec![node(1, std::slice::from_ref(&refused))],
-                Some("connection refused (since 1970-01-01T00:01:00Z; messages that wait: 2)"),
+                Some("connection refused (since 1970-01-01T00:01:00Z; 2 messages waiting)"),
             ),
             (
                 vec![node(1, &[refused]), node(2, &[]), node(3, &[login])],
-                Some(
-                    "535 5.7.8 authentication failed (since 1970-01-01T00:01:00Z on nodes 1, 3; messages that wait: 5)",
-                ),
+                Some("535 5.7.8 authentication failed (since 1970-01-01T00:01:00Z on nodes 1, 3; 5 messages waiting)"),
             ),
         ] {
             let expected: Vec<String> = expected.iter().map(|line| format!("provider relay: {line}")).collect();
@@ -195,9 +196,9 @@ mod tests {
             ..Default::default()
         };
         let expected = [
-            "shards 1, 2 have no leader: their customers wait",
+            "shards 1, 2 have no leader, so their customers are not being processed",
             "node 2 is not ready: disk full",
-            "1 shards have fewer than 2 replicas: baton cluster plan",
+            "1 shard has fewer than 2 replicas: run `baton cluster plan`",
         ];
         assert_eq!(texts(findings(&ill)), expected);
         assert_eq!(texts(findings(&admin::Cluster::default())), ["there are no shards yet: not all nodes have joined"]);

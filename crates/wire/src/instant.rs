@@ -8,7 +8,7 @@ const SECONDS_MIN: i64 = -62_135_596_800;
 
 /// A message that is no instant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("is no instant: write seconds from 0001-01-01 to 9999-12-30 and 0 to 999,999,999 nanoseconds")]
+#[error("invalid timestamp: expected a time from 0001-01-01 to 9999-12-30, with 0 to 999,999,999 nanoseconds")]
 pub struct InstantError;
 
 /// The instant as a message.

@@ -77,7 +77,7 @@ fn shown(message: &DynamicMessage) -> Value {
     let options = SerializeOptions::new().stringify_64_bit_integers(false).use_proto_field_name(true);
     message
         .serialize_with_options(serde_json::value::Serializer, &options)
-        .unwrap_or_else(|error| Value::String(format!("cannot be shown: {error}")))
+        .unwrap_or_else(|error| Value::String(format!("cannot convert the message to JSON: {error}")))
 }
 
 /// Writes the numbers and truth values that are zero, which a message does not carry. Those that may be missing stay so.

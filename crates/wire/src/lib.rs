@@ -1,7 +1,14 @@
-//! The contract in `proto/` as Rust, and the way between its messages and the words of `baton-model`.
+//! The Rust types generated from `proto/`, and the conversions between them and the types of `baton-model`.
 //!
-//! What comes from outside is parsed here, once: a message becomes a valid model type, or an error that names the field
-//! and says what to write instead. What goes out is a plain function of a model type. One file per message kind.
+//! Incoming data is validated once, here. A message becomes either a valid model type, such as
+//! [`event::CustomerEvent`], or an error that names the field and the expected value. Outgoing messages are pure
+//! functions of model types. Each kind of message has its own module.
+//!
+//! * [`pb`] contains the generated messages, clients and servers.
+//! * [`json`] maps the API to JSON, and [`segment`] parses the payloads of Segment-compatible libraries.
+//! * [`summary`], [`explain`] and [`health`] produce the sentences that both the CLI and the console show.
+//!
+//! The crate has no state, and must not depend on any Baton crate except `baton-model`.
 
 pub mod catch_up;
 pub mod comparable;

@@ -59,7 +59,7 @@ pub(crate) fn entries_max(field: &FieldDescriptor) -> usize {
 /// Refuses a list or map with too many entries.
 pub(crate) fn check_entries(field: &FieldDescriptor, count: usize) -> Result<(), String> {
     let (max, entries) = (entries_max(field), if field.name() == "events" { "events" } else { "entries" });
-    if count > max { Err(format!("has {count} {entries}: send at most {max} in one request")) } else { Ok(()) }
+    if count > max { Err(format!("too many {entries} ({count}): send at most {max} in one request")) } else { Ok(()) }
 }
 
 /// Whether a JSON object has more values than fit into an event, so that parsing it would be wasted.
@@ -69,7 +69,7 @@ pub(crate) fn has_too_many_values(json: &str) -> bool {
 
 /// The error for such an object.
 pub(crate) fn too_many_values() -> String {
-    format!("has more values than fit in {OBJECT_BYTES_MAX} bytes: send fewer fields and shorter lists")
+    format!("too many values to fit in {OBJECT_BYTES_MAX} bytes: send fewer fields and shorter lists")
 }
 
 /// How many of a request's bytes an event takes as one of [`IngestRequest::events`](crate::pb::v1::IngestRequest::events).

@@ -88,7 +88,7 @@ pub fn attempted_to_pb(customer: &CustomerId, send: &Send, attempts: &[Attempted
 }
 
 /// What is known of an attempt whose node has died.
-const NO_ANSWER: &str = "no answer is known";
+const NO_ANSWER: &str = "no response was recorded";
 
 fn attempt(attempted: &Attempted) -> pb::Attempt {
     let Attempted { at, provider, outcome, answer, times } = attempted;

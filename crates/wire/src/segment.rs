@@ -115,7 +115,7 @@ impl Said {
 
     fn event(mut self) -> Result<Event, String> {
         let customer_id = self.customer_id.take().or(self.anonymous_id.take());
-        let customer_id = customer_id.ok_or("it does not say whose it is: write `customer_id` or `userId`")?;
+        let customer_id = customer_id.ok_or("the event has no customer id: set `customer_id` or `userId`")?;
         let name = self.event.take().or(self.name.take());
         let is_identify = name.is_none() && self.traits.is_some() && self.properties.is_none();
         let kind = self.kind.unwrap_or(if is_identify { EventType::Identify } else { EventType::Track });
@@ -172,7 +172,7 @@ pub fn event_type(name: &str) -> Result<EventType, String> {
     let word = name.trim().to_ascii_uppercase();
     EventType::from_str_name(&format!("EVENT_TYPE_{}", word.trim_start_matches("EVENT_TYPE_")))
         .filter(|kind| *kind != EventType::Unspecified)
-        .ok_or_else(|| format!("the type `{name}` does not exist: write track, identify, page, screen, group or alias"))
+        .ok_or_else(|| format!("unknown event type `{name}`: expected track, identify, page, screen, group or alias"))
 }
 
 /// An id, which may be written as a number. A blank one is none.
@@ -181,11 +181,11 @@ fn id(name: &str, value: Value) -> Result<Option<String>, String> {
         Value::String(text) => text,
         Value::Number(number) if number.is_f64() => {
             return Err(format!(
-                "`{name}` is the number {number}, whose digits may not be all: write it as text, in quotes"
+                "`{name}` is the number {number}, which may have lost digits: send it as a string, in quotes"
             ));
         }
         Value::Number(number) => number.to_string(),
-        other => return Err(format!("`{name}` is {other}: write a text")),
+        other => return Err(format!("`{name}` is {other}: expected a string")),
     };
     Ok(Some(id).filter(|id| !id.trim().is_empty()))
 }
@@ -194,7 +194,7 @@ fn text(name: &str, value: Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text),
         Value::Number(number) => Ok(number.to_string()),
-        other => Err(format!("`{name}` is {other}: write a text")),
+        other => Err(format!("`{name}` is {other}: expected a string")),
     }
 }
 
@@ -203,7 +203,7 @@ fn flag(name: &str, value: &Value) -> Result<bool, String> {
         Value::Bool(flag) => Ok(*flag),
         Value::String(text) if text.eq_ignore_ascii_case("true") => Ok(true),
         Value::String(text) if text.is_empty() || text.eq_ignore_ascii_case("false") => Ok(false),
-        other => Err(format!("`{name}` is {other}: write true or false")),
+        other => Err(format!("`{name}` is {other}: expected true or false")),
     }
 }
 
@@ -212,7 +212,7 @@ fn fields(name: &str, value: Value) -> Result<Map<String, Value>, String> {
         Value::Object(fields) => Ok(fields),
         // PHP writes an empty object so.
         Value::Array(items) if items.is_empty() => Ok(Map::new()),
-        other => Err(format!("`{name}` is {other}: write an object, such as {{\"total\": 8}}")),
+        other => Err(format!("`{name}` is {other}: expected an object, such as {{\"total\": 8}}")),
     }
 }
 

@@ -41,7 +41,7 @@ pub fn record(record: &DecisionRecord) -> String {
         Verdict::Followed { enrolled, from, step, to } => {
             let version = record.definitions_version;
             let to = if step == to { String::new() } else { format!(" → {to}") };
-            format!("{}: {step}{to} under version {version} instead of {from}", enrolled.journey)
+            format!("{}: moved from version {from} to version {version} at {step}{to}", enrolled.journey)
         }
         Verdict::Exited { enrolled, step, reason, goal } => {
             let place = step.as_ref().map(|step| format!(" at {step}")).unwrap_or_default();
@@ -56,12 +56,12 @@ pub fn record(record: &DecisionRecord) -> String {
             format!("reached the goal of {}{worth}", enrolled.journey)
         }
         Verdict::Send { channel, step, fate, .. } => send(channel, step, fate, record.next),
-        Verdict::NoSend { step, reason, .. } => format!("no message from {step}: {reason}"),
+        Verdict::NoSend { step, reason, .. } => format!("no message sent at {step}: {reason}"),
         Verdict::Segment { segment, entered: true } => format!("entered segment {segment}"),
         Verdict::Segment { segment, entered: false } => format!("left segment {segment}"),
-        Verdict::Paused { held: true, reason } => format!("held: {reason}"),
+        Verdict::Paused { held: true, reason } => format!("paused: {reason}"),
         Verdict::Paused { held: false, reason } => format!("resumed: {reason}"),
-        Verdict::BoundReached { reason } => format!("bound reached: {reason}"),
+        Verdict::BoundReached { reason } => format!("limit reached: {reason}"),
     }
 }
 
@@ -73,13 +73,13 @@ fn send(channel: &ChannelId, step: &StepId, fate: &SendFate, next: Option<Timest
         SendFate::Dropped(reason) => format!("{channel} {step} dropped: {reason}"),
         SendFate::Cancelled(reason) => format!("{channel} {step} cancelled: {reason}"),
         SendFate::Expired => format!("{channel} {step} expired: deferred for longer than max_defer"),
-        SendFate::Permitted => format!("{channel} {step} may be attempted"),
+        SendFate::Permitted => format!("{channel} {step} permitted for a delivery attempt"),
         SendFate::Held(reason) => format!("{channel} {step} held{until}: {reason}"),
         SendFate::Accepted => format!("{channel} {step} sent"),
         SendFate::AcceptedAfterExit => format!("{channel} {step} sent, after its enrolment had ended"),
         SendFate::Failed(reason) => format!("{channel} {step} failed: {reason}"),
-        SendFate::Unknown => format!("{channel} {step} may have been sent: no clear answer, counted as sent"),
-        SendFate::Dead(reason) => format!("{channel} {step} given up, an operator decides: {reason}"),
+        SendFate::Unknown => format!("{channel} {step} outcome unknown: no clear response, so it counts as sent"),
+        SendFate::Dead(reason) => format!("{channel} {step} is a dead letter, waiting for an operator: {reason}"),
         SendFate::GuardFalse => format!("{channel} {step} not sent: its guard was false"),
         SendFate::RenderError(reason) => format!("{channel} {step} not sent: {reason}"),
     }

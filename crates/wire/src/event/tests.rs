@@ -64,75 +64,81 @@ type Bad = (fn(&mut pb::Event), &'static str, &'static str);
 
 /// One row is one bad event.
 const BAD: [Bad; 22] = [
-    (|e| e.customer_id.clear(), "customer_id", "customer_id is empty: write 1 to 256 bytes of UTF-8"),
-    (|e| e.customer_id = "x".repeat(257), "customer_id", "customer_id has 257 bytes: write at most 256"),
+    (|e| e.customer_id.clear(), "customer_id", "customer_id is empty: expected 1 to 256 bytes of UTF-8"),
+    (|e| e.customer_id = "x".repeat(257), "customer_id", "customer_id is 257 bytes long, but the limit is 256"),
     (
         |e| e.customer_id = "a\nb".to_owned(),
         "customer_id",
-        "customer_id holds a control character at byte 1: remove it",
+        "customer_id contains a control character at byte 1: remove it",
     ),
-    (|e| e.customer_id = " \u{a0} ".to_owned(), "customer_id", "customer_id is empty: write 1 to 256 bytes of UTF-8"),
-    (|e| e.message_id.clear(), "message_id", "message_id is empty: write 1 to 256 bytes of UTF-8"),
-    (|e| e.r#type = 0, "type", "is missing: write one such as EVENT_TYPE_TRACK"),
-    (|e| e.r#type = 99, "type", "99 is none this version knows: write 1 (TRACK) to 6 (ALIAS)"),
-    (|e| e.name.clear(), "name", "is empty: write what happened, such as `Order Completed`"),
-    (|e| e.name = "\t\u{a0}".to_owned(), "name", "is empty: write what happened, such as `Order Completed`"),
-    (|e| e.name = "a\tb".to_owned(), "name", "event name holds a control character at byte 1: remove it"),
+    (
+        |e| e.customer_id = " \u{a0} ".to_owned(),
+        "customer_id",
+        "customer_id is empty: expected 1 to 256 bytes of UTF-8",
+    ),
+    (|e| e.message_id.clear(), "message_id", "message_id is empty: expected 1 to 256 bytes of UTF-8"),
+    (|e| e.r#type = 0, "type", "missing value: expected an event type such as EVENT_TYPE_TRACK"),
+    (|e| e.r#type = 99, "type", "unknown event type 99: expected 1 (TRACK) to 6 (ALIAS)"),
+    (|e| e.name.clear(), "name", "a track event needs a name, such as `Order Completed`"),
+    (|e| e.name = "\t\u{a0}".to_owned(), "name", "a track event needs a name, such as `Order Completed`"),
+    (|e| e.name = "a\tb".to_owned(), "name", "event name contains a control character at byte 1: remove it"),
     (
         |e| e.r#type = pb::EventType::Identify.into(),
         "name",
-        "`Order Completed` would have no effect: leave it empty, or write EVENT_TYPE_TRACK as `type`",
+        "`Order Completed` has no effect on this event type: omit the name, or use EVENT_TYPE_TRACK",
     ),
     (
         |e| e.timestamp = "yesterday".to_owned(),
         "timestamp",
-        "`yesterday` is no RFC 3339 instant: write a date, a time and an offset, as `2026-05-01T09:00:00Z`",
+        "invalid timestamp `yesterday`: expected an RFC 3339 date, time and offset, such as `2026-05-01T09:00:00Z`",
     ),
     (
         |e| e.timestamp = "2026-05-01T09:00:00".to_owned(),
         "timestamp",
-        "`2026-05-01T09:00:00` is no RFC 3339 instant: write a date, a time and an offset, as `2026-05-01T09:00:00Z`",
+        "invalid timestamp `2026-05-01T09:00:00`: expected an RFC 3339 date, time and offset, such as \
+         `2026-05-01T09:00:00Z`",
     ),
     (
         |e| e.timestamp = "2026-02-30T09:00:00Z".to_owned(),
         "timestamp",
-        "`2026-02-30T09:00:00Z` is no RFC 3339 instant: write a date, a time and an offset, as `2026-05-01T09:00:00Z`",
+        "invalid timestamp `2026-02-30T09:00:00Z`: expected an RFC 3339 date, time and offset, such as \
+         `2026-05-01T09:00:00Z`",
     ),
     (
         |e| e.timestamp = "-000001-01-01T00:00:00Z".to_owned(),
         "timestamp",
-        "`-000001-01-01T00:00:00Z` is before the year 1: leave it out",
+        "`-000001-01-01T00:00:00Z` is before the year 1: omit the field",
     ),
-    (|e| e.timestamp = "9".repeat(65), "timestamp", "has 65 bytes: write at most 64, as `2026-05-01T09:00:00Z`"),
+    (
+        |e| e.timestamp = "9".repeat(65),
+        "timestamp",
+        "too long (65 bytes): expected a timestamp of at most 64 bytes, such as `2026-05-01T09:00:00Z`",
+    ),
     (
         |e| e.sent_at = "1714554000".to_owned(),
         "sent_at",
-        "`1714554000` is no RFC 3339 instant: write a date, a time and an offset, as `2026-05-01T09:00:00Z`",
+        "invalid timestamp `1714554000`: expected an RFC 3339 date, time and offset, such as `2026-05-01T09:00:00Z`",
     ),
     (
         |e| set(&mut e.properties, "total", None),
         "properties.total",
-        "the value has no kind: set `null_value` for null, or leave the field out",
+        "the value has no kind: set `null_value` for null, or omit the field",
     ),
     (
         |e| set(&mut e.context, "n", Some(prost_types::value::Kind::NumberValue(f64::NAN))),
         "context.n",
-        "the number is not finite: JSON has no such number, leave the field out",
+        "JSON cannot represent NaN or infinity: omit the field",
     ),
-    (
-        |e| e.properties_json = "[1]".to_owned(),
-        "properties_json",
-        "it is not the text of a JSON object: write `{` first",
-    ),
+    (|e| e.properties_json = "[1]".to_owned(), "properties_json", "invalid JSON object: expected `{` at the start"),
     (
         |e| set(&mut e.traits, "bio", Some(prost_types::value::Kind::StringValue("x".repeat(40_000)))),
         "traits",
-        "the event takes 40040 bytes: send at most 32768, leave out what no rule reads",
+        "the event is too large (40040 bytes; the limit is 32768): omit fields that no rule uses",
     ),
     (
         |e| set(&mut e.context, "blob", Some(prost_types::value::Kind::StringValue("x".repeat(40_000)))),
         "context",
-        "the event takes 40043 bytes: send at most 32768, leave out what no rule reads",
+        "the event is too large (40043 bytes; the limit is 32768): omit fields that no rule uses",
     ),
 ];
 

@@ -53,16 +53,13 @@ fn what_json_does_not_have_is_refused_with_its_path() {
         })
     };
     let cases = [
-        (None, "x: the value has no kind: set `null_value` for null, or leave the field out"),
-        (
-            Some(Kind::NumberValue(f64::NAN)),
-            "x: the number is not finite: JSON has no such number, leave the field out",
-        ),
+        (None, "x: the value has no kind: set `null_value` for null, or omit the field"),
+        (Some(Kind::NumberValue(f64::NAN)), "x: JSON cannot represent NaN or infinity: omit the field"),
         (
             Some(Kind::StructValue(object(Some(Kind::NumberValue(f64::INFINITY))))),
-            "x.x: the number is not finite: JSON has no such number, leave the field out",
+            "x.x: JSON cannot represent NaN or infinity: omit the field",
         ),
-        (Some(item(None)), "x[1]: the value has no kind: set `null_value` for null, or leave the field out"),
+        (Some(item(None)), "x[1]: the value has no kind: set `null_value` for null, or omit the field"),
     ];
     for (kind, expected) in cases {
         assert_eq!(from_pb(&object(kind)).unwrap_err().to_string(), expected);

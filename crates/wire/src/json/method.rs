@@ -92,16 +92,24 @@ mod tests {
     #[test]
     fn a_fault_has_its_place_and_what_to_write() {
         for (body, field, said) in [
-            ("{", "body", "is no JSON"),
+            ("{", "body", "invalid JSON"),
             ("[]", "body", "expected a map"),
-            (r#"{"event": []}"#, "event", "it has workspace, events"),
-            (r#"{"events": [{}, {"userId": "ada"}]}"#, "events[1].userId", "is no field of Event: it has customer_id"),
-            (r#"{"events": [{"type": "track"}]}"#, "events[0].type", "write one of EVENT_TYPE_TRACK, "),
-            (r#"{"events": [{"customer_id": 7}]}"#, "events[0].customer_id", "write it in quotes"),
+            (r#"{"event": []}"#, "event", "expected one of workspace, events"),
+            (
+                r#"{"events": [{}, {"userId": "ada"}]}"#,
+                "events[1].userId",
+                "unknown field of Event: expected one of customer_id",
+            ),
+            (r#"{"events": [{"type": "track"}]}"#, "events[0].type", "use one of EVENT_TYPE_TRACK, "),
+            (r#"{"events": [{"customer_id": 7}]}"#, "events[0].customer_id", "put the value in quotes"),
             (r#"{"events": {}}"#, "events", "expected a list"),
             (r#"{"events": [[]]}"#, "events[0]", "expected a map"),
             (r#"{"events": [{"properties": [1]}]}"#, "events[0].properties", "expected a"),
-            (&format!(r#"{{"events": [{}7]}}"#, "{},".repeat(1_001)), "events", "has 1002 events: send at most 1000"),
+            (
+                &format!(r#"{{"events": [{}7]}}"#, "{},".repeat(1_001)),
+                "events",
+                "too many events (1002): send at most 1000",
+            ),
         ] {
             let fault = ingest(body).unwrap_err();
             assert!(fault.field == field && fault.message.contains(said), "{body}: {fault}");

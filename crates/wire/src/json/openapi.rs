@@ -22,7 +22,7 @@ pub fn openapi() -> Value {
     let detail = json!({"type": "object", "properties": {"@type": {"type": "string"}}, "additionalProperties": true});
     let status = json!({
         "type": "object",
-        "description": "An error: its gRPC code, a sentence for people, and details such as `google.rpc.ErrorInfo`.",
+        "description": "An error with a gRPC code, a readable message, and details such as `google.rpc.ErrorInfo`.",
         "properties": {
             "code": {"type": "integer", "format": "int32"},
             "message": {"type": "string"},
@@ -44,8 +44,8 @@ fn path(method: &MethodDescriptor, schemas: &mut Schemas) -> (String, Value) {
     let service = method.parent_service();
     let path = format!("/{}/{}", service.full_name(), method.name());
     let needs = match Method::of(&path).need.roles() {
-        [] => "Any key may call it.".to_owned(),
-        roles => format!("It takes the role {}.", Role::join(roles, " or ")),
+        [] => "Any API key can call this method.".to_owned(),
+        roles => format!("Requires the {} role.", Role::join(roles, " or ")),
     };
     let content = |schema: Value| json!({"application/json": {"schema": schema}});
     let operation = json!({
@@ -54,7 +54,7 @@ fn path(method: &MethodDescriptor, schemas: &mut Schemas) -> (String, Value) {
         "description": format!("{}\n\n{needs}", comment(&method.parent_file(), method.path())),
         "requestBody": {"required": true, "content": content(schemas.message(&method.input()))},
         "responses": {
-            "200": {"description": "The answer.", "content": content(schemas.message(&method.output()))},
+            "200": {"description": "The response.", "content": content(schemas.message(&method.output()))},
             "default": {"description": "An error.", "content": content(reference(STATUS))},
         },
     });
@@ -145,6 +145,6 @@ mod tests {
         }
         assert!(!text.contains("\"description\":\"\""), "each message and field has its comment");
         let ingest = document["paths"]["/baton.v1.EventService/Ingest"]["post"]["description"].as_str().unwrap();
-        assert!(ingest.ends_with(".\n\nIt takes the role ingest."), "{ingest}");
+        assert!(ingest.ends_with(".\n\nRequires the ingest role."), "{ingest}");
     }
 }

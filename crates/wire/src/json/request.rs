@@ -34,7 +34,8 @@ fn append_message(
     if let Value::Object(rest) = &mut rest {
         let Entries { kept, count, .. } = Entries::of(json, LIST_ENTRIES_MAX, path)?;
         if count > kept.len() {
-            return Err(fault(path, format!("has {count} fields: write each field of {} once", descriptor.name())));
+            let name = descriptor.name();
+            return Err(fault(path, format!("too many fields ({count}): specify each field of {name} only once")));
         }
         for (name, json) in BTreeMap::from_iter(kept) {
             let path = path_of(&name);
@@ -163,13 +164,13 @@ fn fault(path: &str, message: String) -> JsonFault {
 }
 
 fn not_json(path: &str, error: &serde_json::Error) -> JsonFault {
-    fault(path, format!("is no JSON: {error}"))
+    fault(path, format!("invalid JSON: {error}"))
 }
 
 fn unknown(descriptor: &MessageDescriptor, path: &str) -> JsonFault {
     let known: Vec<_> = descriptor.fields().map(|field| field.name().to_owned()).collect();
-    let advice = if known.is_empty() { "leave it out".to_owned() } else { format!("it has {}", known.join(", ")) };
-    fault(path, format!("is no field of {}: {advice}", descriptor.name()))
+    let advice = if known.is_empty() { "omit it".to_owned() } else { format!("expected one of {}", known.join(", ")) };
+    fault(path, format!("unknown field of {}: {advice}", descriptor.name()))
 }
 
 fn advice(field: &FieldDescriptor) -> String {
@@ -177,11 +178,11 @@ fn advice(field: &FieldDescriptor) -> String {
         Kind::Enum(words) => {
             let words: Vec<_> =
                 words.values().filter(|word| word.number() != 0).map(|word| word.name().to_owned()).collect();
-            format!(": write one of {}", words.join(", "))
+            format!(": use one of {}", words.join(", "))
         }
-        Kind::String if !field.is_list() => ": write it in quotes".to_owned(),
+        Kind::String if !field.is_list() => ": put the value in quotes".to_owned(),
         Kind::Message(message) if message.full_name() == "google.protobuf.Timestamp" => {
-            ": write it as `2026-05-01T09:00:00Z`".to_owned()
+            ": use the format `2026-05-01T09:00:00Z`".to_owned()
         }
         _ => String::new(),
     }

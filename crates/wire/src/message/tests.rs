@@ -95,7 +95,7 @@ fn what_was_answered_last_is_why_a_message_is_dead_or_nobody_knows_of_it() {
     let dead = || SendState::Dead { at, maybe_delivered: false };
     for (state, attempts, told) in [
         (dead(), &attempts[..], ("provider", "452 full")),
-        (SendState::Unknown { at, given_up: false }, &[], ("provider", "no answer is known")),
+        (SendState::Unknown { at, given_up: false }, &[], ("provider", "no response was recorded")),
         (SendState::Accepted { at, after_exit: false }, &attempts, ("", "")),
     ] {
         let message = attempted_to_pb(&CustomerId::new("ada").unwrap(), &send(state), attempts);

@@ -26,7 +26,7 @@ pub fn calls(posted: Value) -> Result<Vec<Map<String, Value>>, String> {
             Ok(calls)
         }
         other => Err(format!(
-            "`{other}` is no event: write an object, such as {{\"userId\": \"ada\", \"event\": \"Signed Up\"}}"
+            "`{other}` is not an event: expected an object, such as {{\"userId\": \"ada\", \"event\": \"Signed Up\"}}"
         )),
     }
 }

@@ -89,14 +89,17 @@ impl Endpoint {
 impl<'b> Request<'b> {
     /// Finds the calls in a text that [`as_json`] gave. The error says what to write instead.
     pub fn read(body: &'b str, endpoint: Endpoint) -> Result<Self, String> {
-        let whole: &RawValue = serde_json::from_str(body).map_err(|error| format!("the body is no JSON: {error}"))?;
+        let whole: &RawValue =
+            serde_json::from_str(body).map_err(|error| format!("the body is not valid JSON: {error}"))?;
         let fields = object(whole);
         let calls = match endpoint {
-            Endpoint::One(_) => fields.is_some().then(|| vec![whole]).ok_or("the body is no object: write one call")?,
+            Endpoint::One(_) => {
+                fields.is_some().then(|| vec![whole]).ok_or("the body is not a JSON object: expected a single call")?
+            }
             Endpoint::Batch => {
                 let list = fields.as_ref().map_or(Some(&whole), |fields| fields.get("batch"));
                 let calls = list.and_then(|list| serde_json::from_str::<Vec<&RawValue>>(list.get()).ok());
-                calls.ok_or("the body has no list of calls: write {\"batch\": [{\"type\": \"track\", …}]}")?
+                calls.ok_or("the body has no list of calls: expected {\"batch\": [{\"type\": \"track\", …}]}")?
             }
         };
         if calls.len() > BATCH_CALLS_MAX {
@@ -108,7 +111,8 @@ impl<'b> Request<'b> {
         let bytes = body.len() + calls.len() * fields.values().map(|value| value.get().len()).sum::<usize>();
         if bytes > REQUEST_BYTES_MAX {
             return Err(format!(
-                "with its `context` in each call the batch has {bytes} bytes: send at most {REQUEST_BYTES_MAX}"
+                "the batch is too large with its `context` copied into each call ({bytes} bytes; the limit is \
+                 {REQUEST_BYTES_MAX})"
             ));
         }
         let envelope_weight = fields.values().map(|value| least_packed_bytes(value.get())).sum();
@@ -152,17 +156,17 @@ impl<'b> Request<'b> {
 
     fn call(&self, text: &str) -> Result<Call, String> {
         if text.len() > CALL_BYTES_MAX {
-            return Err(format!("a call has more than {CALL_BYTES_MAX} bytes: leave out what no rule reads"));
+            return Err(format!("the call is larger than {CALL_BYTES_MAX} bytes: omit fields that no rule uses"));
         }
         if self.envelope_weight + text.len() > OBJECT_BYTES_MAX
             && self.envelope_weight + least_packed_bytes(text) > OBJECT_BYTES_MAX
         {
-            return Err(format!("with the batch's `context`, a call {}", too_many_values()));
+            return Err(format!("together with the batch's `context`, the call has {}", too_many_values()));
         }
         let read = serde_json::from_str(text).map_err(|error| {
-            format!("a call has a value that JSON cannot hold, such as NaN or half of an emoji: {error}")
+            format!("the call contains a value that is not valid JSON, such as NaN or a truncated emoji: {error}")
         });
-        let Value::Object(mut call) = read? else { return Err("a call is no object".to_owned()) };
+        let Value::Object(mut call) = read? else { return Err("the call is not a JSON object".to_owned()) };
         inherit(&mut call, inherited(&self.envelope)?);
         if let Endpoint::One(kind) = self.endpoint {
             clear(&mut call, "type");
@@ -201,7 +205,7 @@ pub fn as_json(body: &str) -> Cow<'_, str> {
 fn inherited(envelope: &Object<'_>) -> Result<Map<String, Value>, String> {
     let fields = envelope.iter().map(|(name, value)| match serde_json::from_str(value.get()) {
         Ok(value) => Ok((name.clone(), value)),
-        Err(error) => Err(format!("`{name}` cannot be read: {error}")),
+        Err(error) => Err(format!("cannot parse `{name}`: {error}")),
     });
     fields.collect()
 }

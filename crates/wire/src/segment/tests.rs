@@ -160,14 +160,14 @@ fn what_is_no_event_says_what_to_write() {
         let error = read(object).unwrap_err();
         assert!(error.starts_with(expected), "{error}");
     };
-    check(json!({"event": "Seen"}), "it does not say whose it is: write `customer_id` or `userId`");
-    check(json!({"userId": " ", "event": "Seen"}), "it does not say whose it is");
-    check(json!({"userId": ["ada"], "event": "Seen"}), "`userId` is [\"ada\"]: write a text");
-    check(json!({"userId": "ada", "type": "sell"}), "the type `sell` does not exist: write track,");
-    check(json!({"userId": "ada", "properties": "total=8"}), "`properties` is \"total=8\": write an object");
-    check(json!({"userId": "ada", "timestamp": 20_260_501}), "`timestamp` is 20260501, which is no time");
-    check(json!({"userId": "ada", "timestamp": true}), "`timestamp` is true: write a time");
-    assert!(calls(json!("ada")).unwrap_err().starts_with("`\"ada\"` is no event"));
+    check(json!({"event": "Seen"}), "the event has no customer id: set `customer_id` or `userId`");
+    check(json!({"userId": " ", "event": "Seen"}), "the event has no customer id");
+    check(json!({"userId": ["ada"], "event": "Seen"}), "`userId` is [\"ada\"]: expected a string");
+    check(json!({"userId": "ada", "type": "sell"}), "unknown event type `sell`: expected track,");
+    check(json!({"userId": "ada", "properties": "total=8"}), "`properties` is \"total=8\": expected an object");
+    check(json!({"userId": "ada", "timestamp": 20_260_501}), "`timestamp` is 20260501, which is not a valid Unix time");
+    check(json!({"userId": "ada", "timestamp": true}), "`timestamp` is true: expected a timestamp");
+    assert!(calls(json!("ada")).unwrap_err().starts_with("`\"ada\"` is not an event"));
 }
 
 #[test]

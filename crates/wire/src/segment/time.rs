@@ -45,11 +45,12 @@ pub(super) fn read(name: &str, value: Value) -> Result<String, String> {
         Value::String(text) => Ok(text),
         Value::Number(number) => {
             let instant = number.as_f64().and_then(since_1970);
-            let instant = instant
-                .ok_or_else(|| format!("`{name}` is {number}, which is no time: write it as `2026-05-01T09:00:00Z`"))?;
+            let instant = instant.ok_or_else(|| {
+                format!("`{name}` is {number}, which is not a valid Unix time: use the format `2026-05-01T09:00:00Z`")
+            })?;
             Ok(instant.to_string())
         }
-        other => Err(format!("`{name}` is {other}: write a time, as `2026-05-01T09:00:00Z`")),
+        other => Err(format!("`{name}` is {other}: expected a timestamp such as `2026-05-01T09:00:00Z`")),
     }
 }
 

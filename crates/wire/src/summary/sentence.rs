@@ -98,33 +98,34 @@ fn tell(
     match &standing.fate {
         SendFate::Deferred(reason) | SendFate::Held(reason) => {
             let wake = standing.wake.filter(|wake| expires.is_none_or(|expires| *wake <= expires));
-            let (until, at_most) = if wake.is_some() { (wake, "") } else { (expires, ", at most") };
+            let (until, latest) = if wake.is_some() { (wake, "") } else { (expires, " at the latest") };
             let until = until.filter(|until| *until > clock.now);
-            let until = until.map(|until| format!("{at_most} until {}", clock.deadline(until))).unwrap_or_default();
-            format!("Waits{until}: {}", why(reason, refusals(records)))
+            let until = until.map(|until| format!(" until {}{latest}", clock.deadline(until))).unwrap_or_default();
+            let state = if matches!(standing.fate, SendFate::Deferred(_)) { "Deferred" } else { "Waiting" };
+            format!("{state}{until}: {}", why(reason, refusals(records)))
         }
         SendFate::Released | SendFate::Permitted => match standing.failed {
-            0 => format!("On its way by {channel} since {at}"),
-            1 => format!("Not sent yet: 1 attempt by {channel} failed since {at}"),
-            failed => format!("Not sent yet: {failed} attempts by {channel} failed since {at}"),
+            0 => format!("Being sent by {channel} since {at}"),
+            1 => format!("Not sent yet: 1 attempt by {channel} has failed since {at}"),
+            failed => format!("Not sent yet: {failed} attempts by {channel} have failed since {at}"),
         },
         SendFate::Accepted => format!("Sent on {at} by {channel}"),
         SendFate::AcceptedAfterExit => format!("Sent on {at} by {channel}, after the customer had left the journey"),
-        SendFate::Unknown => format!("Perhaps sent on {at} by {channel}: the provider gave no clear answer"),
+        SendFate::Unknown => format!("May have been sent on {at} by {channel}: the provider gave no clear response"),
         SendFate::Dropped(reason)
         | SendFate::Cancelled(reason)
         | SendFate::Failed(reason)
         | SendFate::RenderError(reason) => format!("Not sent: {}", why(reason, refusals(records))),
         SendFate::Dead(reason) => {
             let said = if reason.detail.is_empty() { String::new() } else { format!(" ({})", reason.detail) };
-            format!("Not sent: every attempt failed{said}, and an operator decides")
+            format!("Not sent: every attempt failed{said}, so an operator must retry or drop the message")
         }
         SendFate::GuardFalse => {
             format!("Not sent: {}", why(&Reason::new(ReasonCode::Guard, ""), refusals(records)))
         }
         SendFate::Expired => match records.iter().rev().find_map(|record| Some((held(record)?, &record.checks))) {
             Some((reason, checks)) => format!("Not sent in time: {}", why(reason, checks)),
-            None => "Not sent: it waited for too long".to_owned(),
+            None => "Not sent: the message was deferred for too long".to_owned(),
         },
     }
 }
@@ -148,10 +149,10 @@ pub fn of_segment(since: Option<Timestamp>, member: bool, rule: Option<&Check>, 
     let since = since.map(|since| format!(" since {}", clock.moment(since))).unwrap_or_default();
     let sentence = match (member, rule) {
         (true, Some(rule)) if !rule.passed => {
-            format!("In the segment{since}, and leaves it with the next decision: {}", ruled("", Some(rule)))
+            format!("In the segment{since}, but will leave it at the next evaluation: {}", ruled("", Some(rule)))
         }
         (true, _) => format!("In the segment{since}"),
-        (false, Some(rule)) if rule.passed => "Not in the segment yet: enters it with the next decision".to_owned(),
+        (false, Some(rule)) if rule.passed => "Not in the segment yet: will enter it at the next evaluation".to_owned(),
         (false, Some(rule)) => format!("Not in the segment: {}", ruled("", Some(rule))),
         (false, None) => "Not in the segment".to_owned(),
     };
@@ -166,12 +167,12 @@ pub fn of_journey(
     clock: Clock<'_>,
 ) -> String {
     if let Some((since, step)) = stay {
-        let step = step.map(|step| format!(", at {step}")).unwrap_or_default();
+        let step = step.map(|step| format!(", at step {step}")).unwrap_or_default();
         return format!("In the journey since {}{step}", clock.moment(since));
     }
     let why = records.iter().rev().find_map(|record| match &record.verdict {
         Verdict::Exited { reason, goal, .. } => {
-            let goal = if *goal { ", with its goal reached" } else { "" };
+            let goal = if *goal { " after reaching the goal" } else { "" };
             Some(format!("left on {}{goal}: {}", clock.moment(record.at), reason.replace('_', " ")))
         }
         Verdict::EntryRefused { reason, .. } => Some(why_not_entered(reason, &record.checks)),
@@ -180,7 +181,7 @@ pub fn of_journey(
     let sentence = match why.or_else(|| outlook.iter().find(|check| !check.passed).map(keeps_out)) {
         Some(why) => format!("Not in the journey: {why}"),
         None if outlook.is_empty() => "Not in the journey".to_owned(),
-        None => "Not in the journey yet: nothing keeps the customer out any more".to_owned(),
+        None => "Not in the journey yet: the customer now meets its entry conditions".to_owned(),
     };
     one_line(&sentence, CHARS_MAX)
 }

@@ -2,6 +2,7 @@
 //!
 //! Names tell which they are, whatever the event: first ids, then names and states, then amounts, then whatever there is.
 
+use baton_model::plural::counted;
 use baton_model::printable::one_line;
 use baton_model::value::{Fields, Value};
 
@@ -67,7 +68,7 @@ fn told(name: &str, value: &Value) -> Option<(usize, String)> {
     };
     let text = match value {
         Value::String(text) => plain(text),
-        Value::List(items) => format!("{} items", items.len()),
+        Value::List(items) => counted(items.len(), "item"),
         other => other.to_string(),
     };
     Some((rank.unwrap_or(TELLING.len()), format!("{}={text}", one_line(name, VALUE_CHARS_MAX))))

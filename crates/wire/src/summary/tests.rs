@@ -77,17 +77,17 @@ fn about_journeys() -> Vec<Row> {
             },
             "no_send",
             "",
-            "no message from nudge: unreachable",
+            "no message sent at nudge: unreachable",
         ),
         (segment(true), "segment_entered", "", "entered segment vip"),
         (segment(false), "segment_left", "", "left segment vip"),
-        (Verdict::Paused { held: true, reason: "jo: asked".to_owned() }, "paused", "", "held: jo: asked"),
+        (Verdict::Paused { held: true, reason: "jo: asked".to_owned() }, "paused", "", "paused: jo: asked"),
         (Verdict::Paused { held: false, reason: "jo".to_owned() }, "resumed", "", "resumed: jo"),
         (
             Verdict::BoundReached { reason: Reason::new(ReasonCode::LiveEnrolments, "50") },
             "bound_reached",
             "",
-            "bound reached: live_enrolments: 50",
+            "limit reached: live_enrolments: 50",
         ),
     ]
 }
@@ -106,7 +106,7 @@ fn about_sends() -> Vec<Row> {
         (sent(SendFate::Dropped(caps())), "send", "dropped", "push nudge dropped: frequency_cap: 2 of 2 in 24h"),
         (sent(SendFate::Cancelled(quiet())), "send", "cancelled", "push nudge cancelled: quiet_hours"),
         (sent(SendFate::Expired), "send", "expired", "push nudge expired: deferred for longer than max_defer"),
-        (sent(SendFate::Permitted), "send", "permitted", "push nudge may be attempted"),
+        (sent(SendFate::Permitted), "send", "permitted", "push nudge permitted for a delivery attempt"),
         (sent(SendFate::Held(quiet())), "send", "held", "push nudge held until 2026-05-02T06:00:00Z: quiet_hours"),
         (sent(SendFate::Accepted), "send", "accepted", "push nudge sent"),
         (
@@ -116,12 +116,17 @@ fn about_sends() -> Vec<Row> {
             "push nudge sent, after its enrolment had ended",
         ),
         (sent(SendFate::Failed(caps())), "send", "failed", "push nudge failed: frequency_cap: 2 of 2 in 24h"),
-        (sent(SendFate::Unknown), "send", "unknown", "push nudge may have been sent: no clear answer, counted as sent"),
+        (
+            sent(SendFate::Unknown),
+            "send",
+            "unknown",
+            "push nudge outcome unknown: no clear response, so it counts as sent",
+        ),
         (
             sent(SendFate::Dead(caps())),
             "send",
             "dead",
-            "push nudge given up, an operator decides: frequency_cap: 2 of 2 in 24h",
+            "push nudge is a dead letter, waiting for an operator: frequency_cap: 2 of 2 in 24h",
         ),
         (sent(SendFate::GuardFalse), "send", "guard_false", "push nudge not sent: its guard was false"),
         (

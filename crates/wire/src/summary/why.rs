@@ -21,15 +21,15 @@ pub(super) fn why(reason: &Reason, checks: &[Check]) -> String {
             Some((distance, _)) => distance.to_owned(),
             None => "too soon after another message".to_owned(),
         },
-        ReasonCode::Outranked => "a message of higher priority takes its place".to_owned(),
+        ReasonCode::Outranked => "displaced by a message with a higher priority".to_owned(),
         ReasonCode::SuppressWhile => suppressed(reason, check),
         ReasonCode::Consent => format!("no consent to {}", quoted(seen)),
         ReasonCode::Unsubscribed => format!("not subscribed to {}", quoted(seen)),
         ReasonCode::SuppressionList => format!("on the suppression list: {seen}"),
         ReasonCode::Erased => "the customer was erased".to_owned(),
-        ReasonCode::MaxDefer => "it waited for too long".to_owned(),
-        ReasonCode::Guard => ruled("its guard is false", check),
-        ReasonCode::Provider => format!("the provider refused it: {seen}"),
+        ReasonCode::MaxDefer => "the message was deferred for too long".to_owned(),
+        ReasonCode::Guard => ruled("the message's guard is false", check),
+        ReasonCode::Provider => format!("the provider rejected it: {seen}"),
         ReasonCode::ExitRule | ReasonCode::Completed => format!("the customer had left the journey: {seen}"),
         ReasonCode::KillSwitch
         | ReasonCode::Paused
@@ -52,13 +52,13 @@ pub(super) fn why_not_entered(reason: &Reason, checks: &[Check]) -> String {
     let words = match reason.code {
         ReasonCode::EntryWhere | ReasonCode::ExitHolds => {
             let rule = checks.iter().rfind(|check| check.explain.is_some());
-            let what = if reason.code == ReasonCode::EntryWhere { "" } else { "its way out is open" };
+            let what = if reason.code == ReasonCode::EntryWhere { "" } else { "an exit rule already matches" };
             ruled(what, rule)
         }
-        ReasonCode::ReentryNever => "it takes each customer once".to_owned(),
-        ReasonCode::MinInterval => format!("too soon after the last time, {}", reason.detail),
-        ReasonCode::Holdout => "the customer is one of those who are kept out to compare with".to_owned(),
-        ReasonCode::NotValid => "it takes nobody at that time".to_owned(),
+        ReasonCode::ReentryNever => "a customer can enter it only once".to_owned(),
+        ReasonCode::MinInterval => format!("too soon after the previous entry ({})", reason.detail),
+        ReasonCode::Holdout => "the customer is in the hold-out group".to_owned(),
+        ReasonCode::NotValid => "outside the journey's validity period".to_owned(),
         ReasonCode::MissingKey | ReasonCode::ExclusiveGroup | ReasonCode::CustomerTooLarge => reason.detail.clone(),
         _ => named(reason),
     };
@@ -86,10 +86,14 @@ fn suppressed(reason: &Reason, check: Option<&Check>) -> String {
     let policy = quoted(&reason.detail);
     let holds = check.is_none_or(|check| check.explain.as_ref().is_none_or(|rule| rule.value));
     match check.map(|check| check.detail.as_str()) {
-        Some(silent) if !holds && silent.starts_with("silent") => format!("{policy} is {silent}"),
-        _ if !holds => format!("{policy} is silent for some time more"),
-        _ if reason.name() == "require_before" => ruled(&format!("{policy} asks for something first"), check),
-        _ => ruled(&format!("{policy} keeps silent"), check),
+        // Such as `silent until 24 hours after its rule was last true`. Earlier releases stored `held last`.
+        Some(silent) if !holds && silent.starts_with("silent") => {
+            let until = silent.trim_start_matches("silent").replace("held last", "was last true");
+            format!("policy {policy} suppresses messages{until}")
+        }
+        _ if !holds => format!("policy {policy} suppresses messages during its cool-down"),
+        _ if reason.name() == "require_before" => ruled(&format!("policy {policy} has an unmet prerequisite"), check),
+        _ => ruled(&format!("policy {policy} suppresses messages"), check),
     }
 }
 

@@ -23,11 +23,11 @@ fn a_call_that_cannot_be_read_costs_no_other() {
     for (bad, said) in [
         (r#"{"userId": "ada", "event": "E", "properties": {"total": NaN}}"#, "such as NaN"),
         (r#"{"userId": "ada", "event": "E", "properties": {"total": -Infinity}}"#, "such as NaN"),
-        (r#"{"userId": "ada", "event": "E", "properties": {"name": "cut \ud83d"}}"#, "half of an emoji"),
-        (r#"{"event": "E"}"#, "write `customer_id` or `userId`"),
-        ("null", "no object"),
+        (r#"{"userId": "ada", "event": "E", "properties": {"name": "cut \ud83d"}}"#, "a truncated emoji"),
+        (r#"{"event": "E"}"#, "set `customer_id` or `userId`"),
+        ("null", "not a JSON object"),
         (&deep, "recursion limit"),
-        (&large, "more than 32768 bytes"),
+        (&large, "larger than 32768 bytes"),
     ] {
         let read = calls("batch", &format!("\u{feff}{{\"batch\": [{good}, {bad}, {good}]}}"), 0).unwrap();
         let [Ok(before), Err(error), Ok(after)] = &read[..] else { panic!("{bad}: {read:?}") };
@@ -41,13 +41,13 @@ fn a_body_that_is_wrong_as_a_whole_says_what_to_write() {
     let many = json!({"batch": vec![json!({}); BATCH_CALLS_MAX + 1]}).to_string();
     let multiplied = json!({"batch": vec![json!({}); 200], "context": {"a": "x".repeat(30_000)}}).to_string();
     for (endpoint, body, said) in [
-        ("track", "", "no JSON"),
-        ("track", "userId=ada", "no JSON"),
-        ("track", "[]", "write one call"),
+        ("track", "", "not valid JSON"),
+        ("track", "userId=ada", "not valid JSON"),
+        ("track", "[]", "expected a single call"),
         ("batch", r#"{"userId": "ada"}"#, "no list of calls"),
         ("batch", r#"{"batch": {}}"#, "no list of calls"),
         ("batch", &many, "send at most 2500"),
-        ("batch", &multiplied, "with its `context` in each call"),
+        ("batch", &multiplied, "with its `context` copied into each call"),
     ] {
         let error = calls(endpoint, body, 0).unwrap_err();
         assert!(error.contains(said), "{error}");

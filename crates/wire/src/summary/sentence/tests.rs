@@ -119,14 +119,15 @@ fn a_rule_that_refuses_is_told_with_what_it_saw() {
             vec![refused(name, seen, Some(explain))],
             Some("2026-03-05T09:00:00Z"),
         )];
-        assert_eq!(with_clock(|clock| of_send(None, &records, None, clock)), format!("Waits: {expected}"));
+        assert_eq!(with_clock(|clock| of_send(None, &records, None, clock)), format!("Deferred: {expected}"));
     };
-    check("require_before p", "`p`", not, "p asks for something first (no Order Completed)");
-    check("suppress_while p", "`p`", ticket, "p keeps silent (ticket open)");
+    check("require_before p", "`p`", not, "policy p has an unmet prerequisite (no Order Completed)");
+    check("suppress_while p", "`p`", ticket, "policy p suppresses messages (ticket open)");
     let over = || Explain::leaf("ticket: open", false);
-    let silent = "silent until 24 hours after its rule held last";
-    check("suppress_while p", silent, over(), &format!("p is {silent}"));
-    check("suppress_while p", "`p` resumes", over(), "p is silent for some time more");
+    let until = "policy p suppresses messages until 24 hours after its rule was last true";
+    check("suppress_while p", "silent until 24 hours after its rule was last true", over(), until);
+    check("suppress_while p", "silent until 24 hours after its rule held last", over(), until);
+    check("suppress_while p", "`p` resumes", over(), "policy p suppresses messages during its cool-down");
 }
 
 #[test]
@@ -139,22 +140,22 @@ fn a_message_is_told_as_it_stands() {
     let quiet = || Reason::new(ReasonCode::QuietHours, "`night` 21:00–08:00");
     let wake = |wake: &str| SendState::Deferred { wake: Some(instant(wake)), reason: quiet() };
     let expires = Some("2026-03-05T09:00:00Z");
-    check(wake("2026-03-04T07:00:00Z"), expires, "Waits until 08:00 in Berlin: quiet hours");
-    check(wake("2026-03-05T07:00:00Z"), None, "Waits until 5 March 08:00 in Berlin: quiet hours");
-    check(wake("2026-03-09T07:00:00Z"), expires, "Waits, at most until 5 March 10:00 in Berlin: quiet hours");
-    check(wake("2026-03-03T11:00:00Z"), expires, "Waits: quiet hours");
+    check(wake("2026-03-04T07:00:00Z"), expires, "Deferred until 08:00 in Berlin: quiet hours");
+    check(wake("2026-03-05T07:00:00Z"), None, "Deferred until 5 March 08:00 in Berlin: quiet hours");
+    check(wake("2026-03-09T07:00:00Z"), expires, "Deferred until 5 March 10:00 in Berlin at the latest: quiet hours");
+    check(wake("2026-03-03T11:00:00Z"), expires, "Deferred: quiet hours");
     let attempting =
         |attempts, refused| SendState::Attempting { since: at, epoch: Epoch(1), attempts, refused, hold: None };
-    check(attempting(1, 0), None, "On its way by email since 3 March 10:00 in Berlin");
-    check(attempting(4, 3), None, "Not sent yet: 3 attempts by email failed since 3 March 10:00 in Berlin");
+    check(attempting(1, 0), None, "Being sent by email since 3 March 10:00 in Berlin");
+    check(attempting(4, 3), None, "Not sent yet: 3 attempts by email have failed since 3 March 10:00 in Berlin");
     check(SendState::Accepted { at, after_exit: false }, None, "Sent on 3 March 10:00 in Berlin by email");
     let unknown = SendState::Unknown { at, given_up: false };
-    check(unknown, None, "Perhaps sent on 3 March 10:00 in Berlin by email: the provider gave no clear answer");
+    check(unknown, None, "May have been sent on 3 March 10:00 in Berlin by email: the provider gave no clear response");
     let dead = SendState::Dead { at, maybe_delivered: false };
-    check(dead.clone(), None, "Not sent: every attempt failed, and an operator decides");
-    check(SendState::Expired { at }, None, "Not sent: it waited for too long");
+    check(dead.clone(), None, "Not sent: every attempt failed, so an operator must retry or drop the message");
+    check(SendState::Expired { at }, None, "Not sent: the message was deferred for too long");
     let reason = Reason::new(ReasonCode::Provider, "550 5.1.1 no such user");
-    check(SendState::Failed { at, reason }, None, "Not sent: the provider refused it: 550 5.1.1 no such user");
+    check(SendState::Failed { at, reason }, None, "Not sent: the provider rejected it: 550 5.1.1 no such user");
 
     let sentence = |state, bounced, records: &[DecisionRecord]| {
         with_clock(|clock| of_send(Some(&send(state, bounced)), records, None, clock))
@@ -162,7 +163,10 @@ fn a_message_is_told_as_it_stands() {
     let bounced = sentence(SendState::Accepted { at, after_exit: false }, Some("2026-03-03T10:00:00Z"), &[]);
     assert_eq!(bounced, "Sent on 3 March 10:00 in Berlin by email, and bounced on 3 March 11:00 in Berlin");
     let busy = decided(SendFate::Dead(Reason::new(ReasonCode::Provider, "421 busy")), Vec::new(), None);
-    assert_eq!(sentence(dead, None, &[busy]), "Not sent: every attempt failed (421 busy), and an operator decides");
+    assert_eq!(
+        sentence(dead, None, &[busy]),
+        "Not sent: every attempt failed (421 busy), so an operator must retry or drop the message"
+    );
     let held = decided(SendFate::Deferred(quiet()), vec![refused("quiet_hours night", "", None)], None);
     assert_eq!(sentence(SendState::Expired { at }, None, &[held]), "Not sent in time: quiet hours");
 }
@@ -179,10 +183,10 @@ fn a_segment_is_told_with_what_keeps_the_customer_out() {
     check(
         true,
         Some(false),
-        "In the segment since 3 March 10:00 in Berlin, and leaves it with the next decision: a is false",
+        "In the segment since 3 March 10:00 in Berlin, but will leave it at the next evaluation: a is false",
     );
     check(false, Some(false), "Not in the segment: a is false");
-    check(false, Some(true), "Not in the segment yet: enters it with the next decision");
+    check(false, Some(true), "Not in the segment yet: will enter it at the next evaluation");
     check(false, None, "Not in the segment");
 }
 
@@ -193,7 +197,7 @@ fn a_journey_is_told_with_where_the_customer_is_or_why_not() {
         let stay = stay.then_some((instant("2026-03-03T09:00:00Z"), Some(&step)));
         assert_eq!(with_clock(|clock| of_journey(stay, records, outlook, clock)), expected);
     };
-    check(true, &[], &[], "In the journey since 3 March 10:00 in Berlin, at wait");
+    check(true, &[], &[], "In the journey since 3 March 10:00 in Berlin, at step wait");
     let exited = |goal| Verdict::Exited { enrolled: enrolled(), step: None, reason: "max_age".to_owned(), goal };
     let left = [record(exited(false), Vec::new(), None)];
     check(false, &left, &[], "Not in the journey: left on 3 March 10:00 in Berlin: max age");
@@ -205,13 +209,13 @@ fn a_journey_is_told_with_where_the_customer_is_or_why_not() {
     let small = not_entered(ReasonCode::EntryWhere, "entry.where", vec![value.clone()]);
     check(false, &small, &[], "Not in the journey: event.value > 20 is false");
     let once = not_entered(ReasonCode::ReentryNever, "", Vec::new());
-    check(false, &once, &[], "Not in the journey: it takes each customer once");
+    check(false, &once, &[], "Not in the journey: a customer can enter it only once");
     let full = not_entered(ReasonCode::JourneyConcurrency, "few: 2 of 2 are live", Vec::new());
     check(false, &full, &[], "Not in the journey: journey concurrency: few: 2 of 2 are live");
     let passed = Check { passed: true, ..refused("entry", "the newest came", None) };
     check(false, &[], &[refused("entry", "no event `A` came", None)], "Not in the journey: no event A came");
     check(false, &[], &[passed.clone(), value], "Not in the journey: event.value > 20 is false");
     let again = refused("reentry_never", "", None);
-    check(false, &[], &[passed.clone(), again], "Not in the journey: it takes each customer once");
-    check(false, &[], &[passed], "Not in the journey yet: nothing keeps the customer out any more");
+    check(false, &[], &[passed.clone(), again], "Not in the journey: a customer can enter it only once");
+    check(false, &[], &[passed], "Not in the journey yet: the customer now meets its entry conditions");
 }
