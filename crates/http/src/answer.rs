@@ -23,25 +23,26 @@ const MESSAGE_CHARS_MAX: usize = 300;
 /// Why a request is not answered with 200.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Refused {
-    #[error("there is no such call: POST to /v1/identify, track, page, screen, group, alias or batch")]
+    #[error("unknown endpoint: POST to /v1/identify, track, page, screen, group, alias or batch")]
     NoCall,
-    #[error("there is no such provider whose recipe has `outcomes`")]
+    #[error("unknown provider: expected the name of a provider whose recipe defines `outcomes`")]
     NoProvider,
     #[error(transparent)]
     Access(#[from] Refusal),
     #[error(transparent)]
     Webhook(#[from] WebhookError),
     #[error(
-        "the body has more than {0} bytes: a call may have 32 KB, a batch 500 KB, a request to a source 1 MiB, and a provider's webhook 32 MiB"
+        "the body is larger than {0} bytes: the limits are 32 KB for a call, 500 KB for a batch, 1 MiB for a request \
+         to a source, and 32 MiB for a provider's webhook"
     )]
     TooLarge(usize),
-    #[error("this `Content-Encoding` is not taken: send gzip, or none")]
+    #[error("unsupported `Content-Encoding`: use gzip, or send the body uncompressed")]
     Encoding,
     #[error("{0}")]
     Malformed(String),
-    #[error("this node holds as many large requests as it can: send it again")]
+    #[error("this node is handling too many large requests: retry the request")]
     Memory,
-    #[error("not every event is taken yet ({reason}): send the request again, nothing happens twice")]
+    #[error("some events have not been accepted yet ({reason}): retry the request; no event is processed twice")]
     NotYet { reason: &'static str, after: Duration },
 }
 
@@ -124,7 +125,9 @@ impl Refused {
             Self::Webhook(WebhookError::NoSource) => ("no_source", self.to_string()),
             Self::Access(Refusal::NoKey) => (
                 "no_key",
-                "this call needs a write key: as a bearer token or the user of basic authentication; to the Segment API also as `writeKey`".to_owned(),
+                "missing write key: send it as a bearer token or as the user name of basic authentication; the Segment \
+                 API also accepts it in `writeKey`"
+                    .to_owned(),
             ),
             _ => (self.reason().unwrap_or("not_yet"), self.to_string()),
         };

@@ -86,7 +86,7 @@ impl Held<'_> {
     async fn arrive(&mut self, body: Body, bytes_max: usize) -> Result<Vec<u8>, Refused> {
         let (mut chunks, mut bytes) = (body.into_data_stream(), Vec::new());
         while let Some(chunk) = chunks.next().await {
-            let chunk = chunk.map_err(|_| Refused::Malformed("the body was cut off".to_owned()))?;
+            let chunk = chunk.map_err(|_| Refused::Malformed("the body is truncated".to_owned()))?;
             if bytes.len() + chunk.len() > bytes_max {
                 return Err(Refused::TooLarge(bytes_max));
             }
@@ -100,7 +100,7 @@ impl Held<'_> {
 fn unpack(packed: &[u8], bytes_max: usize) -> Result<Vec<u8>, Refused> {
     let mut bytes = Vec::new();
     let read = MultiGzDecoder::new(packed).take(bytes_max as u64 + 1).read_to_end(&mut bytes);
-    read.map_err(|error| Refused::Malformed(format!("the body is not gzip, as `Content-Encoding` says: {error}")))?;
+    read.map_err(|error| Refused::Malformed(format!("the body is declared as gzip but is invalid: {error}")))?;
     if bytes.len() > bytes_max { Err(Refused::TooLarge(bytes_max)) } else { Ok(bytes) }
 }
 

@@ -84,7 +84,7 @@ impl CallbackApi {
             headers.get("content-type").and_then(|media_type| multer::parse_boundary(media_type).ok())
         {
             let form = as_form(body, boundary).await;
-            body = form.map_err(|error| Refused::Malformed(format!("the body is not in parts as it says: {error}")))?;
+            body = form.map_err(|error| Refused::Malformed(format!("the multipart body is invalid: {error}")))?;
             headers.insert("content-type".to_owned(), "application/x-www-form-urlencoded".to_owned());
         }
         let password = write_key::password(&head.headers).or_else(|| bearer_token(&head.headers));

@@ -71,10 +71,10 @@ impl InboxApi {
         let key =
             shown.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, key)| key.trim().to_owned());
         let key =
-            key.ok_or_else(|| InboxError::Key("send the key to an inbox: `Authorization: Bearer KEY`".to_owned()))?;
+            key.ok_or_else(|| InboxError::Key("missing inbox key: send `Authorization: Bearer KEY`".to_owned()))?;
         let mut change = InboxChange::default();
         if head.method == Method::POST {
-            let example = r#"write JSON of at most 16 KiB, such as {"seen": ["ID"], "dismissed": ["ID"]}"#;
+            let example = r#"send a JSON body of at most 16 KiB, such as {"seen": ["ID"], "dismissed": ["ID"]}"#;
             let body = self.budget.hold().read(&head.headers, body, BODY_BYTES_MAX).await;
             let body = body.map_err(|_| InboxError::Invalid(example.to_owned()))?.unpacked;
             change =

@@ -1,12 +1,20 @@
-//! What a node says over HTTP, plain or within TLS: to load balancers, orchestrators and Prometheus, and on a listener of its own to the
-//! world: pages for customers, tracked links, inboxes, the Segment HTTP API, and the webhooks of sources and of providers.
+//! The HTTP servers of a node, with or without TLS.
 //!
-//! | path | answer |
+//! [`HttpServer::bind`] opens the listener for operators, load balancers, orchestrators and Prometheus:
+//!
+//! | Path | Response |
 //! |---|---|
-//! | `/livez` | 200 as long as the process can answer at all; restart it otherwise |
-//! | `/readyz` | 200, or 503 with every reason as JSON; send traffic elsewhere meanwhile |
-//! | `/console/…` | the pages of `baton_console` |
-//! | `/metrics` | every metric, in the `OpenMetrics` text format, or in the plain one of Prometheus if `Accept` asks for it |
+//! | `/livez` | 200 as long as the process responds; restart the process if it does not |
+//! | `/readyz` | 200, or 503 with the reasons as JSON; route traffic to other nodes until it is 200 |
+//! | `/console/…` | The pages of `baton_console` |
+//! | `/metrics` | All metrics, as `OpenMetrics`, or in the Prometheus text format if `Accept` prefers it |
+//!
+//! [`HttpServer::bind_public`] opens the public listener, which serves preference pages for recipients, tracked links,
+//! inboxes, the Segment HTTP API, and the webhooks of sources and providers. [`Public`] contains their handlers, and
+//! [`HttpEntrance`] configures TLS and authentication for either listener.
+//!
+//! The crate reaches the rest of the node through the traits of `baton-ports`. It must not depend on shards or on the
+//! meaning of events.
 
 mod answer;
 mod body;

@@ -93,7 +93,7 @@ fn refused(error: &PreferencesError) -> Response {
     match error {
         PreferencesError::Link => (StatusCode::NOT_FOUND, Html(page::broken_link())).into_response(),
         PreferencesError::Unavailable { reason, after } => {
-            tracing::warn!(reason, "a customer who followed a link was told to come back");
+            tracing::warn!(reason, "could not serve the preference page; the customer was asked to try again");
             busy(*after)
         }
     }

@@ -63,7 +63,7 @@ pub struct Public {
 
 /// The address cannot be listened on.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen for HTTP on {address}: is the port taken, or the address not this machine's?")]
+#[error("cannot listen for HTTP on {address}: check that the port is free and the address belongs to this machine")]
 pub struct BindError {
     address: SocketAddr,
     #[source]
@@ -142,7 +142,7 @@ impl HttpServer {
                 _ = stopped => {}
             }
             timeout(self.drain_max, served).await.unwrap_or_else(|_| {
-                tracing::warn!(address = %self.address, "HTTP requests were still in flight and have been cut off");
+                tracing::warn!(address = %self.address, "aborted HTTP requests that were still in flight at shutdown");
                 Ok(())
             })
         })

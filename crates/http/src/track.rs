@@ -37,7 +37,7 @@ async fn follow(State(tracker): State<Arc<dyn Tracker>>, method: Method, Path(li
         Some(Followed::Page(url)) => {
             (StatusCode::FOUND, private, [(LOCATION, utf8_percent_encode(&url, ESCAPED).to_string())]).into_response()
         }
-        None => (StatusCode::NOT_FOUND, private, "This link is not complete. Open it from the mail again.\n")
+        None => (StatusCode::NOT_FOUND, private, "This link is incomplete. Please open it again from the email.\n")
             .into_response(),
     }
 }

@@ -45,9 +45,9 @@ pub(super) fn preferences(choices: &Choices, done: Option<&Wish>) -> String {
     let name = Escaped(&topic.name);
     let note = match done {
         None => String::new(),
-        Some(Wish::OneClick | Wish::Unsubscribe) => format!("You no longer get “{name}”."),
-        Some(Wish::UnsubscribeFromAll) => "You no longer get any of these.".to_owned(),
-        Some(Wish::Choose(_)) => "Your choices are saved.".to_owned(),
+        Some(Wish::OneClick | Wish::Unsubscribe) => format!("You have been unsubscribed from “{name}”."),
+        Some(Wish::UnsubscribeFromAll) => "You have been unsubscribed from all of these topics.".to_owned(),
+        Some(Wish::Choose(_)) => "Your preferences have been saved.".to_owned(),
     };
     let note = if note.is_empty() { note } else { format!("<p class=\"note\" role=\"status\">{note}</p>\n") };
     let this = if topic.subscribed {
@@ -55,16 +55,17 @@ pub(super) fn preferences(choices: &Choices, done: Option<&Wish>) -> String {
             "<form method=\"post\">\n<button class=\"first\" name=\"{WISH}\" value=\"{THIS}\">Unsubscribe from “{name}”</button>\n</form>\n"
         )
     } else if done.is_none() {
-        format!("<p>You do not get “{name}”.</p>\n")
+        format!("<p>You are not subscribed to “{name}”.</p>\n")
     } else {
         String::new()
     };
     // With one topic, its own button says it all.
     let topics = if topics.len() > 1 || !topic.subscribed { form(topics) } else { String::new() };
     let body = format!(
-        "{note}<h1>What you get from us</h1>\n{this}{topics}<p class=\"soft\">Messages that you need, such as receipts, still reach you.</p>"
+        "{note}<h1>Your subscriptions</h1>\n{this}{topics}\
+         <p class=\"soft\">You will still receive essential messages, such as receipts.</p>"
     );
-    page("What you get from us", &body)
+    page("Your subscriptions", &body)
 }
 
 /// All topics, each with a box to tick.
@@ -80,7 +81,7 @@ fn form(topics: &[TopicChoice]) -> String {
     };
     format!(
         "<form method=\"post\" autocomplete=\"off\">\n<h2 id=\"topics\">Choose by topic</h2>\n<fieldset aria-labelledby=\"topics\">\n{rows}</fieldset>\n\
-         <button name=\"{WISH}\" value=\"{TICKED}\">Save choices</button>\n{all}</form>\n"
+         <button name=\"{WISH}\" value=\"{TICKED}\">Save preferences</button>\n{all}</form>\n"
     )
 }
 
@@ -100,16 +101,19 @@ fn row(topic: &TopicChoice) -> String {
 pub(super) fn broken_link() -> String {
     page(
         "This link does not work",
-        "<h1>This link does not work</h1>\n<p>It may have been cut off or changed on its way to you. Please open it again from the message, \
-         or copy all of it.</p>\n<p class=\"soft\">If that does not help, answer the message and ask to be unsubscribed.</p>",
+        "<h1>This link does not work</h1>\n\
+         <p>The link may be incomplete or may have been altered. Please open it again from the message, \
+         or copy the whole link into your browser.</p>\n\
+         <p class=\"soft\">If that does not help, reply to the message and ask to be unsubscribed.</p>",
     )
 }
 
 /// For who tries a template.
 pub(super) fn of_a_test() -> String {
     page(
-        "The link of a test message",
-        "<h1>This is the link of a test message</h1>\n<p>In messages to customers it opens the page on which they choose what they get.</p>",
+        "Link from a test message",
+        "<h1>This link is from a test message</h1>\n\
+         <p>In a real message, it opens the page where customers manage their subscriptions.</p>",
     )
 }
 
@@ -117,15 +121,17 @@ pub(super) fn of_a_test() -> String {
 pub(super) fn try_again() -> String {
     page(
         "Please try again",
-        "<h1>Please try again in a minute</h1>\n<p>We cannot answer right now. Choosing the same twice does no harm.</p>",
+        "<h1>Please try again in a minute</h1>\n\
+         <p>This page is temporarily unavailable. It is safe to submit the same choice again.</p>",
     )
 }
 
 /// For who sends something that no page here does.
 pub(super) fn not_understood() -> String {
     page(
-        "That was not understood",
-        "<h1>That was not understood</h1>\n<p>Please open the link in the message again, and choose there.</p>",
+        "We could not process your request",
+        "<h1>We could not process your request</h1>\n\
+         <p>Please open the link in the message again and make your choice on that page.</p>",
     )
 }
 

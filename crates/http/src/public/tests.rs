@@ -145,7 +145,7 @@ async fn looking_changes_nothing_and_asking_does() {
     assert!(head.starts_with("http/1.1 200") && head.contains("content-type: text/plain"), "{head}");
     assert_eq!(text, "Unsubscribed from Tea & <b>cake</b>.\n");
     let (_, page) = ask(at, "/unsubscribe/good", Some("shown=news&topic=news&wish=ticked")).await;
-    assert!(page.contains("role=\"status\">Your choices are saved."), "{page}");
+    assert!(page.contains("role=\"status\">Your preferences have been saved."), "{page}");
     let chosen = Wish::Choose([(TopicId::new("news").unwrap(), true)].into());
     assert_eq!(*told.wishes.lock().unwrap(), [Wish::OneClick, chosen]);
 }
@@ -160,7 +160,7 @@ async fn whoever_cannot_be_answered_is_told_what_to_do() {
         ("/unsubscribe/bad", one_click, "404", "This link does not work"),
         ("/unsubscribe/", None, "404", "This link does not work"),
         ("/", None, "404", "This link does not work"),
-        ("/unsubscribe/good", Some(""), "400", "not understood"),
+        ("/unsubscribe/good", Some(""), "400", "could not process your request"),
         ("/unsubscribe/good", Some(&*large), "413", ""),
     ];
     for (path, form, status, said) in table {

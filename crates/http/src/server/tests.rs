@@ -124,6 +124,9 @@ async fn a_taken_port_is_named() {
         HttpServer::bind(node.address, open(), node.told, node.metrics, &Console::default()).err().unwrap().to_string();
     assert_eq!(
         error,
-        format!("cannot listen for HTTP on {}: is the port taken, or the address not this machine's?", node.address)
+        format!(
+            "cannot listen for HTTP on {}: check that the port is free and the address belongs to this machine",
+            node.address
+        )
     );
 }
