@@ -73,27 +73,27 @@ impl Act {
     fn row(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Self::Pause => ("pause", "/baton.v1.CustomerService/Pause", "The customer is paused."),
-            Self::Resume => ("resume", "/baton.v1.CustomerService/Resume", "The customer is resumed."),
+            Self::Resume => ("resume", "/baton.v1.CustomerService/Resume", "The customer is no longer paused."),
             Self::EndJourney => {
                 ("end", "/baton.v1.JourneyService/EndJourney", "The journey has ended for this customer.")
             }
             Self::Resend => ("resend", "/baton.v1.MessageService/Resend", "This is the new message."),
-            Self::Retry => ("retry", "/baton.v1.MessageService/Retry", "The message is tried again."),
-            Self::Drop => ("drop", "/baton.v1.MessageService/Drop", "The message is given up."),
-            Self::Approve => ("approve", "/baton.v1.ApprovalService/Decide", "Approved. The journey goes on."),
-            Self::Reject => ("reject", "/baton.v1.ApprovalService/Decide", "Rejected. The journey goes on."),
-            Self::Hold => ("hold", "/baton.admin.v1.ClusterService/SetKillSwitch", "The journey is held."),
+            Self::Retry => ("retry", "/baton.v1.MessageService/Retry", "The message will be retried."),
+            Self::Drop => ("drop", "/baton.v1.MessageService/Drop", "The message was dropped."),
+            Self::Approve => ("approve", "/baton.v1.ApprovalService/Decide", "Approved. The journey continues."),
+            Self::Reject => ("reject", "/baton.v1.ApprovalService/Decide", "Rejected. The journey continues."),
+            Self::Hold => ("hold", "/baton.admin.v1.ClusterService/SetKillSwitch", "The journey is paused."),
             Self::Release => {
-                ("release", "/baton.admin.v1.ClusterService/SetKillSwitch", "Resumed. What waited goes on.")
+                ("release", "/baton.admin.v1.ClusterService/SetKillSwitch", "Resumed. Waiting work continues.")
             }
             Self::Publish => ("publish", "/baton.v1.DefinitionService/Apply", "Published."),
-            Self::ApplyPlan => ("apply", "/baton.admin.v1.ClusterService/ApplyPlan", "The plan has begun."),
+            Self::ApplyPlan => ("apply", "/baton.admin.v1.ClusterService/ApplyPlan", "The plan has started."),
             Self::Cancel => {
                 ("cancel", "/baton.admin.v1.ClusterService/CancelOperation", "The operation is being cancelled.")
             }
             Self::PauseBalancer => ("rest", "/baton.admin.v1.ClusterService/PauseBalancer", "The balancer is paused."),
             Self::ResumeBalancer => {
-                ("balance", "/baton.admin.v1.ClusterService/ResumeBalancer", "The balancer works again.")
+                ("balance", "/baton.admin.v1.ClusterService/ResumeBalancer", "The balancer has resumed.")
             }
         }
     }
@@ -101,7 +101,7 @@ impl Act {
 
 /// Does what a form says, and gives the page that shows it.
 pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Address) -> Result<Shown, Problem> {
-    let act = Act::named(&form.page).ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, "there is no such form"))?;
+    let act = Act::named(&form.page).ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, "this form does not exist"))?;
     let (api, workspace, by) = (&visitor.api, 0, visitor.name.clone());
     let (customer_id, id, reason) = (form.owned("customer"), form.owned("id"), form.owned("reason"));
     match act {

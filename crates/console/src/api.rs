@@ -65,7 +65,7 @@ impl Api {
 
     /// A journey as it was at a version; 0 is the newest.
     pub(crate) async fn journey(&self, id: &str, version: u64) -> Result<pb::Journey, Status> {
-        let missing = || Status::invalid_argument("the address names no journey");
+        let missing = || Status::invalid_argument("the URL does not specify a journey");
         let request = pb::ListJourneysRequest {
             workspace: 0,
             journey: Some(id).filter(|id| !id.is_empty()).ok_or_else(missing)?.to_owned(),

@@ -88,10 +88,10 @@ fn who(visitor: &Visitor) -> Markup {
     html! {
         div.who {
             @if let Principal::Key(key) = &visitor.principal {
-                p { bdi { (visitor.name) } br; "key " (key.name.as_str()) " · " (Role::join(&key.roles, ", ")) }
+                p { bdi { (visitor.name) } br; "API key " (key.name.as_str()) " · " (Role::join(&key.roles, ", ")) }
                 form method="post" action=(Address::of("logout")) { button.quiet { "Log out" } }
             } @else {
-                p { "Open cluster: whoever reaches it may do everything." }
+                p { "Unsecured cluster: anyone who can reach it has full access." }
             }
         }
     }

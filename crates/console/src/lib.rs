@@ -1,13 +1,17 @@
-//! The console: pages for people, made on the server.
+//! The web console, rendered on the server.
 //!
 //! ```text
-//! browser ─▶ serve ─▶ visitor (cookie → key) ─▶ page or act ─▶ the gRPC API of this node, with that key ─▶ HTML
+//! browser ─▶ serve ─▶ visitor (cookie → API key) ─▶ page or action ─▶ this node's gRPC API ─▶ HTML
 //! ```
 //!
-//! * It is a client of the public API and has no other way in: roles, rates and the names in records are those of everywhere.
-//! * Nothing is kept at a node. A session is a sealed cookie, and every state of a page is in its address.
-//! * Pages are read, and forms sent, without scripts. `console.js` adds the key `/`, live regions, and searches that go on by themselves.
-//! * `maud` escapes every text; the one page with markup of others, a mail, stands in a sandbox.
+//! [`Console`] provides the routes, and [`Node`] is what the console needs from the node that serves it.
+//!
+//! * The console is a client of the public API and must not depend on a node's internals. It calls the API with the
+//!   visitor's API key, so roles, rate limits and audit records work as they do for any other client.
+//! * Nodes store no console state. A session is a sealed cookie, and the state of a page is in its URL.
+//! * Pages and forms work without JavaScript. `console.js` adds the `/` shortcut, live updates, and searches that
+//!   continue automatically.
+//! * `maud` escapes every string. The only foreign markup, the HTML of an email, is shown in a sandboxed frame.
 
 mod acts;
 mod address;

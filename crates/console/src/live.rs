@@ -26,8 +26,9 @@ const LASTS: Duration = Duration::from_mins(5);
 static PLACES: Semaphore = Semaphore::const_new(64);
 
 pub(crate) fn watch(visitor: Visitor, address: Address) -> Result<Response, Problem> {
-    let place =
-        PLACES.try_acquire().map_err(|_| Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many pages are live"))?;
+    let place = PLACES
+        .try_acquire()
+        .map_err(|_| Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many pages are receiving live updates"))?;
     let (stopped, end) = (visitor.api.node.stopped(), Instant::now() + LASTS);
     let changes =
         stream::unfold((visitor, address, String::new(), place), move |(visitor, address, last, place)| async move {

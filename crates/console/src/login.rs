@@ -53,10 +53,13 @@ pub(crate) async fn refused(caller: &Caller, refusal: &Refusal, back: &Address) 
     let body = html! {
         @match refusal {
             // No form: a key that is typed here would travel in plain text.
-            Refusal::Plaintext => p { "This cluster takes no plain text. Open this address with " code { "https://" } "." },
+            Refusal::Plaintext => p { "This cluster requires TLS. Open this URL with " code { "https://" } "." },
             Refusal::NoKey if gatekeeper.is_closed() => (form(back)),
             Refusal::NoKey => {
-                p { "Without a key, an open cluster shows its console only at an IP address or at " code { "localhost" } "." }
+                p {
+                    "Without an API key, the console of an unsecured cluster is only available at an IP address or at "
+                    code { "localhost" } "."
+                }
                 (form(back))
             },
             other => {
@@ -77,9 +80,12 @@ fn form(back: &Address) -> Markup {
         form.stacked method="post" action=(Address::of("login")) {
             input type="hidden" name="back" value=(back);
             label { "Your name" input name="name" autocomplete="username" maxlength=(NAME_CHARS_MAX) autofocus; }
-            label { "Key" input name="key" type="password" autocomplete="current-password" required; }
+            label { "API key" input name="key" type="password" autocomplete="current-password" required; }
             button.primary { "Log in" }
         }
-        p.soft { "An admin makes you one with " code { "baton key create NAME --role approver" } ". What you do is recorded with your name and that of the key." }
+        p.soft {
+            "An administrator can create an API key for you with " code { "baton key create NAME --role approver" }
+            ". Your actions are recorded with your name and the name of the API key."
+        }
     }
 }

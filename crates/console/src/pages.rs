@@ -106,7 +106,7 @@ pub(crate) fn show<'a>(visitor: &'a Visitor, page: &'a Address) -> BoxFuture<'a,
         "messages" | "dead" => messages::show(forms).boxed(),
         "approvals" => approvals::show(forms).boxed(),
         "parked" => parked::show(forms).boxed(),
-        _ => async { Err(Problem::new(StatusCode::NOT_FOUND, "the console has no such page")) }.boxed(),
+        _ => async { Err(Problem::new(StatusCode::NOT_FOUND, "this page does not exist")) }.boxed(),
     };
     shown.map(|page| page.map(Shown::Page)).boxed()
 }

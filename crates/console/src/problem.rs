@@ -23,7 +23,7 @@ impl Problem {
     }
 
     pub(crate) fn forged() -> Self {
-        Self::new(StatusCode::FORBIDDEN, "this form is not from a page that was made for you: open the page again")
+        Self::new(StatusCode::FORBIDDEN, "this form does not belong to your session: reload the page and try again")
     }
 
     pub(crate) fn status(&self) -> StatusCode {
@@ -38,11 +38,11 @@ impl Problem {
     pub(crate) fn answer(&self, visitor: &Visitor, address: &Address, of_act: Option<&str>) -> Response {
         let (title, link) = match (of_act, self.status) {
             // What was not answered may have happened.
-            (Some(_), status) if status.is_server_error() => ("No answer", "See whether it was done"),
+            (Some(_), status) if status.is_server_error() => ("Outcome unknown", "Check whether the action succeeded"),
             (Some(title), _) => (title, "Back"),
             (None, StatusCode::NOT_FOUND) => ("Not found", ""),
-            (None, status) if status.is_client_error() => ("Not shown", ""),
-            (None, _) => ("No answer", "Try again"),
+            (None, status) if status.is_client_error() => ("Cannot show this page", ""),
+            (None, _) => ("Page unavailable", "Try again"),
         };
         let body = html! { (self.told()) @if !link.is_empty() { p { a href=(address) { (link) } } } };
         frame::page(self.status, visitor, &Address::of("customers"), &Page::new(Section::None, title, body), &[])

@@ -107,13 +107,13 @@ async fn act(
         // Whoever has to log in first is told that.
         Err(_) if is_draft && admitted.is_err() => Address::of(&act),
         Err(_) => {
-            let problem = Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is too large, or did not arrive whole");
-            return frame::alone(problem.status(), "Not done", &problem.told());
+            let problem = Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is too large or incomplete");
+            return frame::alone(problem.status(), "Action failed", &problem.told());
         }
     };
     let back = Address::named(form.get("back"));
     if caller.is_foreign() {
-        return frame::alone(StatusCode::FORBIDDEN, "Not done", &Problem::forged().told());
+        return frame::alone(StatusCode::FORBIDDEN, "Action failed", &Problem::forged().told());
     }
     let visitor = match (act.as_str(), admitted) {
         ("login", _) => return login::begin(&caller, &form, &back).await,
@@ -129,7 +129,7 @@ async fn act(
     } else {
         Err(Problem::forged())
     };
-    done.unwrap_or_else(|problem| problem.answer(&visitor, &back, Some("Not done")))
+    done.unwrap_or_else(|problem| problem.answer(&visitor, &back, Some("Action failed")))
 }
 
 fn caller(console: &Console, origin: Arc<Origin>, headers: HeaderMap) -> Option<Caller> {
@@ -137,7 +137,7 @@ fn caller(console: &Console, origin: Arc<Origin>, headers: HeaderMap) -> Option<
 }
 
 fn starting() -> Response {
-    let text = maud::html! { p { "This node is starting. " a href="/readyz" { "What it waits for" } } };
+    let text = maud::html! { p { "This node is starting. " a href="/readyz" { "See what it is waiting for" } } };
     frame::alone(StatusCode::SERVICE_UNAVAILABLE, "One moment", &text)
 }
 

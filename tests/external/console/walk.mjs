@@ -26,7 +26,7 @@ async function logIn(role, path, options) {
   const page = await open(options);
   await page.goto(`${troubles}/${path}`);
   await page.getByLabel("Your name").fill("Eve");
-  await page.getByLabel("Key").fill(keys[role]);
+  await page.getByLabel("API key").fill(keys[role]);
   await press(page, "Log in");
   await page.getByRole("button", { name: "Log out" }).waitFor();
   return page;
@@ -38,7 +38,7 @@ const sees = (place, text) => place.getByText(text).filter({ visible: true }).fi
 
 async function withReason(place, label, reason) {
   await place.getByText(`${label}…`).first().click();
-  await place.locator(".ask[open]").getByLabel("Why").fill(reason);
+  await place.locator(".ask[open]").getByLabel("Reason").fill(reason);
   await press(place, label);
 }
 
@@ -72,20 +72,20 @@ async function aSupportAgentAsksWhy() {
   await follow(page, "Customers");
   await page.locator("tbody tr").nth(49).waitFor();
   await look(page);
-  await follow(page, "Search on");
+  await follow(page, "Continue searching");
   await page.locator("tbody tr").nth(99).waitFor();
   const customers = await page.locator("tbody tr").allInnerTexts();
   assert.equal(new Set(customers).size, customers.length);
   await find(page, "no such text");
-  await sees(page, "Nobody was found");
+  await sees(page, "No customers found");
 
   await follow(page, "Messages");
-  await page.getByLabel("State").selectOption("held, then expired");
+  await page.getByLabel("State").selectOption("expired");
   await press(page, "Show");
-  await sees(page, "Looked at all 120 customers.");
+  await sees(page, "Search complete: 120 customers checked.");
   await look(page);
   await follow(page, "cdnow-00018");
-  const line = page.locator("details", { hasText: "held, then expired frequency cap: few-offers" });
+  const line = page.locator("details", { hasText: "expired frequency cap: few-offers" });
   await line.locator("summary").click();
   await sees(line.locator(".refused"), "2 of 2 messages about offers in March");
   await page.evaluate(() => scrollTo(0, 0));
@@ -95,12 +95,12 @@ async function aSupportAgentAsksWhy() {
   await look(page);
   const id = new URL(page.url()).searchParams.get("id");
   await find(page, id);
-  await sees(page, "Looked at all 120 customers.");
+  await sees(page, "Search complete: 120 customers checked.");
   assert.equal(await page.locator("tbody tr").count(), 1);
 
   await find(page, "cdnow-00018");
   await page.getByLabel("Segment", { exact: false }).first().selectOption("customers");
-  await press(page, "Ask about the segment");
+  await press(page, "Explain this segment");
   await sees(page.locator(".lead"), "In the segment");
   await look(page);
 
@@ -127,7 +127,7 @@ async function aMarketerAsksWhetherItWorks() {
   await look(page);
   await find(page, "win-back");
   await sees(page.locator("#steps text"), `${entered} entered`);
-  await sees(page.locator("#experiments"), "too early to tell");
+  await sees(page.locator("#experiments"), "too early");
   await look(page);
   await follow(page.locator("#steps"), "miss-you");
   await sees(page.locator("#detail .letter"), "It has been a while");
@@ -141,11 +141,11 @@ async function aMarketerAsksWhetherItWorks() {
 
   await page.getByLabel("Variant").selectOption("which-offer: letter");
   await press(page, "Show");
-  await follow(page, "As a list");
-  assert.match(await page.locator("#step4").innerText(), /^letter\s+[1-9]\d* came/);
-  assert.match(await page.locator("#step5").innerText(), /^voucher\s+0 came/);
+  await follow(page, "Show as a list");
+  assert.match(await page.locator("#step4").innerText(), /^letter\s+[1-9]\d* entered/);
+  assert.match(await page.locator("#step5").innerText(), /^voucher\s+0 entered/);
   await follow(page, "Who would get this?");
-  await sees(page, "Looked at all 120 customers.");
+  await sees(page, "Count complete: 120 customers checked.");
   await look(page);
   await follow(page, "Cluster");
   assert.equal(await page.locator("#nodes li.leads").count(), await page.locator("#nodes .shards").first().locator("li").count());
@@ -154,9 +154,9 @@ async function aMarketerAsksWhetherItWorks() {
 
 async function twoAuthorsEditOneJourney() {
   const [page, colleague] = [await logIn("author", "journey?id=review"), await logIn("author", "publish?kind=Journey&id=review")];
-  await withReason(page, "Hold", "The text is wrong");
+  await withReason(page, "Pause", "The text is wrong");
   await sees(page.locator("#holds"), "Eve (key authors)");
-  await sees(page.locator("#steps text"), "1 ended");
+  await sees(page.locator("#steps text"), "1 exited");
   await press(page, "Resume");
   await sees(page.locator("header"), "running");
 
@@ -177,17 +177,17 @@ async function twoAuthorsEditOneJourney() {
   await press(colleague, "Check");
   await edit(colleague, "20d", "25d");
   await press(colleague, "Publish");
-  await sees(colleague, "the text has changed since it was checked");
+  await sees(colleague, "the draft has changed since it was checked");
   await press(colleague, "Publish");
   await sees(colleague, "Published.");
 
   await press(page, "Publish");
-  await sees(page, "Not published: Journey/review was changed by version 2");
+  await sees(page, "Not published: Journey/review was changed in version 2");
   await sees(page.locator("ins"), "25d");
   await look(page);
-  await page.getByLabel("Take the place of").check();
+  await page.getByLabel("Overwrite the newer").check();
   await press(page, "Publish");
-  await follow(page, "its figures");
+  await follow(page, "View statistics");
   await follow(page, "Versions");
   await sees(page.locator("del"), "25d");
   await sees(page.locator("ins"), "40d");
@@ -217,20 +217,20 @@ async function twoAuthorsEditOneJourney() {
 async function anOperatorMendsTheCluster() {
   const page = await logIn("operator", "overview");
   const alarm = page.locator(".alarm", { hasText: "fewer than 2 replicas" });
-  await alarm.getByText("What changed before").click();
+  await alarm.getByText("Changes leading up to this").click();
   await sees(alarm, "Journey/review");
   await look(page);
-  await follow(alarm, "The audit log up to then");
+  await follow(alarm, "View the audit log up to that time");
   await sees(page, "as of version 2 → as of version 3");
-  await page.getByLabel("What changed up to").fill("2001-01-01T00:00");
+  await page.getByLabel("Changes up to").fill("2001-01-01T00:00");
   await press(page, "Show");
-  await sees(page, "Nothing had changed by then");
+  await sees(page, "No changes up to that time");
 
   await follow(page, "Cluster");
-  await follow(page, "Plan");
+  await follow(page, "Plan a rebalance");
   await sees(page, "Shard 0 gets a replica on node 2");
   await press(page, "Apply");
-  await sees(page, "The plan has begun.");
+  await sees(page, "The plan has started.");
   await page.locator("#operations .pill.good").nth(2).waitFor();
   await sees(page.locator("header"), /^healthy$/);
   await look(page);
@@ -253,7 +253,7 @@ async function everyRoleSeesEveryPage() {
       seen.add(path + offers);
     }
     await press(page, "Log out");
-    await page.getByLabel("Key").waitFor();
+    await page.getByLabel("API key").waitFor();
     if (role === "read") await look(page);
     await page.context().close();
   }
@@ -295,28 +295,28 @@ async function whatWaitsIsDecided() {
   await sees(colleague.locator("#life"), "She has asked us to");
   await sees(colleague.locator("details[open]"), "640");
   await press(page, "Resume");
-  await sees(page, "The customer is resumed.");
+  await sees(page, "The customer is no longer paused.");
 
   await page.locator("summary", { hasText: "email receipt" }).click();
   await follow(page, "Open the message");
   const before = await page.context().newPage();
   await before.goto(page.url());
-  await before.getByText("Send again…").click();
-  await before.getByLabel("Why").fill("A second click");
-  await page.getByText("Send again…").click();
-  await page.getByLabel("Why").fill("She never got it");
+  await before.getByText("Resend…").click();
+  await before.getByLabel("Reason").fill("A second click");
+  await page.getByText("Resend…").click();
+  await page.getByLabel("Reason").fill("She never got it");
   await look(page, "message");
-  await press(page, "Send again");
+  await press(page, "Resend");
   await sees(page, "This is the new message.");
-  await sees(page.locator("header .pill"), /^sent$/);
-  await press(before, "Send again");
+  await sees(page.locator("header .pill"), /^accepted$/);
+  await press(before, "Resend");
   await sees(before, "This is the new message.");
   assert.equal(new URL(before.url()).searchParams.get("id"), new URL(page.url()).searchParams.get("id"));
 
   await follow(page, "Approvals");
   await page.locator("article").nth(2).waitFor();
   const card = (customer) => page.locator("article", { has: page.getByRole("link", { name: customer, exact: true }) });
-  await card("ada").getByLabel("Why").fill("The parcel is back");
+  await card("ada").getByLabel("Reason").fill("The parcel is back");
   await page.keyboard.press("Enter");
   await press(card("ada"), "Approve");
   await sees(page, "Approved.");
@@ -324,7 +324,7 @@ async function whatWaitsIsDecided() {
   await press(card("dan"), "Approve");
   await card("dan").waitFor({ state: "detached" });
   await press(card("ben"), "Reject");
-  await sees(page, "Nothing waits for an answer");
+  await sees(page, "No pending approvals");
   for (const [customer, end] of [["ada", "refunded"], ["ben", "kept"], ["dan", "cake"]]) {
     await find(page, customer);
     await sees(page.locator("#life"), new RegExp(`Left the journey \\w+: .*${end}`));
@@ -332,17 +332,17 @@ async function whatWaitsIsDecided() {
 
   await follow(page, "Dead letters");
   await press(page.locator("tr", { hasText: "Ada" }), "Retry");
-  await sees(page, "The message is tried again.");
+  await sees(page, "The message will be retried.");
   await press(page.locator("tr", { hasText: "Ben" }), "Drop");
   await sees(page, "No dead letters");
   await find(page, "ben");
   const review = page.locator("#journeys .item", { hasText: "review" });
-  await withReason(review, "End", "He wants no review");
+  await withReason(review, "End journey", "He wants no review");
   await review.waitFor({ state: "detached" });
 
   await follow(page, "Parked customers");
   await press(page.locator("tr", { hasText: "cleo" }), "Try again");
-  await sees(page, "Nobody is parked");
+  await sees(page, "No parked customers");
   await look(page);
 }
 

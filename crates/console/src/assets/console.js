@@ -55,7 +55,7 @@ function follow(source) {
   listen();
 }
 
-// Follows "Search on" until there is a page of new rows, or nobody is left to look at.
+// Follows "Continue searching" until there is a page of new rows, or nobody is left to look at.
 async function search(scan) {
   // One that only counts has no rows, and goes on to its end.
   const rows = scan.querySelector(":scope > .wide tbody");
@@ -111,7 +111,7 @@ function takeFiles(editors) {
       editor.querySelector("bdi").textContent = file.name;
     }
     unread.hidden = !refused.length;
-    unread.textContent = `Not added: ${refused.join(", ")}. Drop files, not folders, and save them as UTF-8.`;
+    unread.textContent = `Not added: ${refused.join(", ")}. Only files saved as UTF-8 can be added, not directories.`;
   }
   choose.hidden = false;
   choose.addEventListener("change", ({ target }) => add([...target.files]).then(() => (target.value = "")));

@@ -26,22 +26,25 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let body = html! {
         form.filters action=(Address::of("approvals")) {
             (choice(page, "journey", "Journey", plain(&journeys)))
-            label { "Who is asked" input name="who" value=(page.get("who")); }
+            label { "Assignee" input name="who" value=(page.get("who")); }
             button { "Show" }
         }
-        (forms.unless_allowed(Act::Approve, "Deciding takes the role approver."))
+        (forms.unless_allowed(Act::Approve, "You need the approver role to approve or reject."))
         // Not live: a card that moved under the pointer would be decided in place of another.
         @for approval in &approvals { (card(forms, approval)) }
         @if approvals.is_empty() {
             div.sheet.empty {
-                h2 { "Nothing waits for an answer" }
+                h2 { "No pending approvals" }
                 @if is_narrowed { p { a href=(Address::of("approvals")) { "Show all approvals" } } }
-                @else { p { "Journeys ask here by their steps " code { "approval" } ", " code { "escalate" } " and " code { "recommend" } "." } }
+                @else { p {
+                    "Requests appear here when a customer reaches an " code { "approval" } ", " code { "escalate" }
+                    " or " code { "recommend" } " step."
+                } }
             }
         }
         @if !next_page_token.is_empty() { a.button href=(page.clone().with("done", "").with("from", &next_page_token)) { "Next" } }
     };
-    Ok(Page::new(Section::Approvals, "Approvals", body).about("Journeys that wait for a person."))
+    Ok(Page::new(Section::Approvals, "Approvals", body).about("Requests from journeys that need a decision."))
 }
 
 fn card(forms: Forms<'_>, approval: &pb::Approval) -> Markup {
@@ -51,7 +54,7 @@ fn card(forms: Forms<'_>, approval: &pb::Approval) -> Markup {
         @if candidates.clone().next().is_some() {
             label { "Choice" select name="choice" { @for candidate in candidates { option value=(candidate) { (candidate) } } } }
         }
-        label { "Why" input name="reason" maxlength="250"; }
+        label { "Reason" input name="reason" maxlength="250"; }
         // The first button is the one that Enter presses, and it decides nothing.
         button disabled hidden {}
         button.primary { "Approve" }
@@ -60,10 +63,12 @@ fn card(forms: Forms<'_>, approval: &pb::Approval) -> Markup {
     html! {
         article.sheet.approval {
             h2 { bdi { (approval.step) } " in " bdi { (approval.journey) } }
-            p { "About " (who(&approval.customer_id, "")) ", for " b { bdi { (approval.who) } } }
+            p { "Customer " (who(&approval.customer_id, "")) ", assigned to " b { bdi { (approval.who) } } }
             p.soft {
-                "Asked " (Clock::UTC.full(approval.ask_time))
-                @if approval.expire_time.is_some() { ". Goes on without an answer " (Clock::UTC.full(approval.expire_time)) }
+                "Requested on " (Clock::UTC.full(approval.ask_time))
+                @if approval.expire_time.is_some() {
+                    ". Without a decision, the journey continues on " (Clock::UTC.full(approval.expire_time))
+                }
             }
             (fields(&shown))
             (forms.of(Act::Approve, &[("customer", &approval.customer_id), ("id", &approval.id)], &inputs))

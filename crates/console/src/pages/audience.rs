@@ -30,8 +30,9 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
     };
     let body = html! { div.scan data-rows="Infinity" { div #progress { (found(page, &audience)) } } };
     let about = html! { p.soft {
-        "If every customer came to " a href=(Address::journey(journey).with("step", step)) { bdi { (step) } " in " bdi { (journey) } }
-        " now. Rules about the event that lets them in are not asked. Nothing is sent."
+        "What would happen if every customer reached "
+        a href=(Address::journey(journey).with("step", step)) { bdi { (step) } " in " bdi { (journey) } }
+        " now. Conditions on the entry event are not checked. Nothing is sent."
     } };
     Ok(Page { about, ..Page::new(Section::Journeys, "Who would get this", body) })
 }
@@ -54,13 +55,18 @@ fn found(page: &Address, audience: &pb::Audience) -> Markup {
     html! {
         (strip(&fates.map(|(counts, fate, _)| (number(total(counts)), fate))))
         div.sheet {
-            @if all > 0 { (table_with_numbers(&["What would happen", "Customers", "Share", "Such as"], 1..3, &rows)) }
+            @if all > 0 { (table_with_numbers(&["Outcome", "Customers", "Share", "Examples"], 1..3, &rows)) }
             @else if next_page_token.is_empty() { div.empty { (nobody()) } }
             div.progress {
-                @if next_page_token.is_empty() { p.soft role="status" { "Looked at all " (counted(all, "customer")) "." } } @else {
-                    progress value=(searched_shards) max=(shard_count) aria-label="Shards looked at" {}
-                    p.soft role="status" { "So far: " (counted(all, "customer")) ", " (searched_shards) " of " (shard_count) " shards." }
-                    a.button rel="next" href=(page.clone().with("from", next_page_token)) { "Look further" }
+                @if next_page_token.is_empty() {
+                    p.soft role="status" { "Count complete: " (counted(all, "customer")) " checked." }
+                } @else {
+                    progress value=(searched_shards) max=(shard_count) aria-label="Shards checked" {}
+                    p.soft role="status" {
+                        "Checked so far: " (counted(all, "customer")) ", "
+                        (searched_shards) " of " (counted(u64::from(*shard_count), "shard")) "."
+                    }
+                    a.button rel="next" href=(page.clone().with("from", next_page_token)) { "Continue counting" }
                 }
             }
         }

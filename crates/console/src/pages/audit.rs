@@ -19,13 +19,13 @@ const PASSED_MAX: usize = 20;
 pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
     let framed = |body| {
         Page::new(Section::Cluster, "Audit log", body)
-            .about("What people and the balancer changed, and what they were refused. The newest first.")
+            .about("Changes made by users and the balancer, and requests that were refused. Newest first.")
     };
     if !visitor.may(AUDIT) {
-        return Ok(framed(html! { p.note.now { "The audit log takes the role operator." } }));
+        return Ok(framed(html! { p.note.now { "You need the operator role to view the audit log." } }));
     }
     let end = end_of(page.get("until")).ok_or_else(|| {
-        Problem::new(StatusCode::BAD_REQUEST, "`until` is no time: write one such as `2024-03-31T09:30`")
+        Problem::new(StatusCode::BAD_REQUEST, "invalid `until`: expected a time such as `2024-03-31T09:30`")
     })?;
     let mut log = admin::AuditLog { entries: Vec::new(), next_page_token: page.owned("from") };
     for _ in 0..PASSED_MAX {
@@ -38,11 +38,11 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
     }
     Ok(framed(html! {
         form.filters action=(Address::of("audit")) {
-            label { "What changed up to, in UTC" input type="datetime-local" name="until" value=(page.get("until")); }
+            label { "Changes up to (UTC)" input type="datetime-local" name="until" value=(page.get("until")); }
             button { "Show" }
         }
         div.sheet {
-            @if log.entries.is_empty() && log.next_page_token.is_empty() { div.empty { h2 { "Nothing had changed by then" } p { "Choose a later time." } } }
+            @if log.entries.is_empty() && log.next_page_token.is_empty() { div.empty { h2 { "No changes up to that time" } p { "Choose a later time." } } }
             ul { @for entry in &log.entries { (changes::entry(entry, true)) } }
             @if !log.next_page_token.is_empty() { p.onward { a.button href=(page.clone().with("from", &log.next_page_token)) { "Earlier" } } }
         }

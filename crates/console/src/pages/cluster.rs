@@ -21,7 +21,7 @@ const ENTRIES: usize = 5;
 /// How a shard is on a node: its class, and its word.
 const LEADS: (&str, &str) = ("leads", "leader");
 const FOLLOWS: (&str, &str) = ("follows", "follower");
-const COMES: (&str, &str) = ("comes", "on its way");
+const COMES: (&str, &str) = ("comes", "being added");
 const AWAY: (&str, &str) = ("away", "not ready");
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
@@ -37,14 +37,14 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     );
     let all = |of: fn(&admin::Shard) -> u64| cluster.shards.iter().map(of).sum();
     let more = [
-        (number(all(|shard| shard.outbox)), "messages wait for providers"),
+        (number(all(|shard| shard.outbox)), "messages waiting for providers"),
         (number(all(|shard| shard.active_customers)), "customers in memory"),
     ];
     let body = html! {
         div #alarms data-region { (health.alarms(forms)) }
         div #figures data-region { (strip(&[health.rates().as_slice(), &more].concat())) }
         section #nodes.sheet data-region {
-            h2 { "Shards on nodes" }
+            h2 { "Shards by node" }
             ul { @for one in &cluster.nodes { (node(one, &cluster.shards, &moving)) } }
             p.soft.legend { @for (class, word) in [LEADS, FOLLOWS, COMES, AWAY] { span { i class={ "shard " (class) } {} " " (word) } } }
         }
@@ -55,7 +55,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
                 @match &health.audit {
                     Ok(entries) => {
                         ul { @for entry in entries.iter().take(ENTRIES) { (changes::entry(entry, false)) } }
-                        p.onward { a href=(Address::of("audit")) { "All of it, and what changed before a time" } }
+                        p.onward { a href=(Address::of("audit")) { "View the full audit log" } }
                     },
                     Err(status) => p.soft { (prose(status.message())) },
                 }
@@ -64,7 +64,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     };
     let about = html! { p.soft {
         (health.pill()) " " @if !moving.is_empty() { span.pill.now { (counted(moving.len() as u64, "replica")) " moving" } " " }
-        (counted(cluster.nodes.len() as u64, "node")) " · data format " (cluster.format) " · " (if cluster.closed { "closed" } else { "open to whoever reaches it" })
+        (counted(cluster.nodes.len() as u64, "node")) " · data format " (cluster.format) " · "
+        (if cluster.closed { "secured" } else { "unsecured" })
     } };
     Ok(Page { about, ..Page::new(Section::Cluster, "Cluster", body).live() })
 }
@@ -76,16 +77,21 @@ fn node(node: &admin::Node, shards: &[admin::Shard], moving: &[&admin::Operation
         true => Some(if node.ready { FOLLOWS } else { AWAY }),
         false => None,
     };
+    let led = shards.iter().filter(|shard| shard.leader == node.id).count();
     let facts = [
         Some(node.address.clone()),
-        (!node.zone.is_empty()).then(|| format!("zone {}", node.zone)),
-        (!node.version.is_empty()).then(|| format!("release {}, up for {}", node.version, length(node.uptime_seconds))),
+        (!node.zone.is_empty()).then(|| format!("failure zone {}", node.zone)),
+        (!node.version.is_empty()).then(|| format!("version {}, up for {}", node.version, length(node.uptime_seconds))),
         (node.disk_size_bytes > 0).then(|| format!("{} free", bytes(node.disk_free_bytes))),
-        (node.lag_entries > 0).then(|| format!("{} entries behind", number(node.lag_entries))),
+        (node.lag_entries > 0).then(|| format!("{} behind", counted(node.lag_entries, "log entry"))),
     ];
     html! { li.item.node {
         div {
-            p { b { "Node " (node.id) } " " @if node.ready { span.pill.good { "ready" } } @else { span.pill.bad { "not ready" } } " " span.soft { "leads " (shards.iter().filter(|shard| shard.leader == node.id).count()) } }
+            p {
+                b { "Node " (node.id) } " "
+                @if node.ready { span.pill.good { "ready" } } @else { span.pill.bad { "not ready" } } " "
+                span.soft { "leads " (counted(led as u64, "shard")) }
+            }
             p.soft { bdi { (facts.into_iter().flatten().collect::<Vec<_>>().join(" · ")) } }
             @if !node.duty.is_empty() { p { bdi { (node.duty) } } }
         }

@@ -38,7 +38,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let body = html! {
         div #holds data-region { (holds(forms, &customer, &clock)) }
         div.with-side {
-            section #life data-region aria-label="What happened" {
+            section #life data-region aria-label="Timeline" {
                 p.switches {
                     @if !page.get("before").is_empty() { a href=(here.clone().with("before", "")) { "Newest" } }
                     a href=(here.clone().with("all", if shows_all { "" } else { "1" })) { (if shows_all { "Show less" } else { "Show every step and attempt" }) }
@@ -62,8 +62,9 @@ fn holds(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock) -> Markup {
         @if let Some(parking) = &customer.parking {
             div.note.bad {
                 p {
-                    b { "Parked" } " since " (clock.full(parking.since)) ": decisions failed. The log of a node says why, under " code { (parking.dead_letter) } ". "
-                    @if parking.stored_events > 0 { "Events that wait: " (number(parking.stored_events)) "." }
+                    b { "Parked" } " since " (clock.full(parking.since)) ": processing failed repeatedly. "
+                    "To find the cause, search the node logs for " code { (parking.dead_letter) } ". "
+                    @if parking.stored_events > 0 { "Events waiting: " (number(parking.stored_events)) "." }
                 }
                 (resume("Try again"))
             }

@@ -37,7 +37,7 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Shown, Pr
         several => {
             let body = html! { (named(&documents)) ul.sheet.plain { @for id in several { li { (who(id, "")) } } } };
             return Ok(Shown::Page(
-                Page::new(Section::Customers, "Customers", body).about("Several are found by this."),
+                Page::new(Section::Customers, "Customers", body).about("Several results match your search."),
             ));
         }
     }
@@ -60,9 +60,15 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Shown, Pr
             }
         }
     };
-    let nothing = html! { h2 { "Nobody was found" } p { "No id, name or trait has “" bdi { (text) } "” in it. Try a part of it." } };
-    let heading = &["Customer", "Mail", "Phone", "Found by"][..if query.is_empty() { 3 } else { 4 }];
-    let about = html! { p.soft { "Find one by id, mail address or phone number; by a part of a name or trait; or by " code { "plan=pro" } "." } };
+    let nothing = html! {
+        h2 { "No customers found" }
+        p { "No id, name or trait contains “" bdi { (text) } "”. Try a shorter search term." }
+    };
+    let heading = &["Customer", "Email", "Phone", "Matched on"][..if query.is_empty() { 3 } else { 4 }];
+    let about = html! { p.soft {
+        "Search by id, email address, phone number, or part of a name or trait. To search one trait, use the form "
+        code { "plan=pro" } "."
+    } };
     Ok(Shown::Page(Page {
         about,
         ..Page::new(

@@ -114,7 +114,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
                 section.sheet {
                     div.apart {
                         h2 { "Steps" }
-                        a href=(counted.page.clone().with("view", if is_list { "" } else { "list" })) { (if is_list { "As a picture" } else { "As a list" }) }
+                        a href=(counted.page.clone().with("view", if is_list { "" } else { "list" })) { (if is_list { "Show as a picture" } else { "Show as a list" }) }
                     }
                     div #steps.wide data-region { @if is_list { (list::of(&counted)) } @else { (picture::of(&counted)) } }
                 }
@@ -132,7 +132,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 pub(super) fn state(journey: &pb::Journey) -> Markup {
     match journey.state.as_str() {
         "ended" | "deleted" => html! { span.pill { (journey.state) } },
-        _ if journey.hold.is_some() => html! { span.pill.wait { "held" } },
+        _ if journey.hold.is_some() => html! { span.pill.wait title="Paused by a kill switch" { "held" } },
         _ => html! { span.pill.good { "running" } },
     }
 }
@@ -151,16 +151,19 @@ fn holds(forms: Forms<'_>, journey: &pb::Journey) -> Markup {
     html! {
         @if let Some(hold) = &journey.hold {
             div.note.wait {
-                p { "Held until " (Clock::UTC.full(hold.until)) ", by " bdi { (hold.by) } ": " bdi { (hold.reason) } }
+                p { "Paused until " (Clock::UTC.full(hold.until)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) } }
                 (forms.button(Act::Release, &about, "Resume"))
             }
         }
         div.acts {
             @if journey.state != "deleted" {
-                a.button href=(Address::document("Journey", &journey.id)) { (if forms.visitor.may(Act::Publish.method()) { "Edit" } else { "Document" }) }
+                a.button href=(Address::document("Journey", &journey.id)) { (if forms.visitor.may(Act::Publish.method()) { "Edit" } else { "View document" }) }
             }
             a.button href=(Address::of("versions").with("id", &journey.id)) { "Versions" }
-            @if journey.hold.is_none() { (forms.for_a_while(Act::Hold, &about, "Hold", "Nobody goes on and nothing is sent. Exits and goals still count.")) }
+            @if journey.hold.is_none() {
+                @let terms = "Customers stay at their step and no messages are sent. Exits and goals still apply.";
+                (forms.for_a_while(Act::Hold, &about, "Pause", terms))
+            }
         }
     }
 }
@@ -170,7 +173,7 @@ fn filters(page: &Address, journey: &pb::Journey) -> Markup {
     let variants: Vec<_> = variants(journey).map(|(name, ..)| name).collect();
     html! { form.filters action=(Address::of("journey")) {
         @for name in ["id", "view", "step"] { @if !page.get(name).is_empty() { input type="hidden" name=(name) value=(page.get(name)); } }
-        (choice(page, "days", "Time", [("1", "today"), ("7", "7 days"), ("30", "30 days"), ("365", "a year")]))
+        (choice(page, "days", "Period", [("1", "today"), ("7", "7 days"), ("30", "30 days"), ("365", "1 year")]))
         (choice(page, "version", "Version", crate::parts::forms::plain(&versions)))
         @if !variants.is_empty() { (choice(page, "variant", "Variant", crate::parts::forms::plain(&variants))) }
         button { "Show" }
@@ -186,11 +189,11 @@ fn figures(counted: &Counted<'_>, experiments: &[pb::Experiment]) -> Markup {
     );
     let figures = [
         Some((number(all.entered), "entered")),
-        Some((number(counted.all(|row| row.waiting)), "active")),
+        Some((number(counted.all(|row| row.waiting)), "waiting")),
         Some((number(counted.all(|row| row.sent)), "messages sent")),
-        (unknown > 0).then(|| (number(unknown), "may have gone out")),
+        (unknown > 0).then(|| (number(unknown), "outcome unknown")),
         (all.goals > 0 || !counted.journey.goal.is_empty()).then(|| (number(all.goals), reached.as_str())),
-        (all.goal_value != 0.0).then(|| (decimal(all.goal_value, 2), "value of goals")),
+        (all.goal_value != 0.0).then(|| (decimal(all.goal_value, 2), "goal value")),
         experiments::headline(experiments),
         (stuck > 0).then(|| (number(stuck), "stuck")),
     ];
@@ -203,18 +206,18 @@ fn whole(counted: &Counted<'_>, by_day: &pb::StatsResponse, days: u32) -> Markup
     let all = |of: fn(&pb::Figures) -> &Vec<pb::Count>| sum(counted.rows.iter().flat_map(of));
     html! {
         @if counted.rows.is_empty() {
-            div.sheet.empty { h2 { "Nobody has come yet" } p { "It begins with: " bdi { (counted.journey.entry) } } }
+            div.sheet.empty { h2 { "No customers have entered yet" } p { "Entry: " bdi { (counted.journey.entry) } } }
         } @else {
             section.sheet {
-                h2 { "By day, in " (by_day.zone) }
+                h2 { "By day (" (by_day.zone) ")" }
                 (axis.chart("entered", &by_day.rows, |row| row.entered))
                 (axis.chart("messages sent", &by_day.rows, |row| row.sent))
                 @if counted.at("").goals > 0 { (axis.chart("reached the goal", &by_day.rows, |row| row.goals)) }
             }
         }
-        (counts("How it ended", id, all(|row| &row.exited).into_iter().map(|one| (spaced(&one.name), one))))
-        (counts("Not sent, and why", id, reasons(&all(|row| &row.not_sent))))
-        (counts("Held at the moment", id, reasons(&all(|row| &row.held_now))))
-        (counts("Not let in, and why", id, reasons(&counted.at("").refused)))
+        (counts("Exited, by reason", id, all(|row| &row.exited).into_iter().map(|one| (spaced(&one.name), one))))
+        (counts("Not sent, by reason", id, reasons(&all(|row| &row.not_sent))))
+        (counts("Deferred now, by reason", id, reasons(&all(|row| &row.held_now))))
+        (counts("Entry refused, by reason", id, reasons(&counted.at("").refused)))
     }
 }

@@ -47,9 +47,15 @@ pub(super) async fn show(Forms { visitor, .. }: Forms<'_>) -> Result<Page, Probl
         (caveat(&totals))
         div.sheet {
             @if listed.is_empty() {
-                div.empty { h2 { "There is no journey yet" } p { a href=(Address::of("publish")) { "Publish one" } ": " code { "journeys/" } " has some to begin with." } }
+                div.empty {
+                    h2 { "No journeys yet" }
+                    p {
+                        a href=(Address::of("publish")) { "Publish a journey" } " to get started. The "
+                        code { "journeys/" } " directory contains examples."
+                    }
+                }
             } @else {
-                (table_with_numbers(&["Journey", "State", "Entered", "Active", "Sent", "Conversion", &format!("Entries in {DAYS} days")], 2..6, &rows))
+                (table_with_numbers(&["Journey", "State", "Entered", "Waiting", "Sent", "Conversion", &format!("Entries in {DAYS} days")], 2..6, &rows))
             }
         }
     };

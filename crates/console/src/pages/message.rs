@@ -42,7 +42,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
                 section #text.sheet data-region { (text(forms.page, content.as_ref().map(tonic::Response::get_ref))) }
                 div #decisions data-region { (decisions(&customer_id, &explained.records, &clock)) }
             }
-            aside #facts data-region aria-label="Facts" { @if let Some(message) = message { (facts(message, &others, &clock)) } }
+            aside #facts data-region aria-label="Details" { @if let Some(message) = message { (facts(message, &others, &clock)) } }
         }
     };
     let about = html! { p.soft { @if let Some(message) = message { (fate::pill(message)) " " } "to " (who(&customer_id, &customer.name)) " · times in " (customer.zone) } };
@@ -60,15 +60,17 @@ fn acts(forms: Forms<'_>, message: &pb::Message, others: &[pb::Message]) -> Mark
     let about = [("customer", message.customer_id.as_str()), ("id", &message.id), ("request", &request)];
     let retry = others.iter().find(|other| other.id == message.id).map_or("", |listed| &listed.retried_as);
     let is_retried = others.iter().any(|other| other.id == retry && fate::may_arrive(other));
-    let terms = html! { p.soft { "It goes to the address that the customer has today. Consent and quiet hours count; caps do not." } };
+    let terms = html! { p.soft {
+        "The message is sent to the customer’s current address. Consent and quiet hours apply; frequency caps do not."
+    } };
     html! {
         div.acts {
             @match message.state.as_str() {
-                "accepted" | "unknown" => (forms.with_reason(Act::Resend, &about, "Send again", &terms)),
+                "accepted" | "unknown" => (forms.with_reason(Act::Resend, &about, "Resend", &terms)),
                 "dead" => { (forms.button(Act::Retry, &about, "Retry")) (forms.button(Act::Drop, &about, "Drop")) },
                 "failed" | "render_error" if !is_retried => {
                     (forms.button(Act::Retry, &about, "Retry"))
-                    p.soft { "A retry uses the customer’s current address and the published template, and passes all checks again." }
+                    p.soft { "A retry uses the customer’s current address and the published template, and runs all checks again." }
                 },
                 _ => {},
             }
@@ -80,19 +82,20 @@ fn text(page: &Address, content: Result<&pb::MessageContent, &Status>) -> Markup
     let content = match content {
         Ok(content) => content,
         Err(status) => {
-            return html! { h2 { "No text" } p.soft { (prose(&status.message().replacen("message_id:", "It", 1))) } };
+            let reason = status.message().trim_start_matches("message_id: ");
+            return html! { h2 { "Content not available" } p.soft { (prose(reason)) } };
         }
     };
     let heads =
         [("From", &content.from), ("Reply to", &content.reply_to), ("To", &content.to), ("Subject", &content.subject)];
     let mail = Address::of("mail").with("customer", page.get("customer")).with("id", page.get("id"));
     html! {
-        h2 { (if content.attempt_time.is_some() { "What it said" } else { "What it would say now" }) }
+        h2 { (if content.attempt_time.is_some() { "Content" } else { "Preview with current data" }) }
         dl.heads { @for (name, value) in heads { @if !value.is_empty() { dt { (name) } dd { bdi.typed { (value) } } } } }
-        @if !content.html.is_empty() { iframe sandbox src=(mail) title="The mail as HTML, without images from elsewhere" {} }
+        @if !content.html.is_empty() { iframe sandbox src=(mail) title="HTML email, with remote images blocked" {} }
         @if !content.text.is_empty() { p.letter.typed dir="auto" { (content.text) } }
         @if let Some(held) = &content.held {
-            p.onward { "The provider’s template " code { (held.name) } " in " (held.language) @for parameter in &held.parameters { " · " bdi { (parameter) } } }
+            p.onward { "Provider template " code { (held.name) } " in " (held.language) @for parameter in &held.parameters { " · " bdi { (parameter) } } }
         }
         (fields(&object(content.data.as_ref(), &content.data_json)))
     }
@@ -102,11 +105,11 @@ fn facts(message: &pb::Message, others: &[pb::Message], clock: &Clock) -> Markup
     let times = [
         ("decided", message.decide_time),
         ("delivered", message.deliver_time),
-        ("not delivered", message.undeliver_time),
+        ("undelivered", message.undeliver_time),
         ("bounced", message.bounce_time),
         ("opened", message.open_time),
         ("clicked", message.click_time),
-        ("answered", message.reply_time),
+        ("replied", message.reply_time),
         ("unsubscribed", message.unsubscribe_time),
         ("complained", message.complaint_time),
     ];
@@ -120,9 +123,9 @@ fn facts(message: &pb::Message, others: &[pb::Message], clock: &Clock) -> Markup
                 dt { "step" } dd { a href=(Address::journey(&message.journey).with("step", &message.step)) { bdi { (message.step) } } }
                 dt { "category" } dd { (message.category) }
                 @for (name, at) in times { @if at.is_some() { dt { (name) } dd { (clock.full(at)) } } }
-                @if !first.is_empty() { dt { "repeats" } dd { a href=(Address::message(customer, first)) { "the first message" } } }
+                @if !first.is_empty() { dt { "resend of" } dd { a href=(Address::message(customer, first)) { "the original message" } } }
                 @for again in others.iter().filter(|other| other.resend_of == message.id) {
-                    dt { "sent again" } dd { a href=(Address::message(customer, &again.id)) { (clock.full(again.decide_time)) } }
+                    dt { "resent" } dd { a href=(Address::message(customer, &again.id)) { (clock.full(again.decide_time)) } }
                 }
                 dt { "id" } dd { code { (message.id) } }
             }

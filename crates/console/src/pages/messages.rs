@@ -10,9 +10,10 @@ use crate::parts::clock::Clock;
 use crate::parts::fate;
 use crate::parts::forms::{Forms, choice, plain};
 use crate::parts::scan::{Scan, table, who};
+use crate::parts::text::spaced;
 use crate::problem::Problem;
 
-const HEADING: [&str; 5] = ["Message", "Customer", "Journey", "What became of it", "Decided"];
+const HEADING: [&str; 5] = ["Message", "Customer", "Journey", "State", "Decided"];
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let (api, page, customer) = (&forms.visitor.api, forms.page, forms.page.get("customer"));
@@ -20,9 +21,15 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let state = if is_dead { "dead" } else { page.get("state") }.to_owned();
     let (journey, channel) = (page.owned("journey"), page.owned("channel"));
     let nothing = if is_dead {
-        html! { h2 { "No dead letters" } p { "A message comes here when its provider has not taken it after all attempts." } }
+        html! { h2 { "No dead letters" } p { "A message appears here when all of its delivery attempts have failed." } }
     } else {
-        html! { h2 { "No such message" } p { "Choose less above. Journeys send messages once they are published: " code { "baton apply -f journeys/" } } }
+        html! {
+            h2 { "No messages found" }
+            p {
+                "Try removing a filter. Journeys send messages only after you publish them: "
+                code { "baton apply -f journeys/" }
+            }
+        }
     };
     let list = if customer.is_empty() {
         let messages = Some(pb::MessageSearch { journey, channel, state, id: page.owned("id") });
@@ -43,22 +50,24 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         }
     };
     let (journeys, channels) = futures::try_join!(api.ids("Journey"), api.ids("Channel"))?;
+    let labels = fate::STATES.map(|(state, ..)| (state, spaced(state)));
+    let states = labels.iter().map(|(state, label)| (*state, label.as_str()));
     let body = html! {
         form.filters action=(Address::of(&page.page)) {
-            @if !is_dead { (choice(page, "state", "State", fate::STATES.map(|(state, word, _)| (state, word)).into_iter().chain(fate::REPORTS))) }
+            @if !is_dead { (choice(page, "state", "State", states.chain(fate::REPORTS))) }
             (choice(page, "journey", "Journey", plain(&journeys)))
             (choice(page, "channel", "Channel", plain(&channels)))
             label { "Customer id" input name="customer" value=(customer); }
             button { "Show" }
         }
-        @if is_dead { (forms.unless_allowed(Act::Retry, "Retrying and dropping take the role approver or operator.")) }
+        @if is_dead { (forms.unless_allowed(Act::Retry, "You need the approver or operator role to retry or drop.")) }
         (list)
     };
     Ok(if is_dead {
         Page::new(Section::DeadLetters, "Dead letters", body)
-            .about("Their attempts are used up. Their journeys wait until somebody retries or drops them.")
+            .about("Messages that have run out of delivery attempts. Their journeys wait until you retry or drop them.")
     } else {
-        Page::new(Section::Messages, "Messages", body).about("Customer by customer, the newest of each first.")
+        Page::new(Section::Messages, "Messages", body).about("Grouped by customer, newest first.")
     })
 }
 

@@ -34,7 +34,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     if let Ok(now) = &now {
         figures.extend([
             (number(now.customers), "customers"),
-            (number(now.rows.iter().map(|row| row.waiting).sum()), "on their way through journeys"),
+            (number(now.rows.iter().map(|row| row.waiting).sum()), "waiting in journeys"),
         ]);
     }
     let body = html! {
@@ -45,7 +45,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
                 @if health.cluster.definitions_version == 0 || now.as_ref().is_ok_and(|now| now.customers == 0) { (first_steps(health.cluster.definitions_version > 0)) }
                 @else if let Ok(lately) = &lately { (charts(lately, is_today)) }
             }
-            aside #waiting data-region aria-label="What waits" { @if let Ok(now) = &now { (for_somebody(now)) (held(&now.rows)) } }
+            aside #waiting data-region aria-label="Pending work" { @if let Ok(now) = &now { (for_somebody(now)) (held(&now.rows)) } }
         }
     };
     let about = html! { p.soft {
@@ -60,10 +60,10 @@ fn charts(stats: &pb::StatsResponse, is_today: bool) -> Markup {
     let (shown, other) = if is_today { ("Today", days.as_str()) } else { (days.as_str(), "Today") };
     let unknown: u64 = stats.rows.iter().map(|row| row.unknown).sum();
     html! { section.sheet {
-        div.apart { h2 { (shown) ", in " (stats.zone) } a href=(Address::of("overview").with("today", if is_today { "" } else { "1" })) { (other) } }
+        div.apart { h2 { (shown) " (" (stats.zone) ")" } a href=(Address::of("overview").with("today", if is_today { "" } else { "1" })) { (other) } }
         (axis.chart("entered a journey", &stats.rows, |row| row.entered))
         (axis.chart("messages sent", &stats.rows, |row| row.sent))
-        @if unknown > 0 { p.count { a href=(Address::of("messages").with("state", "unknown")) { "Messages that may have gone out" } span.num { (number(unknown)) } } }
+        @if unknown > 0 { p.count { a href=(Address::of("messages").with("state", "unknown")) { "Messages with an unknown outcome" } span.num { (number(unknown)) } } }
         (axis.chart("goals reached", &stats.rows, |row| row.goals))
     } }
 }
@@ -71,7 +71,10 @@ fn charts(stats: &pb::StatsResponse, is_today: bool) -> Markup {
 fn first_steps(has_documents: bool) -> Markup {
     html! { div.sheet.empty {
         @if has_documents { (crate::parts::scan::nobody()) }
-        @else { h2 { "Nothing is published yet" } p { "Begin with a journey: " a href=(Address::of("publish")) { "publish" } " the files in " code { "journeys/" } "." } }
+        @else { h2 { "Nothing is published yet" } p {
+            "To get started, " a href=(Address::of("publish")) { "publish" } " the example files in "
+            code { "journeys/" } "."
+        } }
     } }
 }
 
@@ -88,14 +91,14 @@ fn for_somebody(now: &pb::StatsResponse) -> Markup {
             p.count { a href=(Address::journey(&row.journey)) { "Stuck in " bdi { (row.journey) } } span.num { (number(row.stuck)) } }
         }
     };
-    html! { section.sheet { h2 { "Waits for somebody" } @if lines.0.is_empty() { p.soft { "Nothing." } } (lines) } }
+    html! { section.sheet { h2 { "To do" } @if lines.0.is_empty() { p.soft { "Nothing needs attention." } } (lines) } }
 }
 
 fn held(rows: &[pb::Figures]) -> Markup {
     let (reasons, underway) =
         (sum(rows.iter().flat_map(|row| &row.held_now)), rows.iter().map(|row| row.underway).sum());
     html! { section.sheet {
-        h2 { "Messages that are held, and why" }
+        h2 { "Deferred messages, by reason" }
         @if reasons.is_empty() { p.soft { "None." } }
         @for one in &reasons {
             p.count { span { (reason(&one.name)) } span.num { (number(one.count)) } }
@@ -103,6 +106,6 @@ fn held(rows: &[pb::Figures]) -> Markup {
                 li { a href=(Address::journey(&row.journey)) { bdi { (row.journey) } } }
             } }
         }
-        @if underway > 0 { p.count { span { "on their way to a provider" } span.num { (number(underway)) } } }
+        @if underway > 0 { p.count { span { "waiting for a provider" } span.num { (number(underway)) } } }
     } }
 }

@@ -19,15 +19,18 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
             tr {
                 td { (who(&found.customer_id, &found.name)) }
                 td { code { (parking.dead_letter) } (forms.button(Act::Resume, &[("customer", &found.customer_id)], "Try again")) }
-                td.soft { (Clock::UTC.full(parking.since)) ", under version " (parking.definitions_version) }
+                td.soft { (Clock::UTC.full(parking.since)) ", documents version " (parking.definitions_version) }
             }
         } }
     };
-    let nothing = html! { h2 { "Nobody is parked" } p { "A customer comes here when three decisions about them fail within a minute." } };
-    let body = html! {
-        (forms.unless_allowed(Act::Resume, "Trying again takes the role approver or operator."))
-        (scan.table(forms.page, &["Customer", "The failure, as logs name it", "Since"], &rows, &nothing))
+    let nothing = html! {
+        h2 { "No parked customers" }
+        p { "A customer is parked when processing fails for them three times within a minute." }
     };
-    let about = "Decisions about them failed, so none are made. Publishing mended documents tries all of them again.";
+    let body = html! {
+        (forms.unless_allowed(Act::Resume, "You need the approver or operator role to try again."))
+        (scan.table(forms.page, &["Customer", "Failure id in the logs", "Since"], &rows, &nothing))
+    };
+    let about = "Processing failed for these customers and has stopped. Publishing fixed documents retries them all.";
     Ok(Page::new(Section::Parked, "Parked customers", body).about(about))
 }

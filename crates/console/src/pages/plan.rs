@@ -14,32 +14,34 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let body = if forms.visitor.may(Act::ApplyPlan.method()) {
         of(forms, forms.visitor.api.cluster().plan_rebalance(admin::PlanRebalanceRequest {}).await?.get_ref())
     } else {
-        html! { p.note.now { "Planning takes the role operator." } }
+        html! { p.note.now { "You need the operator role to plan a rebalance." } }
     };
-    Ok(Page::new(Section::Cluster, "Plan", body)
-        .about("What would make the cluster safe and even. Nothing moves until it is applied."))
+    Ok(Page::new(Section::Cluster, "Rebalance plan", body)
+        .about("The steps that would fully replicate and balance the cluster. Nothing moves until you apply the plan."))
 }
 
 fn of(forms: Forms<'_>, plan: &admin::Plan) -> Markup {
     let change = |now: u32, after: u32| html! { td.num { (now) @if after != now { " → " b { (after) } } } };
     let rows = html! { @for node in &plan.nodes { tr { td { "Node " (node.node) } (change(node.replicas, node.replicas_after)) (change(node.leads, node.leads_after)) } } };
     html! {
-        @for stuck in &plan.stuck { p.note.bad { "Shard " (stuck.shard) " has no other place than node " (stuck.node) ": add a node." } }
+        @for stuck in &plan.stuck { p.note.bad {
+            "Shard " (stuck.shard) " cannot leave node " (stuck.node) " because no other node can host it. Add a node."
+        } }
         div.with-side {
             section.sheet {
-                @if plan.moves.is_empty() && plan.leads.is_empty() { div.empty { h2 { "Nothing to do" } p { "Replicas and leaders are as even as they can be." } } } @else {
+                @if plan.moves.is_empty() && plan.leads.is_empty() { div.empty { h2 { "Nothing to do" } p { "Replicas and leaders are already as balanced as possible." } } } @else {
                     h2 { "Steps" }
                     ul.plain {
                         @for one in &plan.moves { li.apart {
                             span { "Shard " (one.shard) @if one.from == 0 { " gets a replica on" } @else { " moves from node " (one.from) " to" } " node " (one.to) }
                             span.soft { (bytes(one.bytes)) }
                         } }
-                        @for one in &plan.leads { li { "Node " (one.node) " leads shard " (one.shard) } }
+                        @for one in &plan.leads { li { "Node " (one.node) " becomes leader of shard " (one.shard) } }
                     }
                     div.onward { (forms.of(Act::ApplyPlan, &[("id", &plan.version.to_string())], &html! { button.primary { "Apply" } })) }
                 }
             }
-            aside.sheet aria-label="Nodes" { (table_with_numbers(&["Node", "Replicas", "Leads"], 1..3, &rows)) }
+            aside.sheet aria-label="Nodes" { (table_with_numbers(&["Node", "Replicas", "Leaders"], 1..3, &rows)) }
         }
     }
 }

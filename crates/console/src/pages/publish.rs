@@ -37,7 +37,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let body = html! { div.with-side {
         div {
             @if forms.visitor.may(Act::Publish.method()) { (draft.form(forms, &html! {})) } @else {
-                p.note.now { "Publishing takes the role author." }
+                p.note.now { "You need the author role to publish." }
                 @for file in &draft.files { div.sheet { (faults::copy(0, &file.text, &[])) } }
             }
         }
@@ -45,9 +45,9 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     } };
     let about = html! { p.soft {
         @if let Some(document) = &document {
-            "As version " (document.version) " brought it, " (Clock::UTC.full(document.publish_time))
-            @if kind == "Journey" { " · " a href=(Address::journey(id)) { "its figures" } }
-        } @else { "Drop files or write, check, then publish. Documents that are not among them stay as they are." }
+            "Published in version " (document.version) " on " (Clock::UTC.full(document.publish_time))
+            @if kind == "Journey" { " · " a href=(Address::journey(id)) { "View statistics" } }
+        } @else { "Add files or write a document, check it, then publish. Other documents are not affected." }
     } };
     let title = if id.is_empty() { "Publish".to_owned() } else { format!("{kind} {id}") };
     Ok(Page { about, ..Page::new(Section::Publish, &title, body) })
@@ -58,7 +58,9 @@ pub(crate) async fn submit(forms: Forms<'_>, form: &Address) -> Result<Shown, Pr
     let (mut draft, api) = (Draft::of(form), &forms.visitor.api);
     let mut note = html! {};
     if !form.get("publish").is_empty() && form.get("publish") != draft.digest() {
-        note = html! { p.note.wait role="alert" { "Not published: the text has changed since it was checked. This is what it does now." } };
+        note = html! { p.note.wait role="alert" {
+            "Not published: the draft has changed since it was checked. Review the new results below."
+        } };
     } else if !form.get("publish").is_empty() {
         draft.edited = draft.edited.max(form.number("seen"));
         let request = pb::ApplyRequest {
@@ -72,7 +74,8 @@ pub(crate) async fn submit(forms: Forms<'_>, form: &Address) -> Result<Shown, Pr
             Err(status) => {
                 let is_refused =
                     matches!(status.code(), Code::InvalidArgument | Code::FailedPrecondition | Code::PermissionDenied);
-                let verdict = if is_refused { "Not published: " } else { "It may or may not be published: " };
+                let verdict =
+                    if is_refused { "Not published: " } else { "The draft may or may not have been published: " };
                 note = html! { p.note.bad role="alert" { (verdict) (prose(status.message())) } };
             }
         }
@@ -85,14 +88,14 @@ pub(crate) async fn submit(forms: Forms<'_>, form: &Address) -> Result<Shown, Pr
     };
     let page = Page::new(Section::Publish, "Publish", draft.form(forms, &html! { (note) (review) }));
     Ok(Shown::Page(
-        page.about(&format!("Edited from version {}. Nothing is published until you say so.", draft.edited)),
+        page.about(&format!("Draft based on version {}. Nothing changes until you publish it.", draft.edited)),
     ))
 }
 
 fn published(all: &[pb::Definition], page: &Address) -> Markup {
     html! { section.sheet {
         h2 { "Published" }
-        @if all.is_empty() { p.soft { "Nothing yet. " code { "journeys/" } " has documents to begin with." } }
+        @if all.is_empty() { p.soft { "Nothing yet. The " code { "journeys/" } " directory contains examples." } }
         @for documents in all.chunk_by(|one, other| one.kind == other.kind) {
             @let kind = &documents[0].kind;
             details open[kind == page.get("kind")] {

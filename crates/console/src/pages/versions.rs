@@ -14,7 +14,7 @@ use crate::parts::text::{decimal, number, percent};
 use crate::problem::Problem;
 
 const HEADING: [&str; 9] =
-    ["Version", "Published", "Entered", "Active", "Sent", "Not sent", "Opened", "Conversion", "Value"];
+    ["Version", "Published", "Entered", "Waiting", "Sent", "Not sent", "Opened", "Conversion", "Value"];
 
 pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
     let (api, id) = (&visitor.api, page.get("id"));
@@ -38,7 +38,10 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
             (side_by_side((&format!("Version {old}"), &before.text), (&format!("Version {new}"), &after.text)))
         }
     } else {
-        html! { div.empty { h2 { "There is one version" } p { "Once it is " a href=(Address::document("Journey", id)) { "edited" } ", what changed stands here." } } }
+        html! { div.empty {
+            h2 { "Only one version so far" }
+            p { "After you " a href=(Address::document("Journey", id)) { "edit the journey" } ", changes appear here." }
+        } }
     };
     let rows = html! { @for one in &journey.versions {
         @let row = stats.iter().flat_map(|stats| &stats.rows).find(|row| row.version == one.version).unwrap_or(&nothing);
@@ -52,6 +55,9 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
         }
     } };
     let body = html! { (caveat(&stats)) div.sheet { (table_with_numbers(&HEADING, 2..HEADING.len(), &rows)) } div.sheet { (comparison) } };
-    let about = html! { p.soft { "What enrolments of " a href=(Address::journey(id)) { bdi { (id) } } " did counts for the version that they followed then." } };
+    let about = html! { p.soft {
+        "Activity in " a href=(Address::journey(id)) { bdi { (id) } }
+        " is counted under the version that the enrolment was following at the time."
+    } };
     Ok(Page { about, ..Page::new(Section::Journeys, &format!("Versions of {id}"), body) })
 }

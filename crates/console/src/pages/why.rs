@@ -11,7 +11,7 @@ use crate::parts::checks;
 use crate::parts::clock::Clock;
 use crate::parts::forms::Forms;
 use crate::parts::scan::who;
-use crate::parts::text::prose;
+use crate::parts::text::{counted, prose};
 use crate::problem::Problem;
 
 /// The newest decisions that are shown; the customer's life has all.
@@ -44,7 +44,10 @@ pub(super) fn decisions(customer: &str, records: &[pb::DecisionRecord], clock: &
         @if !shown.is_empty() {
             section.sheet {
                 h2 { "Decisions" }
-                @if !older.is_empty() { p.soft { (older.len()) " earlier ones are in " a href=(Address::customer(customer).with("all", "1")) { "the customer’s life" } "." } }
+                @if !older.is_empty() { p.soft {
+                    "See " a href=(Address::customer(customer).with("all", "1")) { "the customer’s timeline" }
+                    " for " (counted(older.len() as u64, "earlier decision")) "."
+                } }
                 ol.decisions { @for record in shown {
                     li {
                         (clock.full(record.at))
@@ -52,7 +55,7 @@ pub(super) fn decisions(customer: &str, records: &[pb::DecisionRecord], clock: &
                             p { (sentence(customer, record, clock)) }
                             @if !record.checks.is_empty() {
                                 details id={ "decision-" (record.number) } open[record.checks.iter().any(|check| !check.passed)] {
-                                    summary.soft { "Checks, under version " (record.definitions_version) }
+                                    summary.soft { "Checks (documents version " (record.definitions_version) ")" }
                                     (checks::list(&record.checks))
                                 }
                             }

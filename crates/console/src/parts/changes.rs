@@ -23,7 +23,7 @@ pub(crate) fn entry(entry: &admin::AuditEntry, whole: bool) -> Markup {
             p.soft {
                 @if let Some(journey) = change.what.strip_prefix("Journey/") { a href=(Address::of("versions").with("id", journey)) { bdi { (change.what) } } }
                 @else { bdi { (change.what) } }
-                ": " @if !change.before.is_empty() { bdi { (change.before) } " → " } bdi { (if change.after.is_empty() { "gone" } else { &change.after }) }
+                ": " @if !change.before.is_empty() { bdi { (change.before) } " → " } bdi { (if change.after.is_empty() { "removed" } else { &change.after }) }
             }
         }
         @if entry.changes.len() > shown { p.soft { "and " (entry.changes.len() - shown) " more" } }

@@ -52,7 +52,7 @@ impl Axis {
         let bars: Vec<_> = self.0.iter().map(|(start, name)| (name, sums.get(start).copied().unwrap_or(0))).collect();
         let (all, most) = (bars.iter().map(|(_, count)| count).sum(), bars.iter().max_by_key(|(_, count)| *count));
         let label = match most {
-            Some((name, most)) if all > 0 => format!("{} {what}, at most {} ({name})", number(all), number(*most)),
+            Some((name, most)) if all > 0 => format!("{} {what}, peaking at {} ({name})", number(all), number(*most)),
             _ => format!("0 {what}"),
         };
         let scale = HEIGHT / real(most.map_or(0, |(_, most)| *most).max(1));

@@ -10,15 +10,15 @@ use super::text::{prose, spaced};
 /// Checks whose names mislead beside a tick: what people read if they passed, and if they refused. Without words one is left out.
 const WORDS: [(&str, &str, &str); 10] = [
     ("holds", "not paused", "paused"),
-    ("ended", "", "has ended"),
+    ("ended", "", "already finished"),
     ("erased", "", "erased"),
     ("reachability", "reachable", "not reachable"),
-    ("suppression_list", "never bounced", "bounced or complained"),
-    ("suppress_while", "not silenced", "silenced"),
-    ("min_gap", "gap to other messages", "too soon after another"),
+    ("suppression_list", "not on the suppression list", "on the suppression list"),
+    ("suppress_while", "not suppressed by a policy", "suppressed by a policy"),
+    ("min_gap", "minimum gap", "too soon after another message"),
     ("arbitration", "priority", "priority"),
-    ("guard", "still fitting", "no longer fitting"),
-    ("max_defer", "in time", "waited too long"),
+    ("guard", "guard true", "guard false"),
+    ("max_defer", "within the deferral limit", "deferred for too long"),
 ];
 
 pub(crate) fn list(checks: &[pb::Check]) -> Markup {

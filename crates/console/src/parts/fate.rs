@@ -5,50 +5,51 @@ use maud::{Markup, html};
 
 use super::text::{prose, spaced};
 
-/// Each state of the API: what people call it, and its tone.
+/// Each state of the API, an explanation, and its tone. The label is the state itself, as in the CLI.
 pub(crate) const STATES: [(&str, &str, &str); 12] = [
-    ("dead", "dead letter", "bad"),
-    ("deferred", "held", "wait"),
-    ("released", "on its way", "now"),
-    ("attempting", "being sent", "now"),
-    ("accepted", "sent", "good"),
-    ("unknown", "may have gone out", "wait"),
-    ("failed", "failed", "bad"),
-    ("render_error", "could not be written", "bad"),
-    ("dropped", "not sent", "off"),
-    ("cancelled", "cancelled", "off"),
-    ("expired", "held, then expired", "off"),
-    ("guard_false", "no longer fitting", "off"),
+    ("dead", "Every delivery attempt failed; the message is a dead letter", "bad"),
+    ("deferred", "Postponed by a policy or a pause", "wait"),
+    ("released", "Passed all checks and is queued for delivery", "now"),
+    ("attempting", "Being sent to the provider", "now"),
+    ("accepted", "Sent: the provider accepted the message", "good"),
+    ("unknown", "May have been sent: the provider gave no clear response", "wait"),
+    ("failed", "Not sent: delivery failed permanently", "bad"),
+    ("render_error", "Not sent: the template could not be rendered", "bad"),
+    ("dropped", "Not sent: stopped by a check or an operator", "off"),
+    ("cancelled", "Not sent: cancelled before delivery", "off"),
+    ("expired", "Not sent: deferred for too long", "off"),
+    ("guard_false", "Not sent: the condition for sending was not met", "off"),
 ];
 
 /// The reports by which lists can be filtered besides states.
-pub(crate) const REPORTS: [(&str, &str); 2] = [("bounced", "bounced"), ("complained", "complained about")];
+pub(crate) const REPORTS: [(&str, &str); 2] = [("bounced", "bounced"), ("complained", "complained")];
 
 /// Whether the message was sent, may have been, or is still pending.
 pub(crate) fn may_arrive(message: &pb::Message) -> bool {
     ["deferred", "released", "attempting", "dead", "accepted", "unknown"].contains(&message.state.as_str())
 }
 
-/// The word and the tone: of the most telling report, else of the state.
+/// The API's word and the tone: of the most telling report, else of the state.
 pub(crate) fn of(message: &pb::Message) -> (&str, &'static str) {
     let reports = [
-        (message.complaint_time, "complained about", "bad"),
+        (message.complaint_time, "complained", "bad"),
         (message.bounce_time, "bounced", "bad"),
-        (message.unsubscribe_time, "unsubscribed from", "wait"),
-        (message.reply_time, "answered", "good"),
+        (message.unsubscribe_time, "unsubscribed", "wait"),
+        (message.reply_time, "replied", "good"),
         (message.click_time, "clicked", "good"),
         (message.open_time, "opened", "good"),
         (message.deliver_time, "delivered", "good"),
-        (message.undeliver_time, "not delivered", "bad"),
+        (message.undeliver_time, "undelivered", "bad"),
     ];
     let reported = reports.into_iter().find_map(|(at, word, tone)| at.map(|_| (word, tone)));
-    let state = STATES.into_iter().find(|(state, ..)| *state == message.state).map(|(_, word, tone)| (word, tone));
+    let state = STATES.into_iter().find(|(state, ..)| *state == message.state).map(|(word, _, tone)| (word, tone));
     reported.or(state).unwrap_or((&message.state, "off"))
 }
 
 pub(crate) fn pill(message: &pb::Message) -> Markup {
     let (word, tone) = of(message);
-    html! { span class={ "pill " (tone) } { (word) } }
+    let meaning = STATES.into_iter().find(|(state, ..)| *state == word).map(|(_, meaning, _)| meaning);
+    html! { span class={ "pill " (tone) } title=[meaning] { (spaced(word)) } }
 }
 
 /// Why it is not sent, or not yet; nothing for one that is.

@@ -11,18 +11,18 @@ use crate::address::Address;
 const REASONS: [(&str, &str); 14] = [
     ("consent", "no consent"),
     ("unreachable", "no address"),
-    ("frequency_cap", "a cap is full"),
-    ("min_gap", "too soon after another"),
-    ("suppress_while", "a policy silences"),
-    ("max_defer", "held for too long"),
-    ("guard", "no longer fitting"),
-    ("exit_rule", "left the journey meanwhile"),
-    ("provider", "refused by the provider"),
-    ("render", "could not be written"),
-    ("entry_where", "not in its audience"),
-    ("already_live", "already in it"),
-    ("reentry_never", "has been in it"),
-    ("holdout", "held out"),
+    ("frequency_cap", "frequency cap reached"),
+    ("min_gap", "too soon after another message"),
+    ("suppress_while", "suppressed by a policy"),
+    ("max_defer", "deferred for too long"),
+    ("guard", "guard false"),
+    ("exit_rule", "left the journey before sending"),
+    ("provider", "rejected by the provider"),
+    ("render", "render error"),
+    ("entry_where", "entry conditions not met"),
+    ("already_live", "already in the journey"),
+    ("reentry_never", "re-entry not allowed"),
+    ("holdout", "in the hold-out"),
 ];
 
 /// A reason of decision records, for reading.
@@ -79,8 +79,8 @@ pub(crate) fn sum<'c>(all: impl Iterator<Item = &'c pb::Count>) -> Vec<pb::Count
 pub(crate) fn caveat(stats: &Result<pb::StatsResponse, Status>) -> Markup {
     html! {
         @match stats {
-            Err(status) => p.note.wait { "There are no figures at the moment: " (prose(status.message())) },
-            Ok(stats) if stats.is_partial => p.note.now { "Who waits is still being counted." },
+            Err(status) => p.note.wait { "Statistics are currently unavailable: " (prose(status.message())) },
+            Ok(stats) if stats.is_partial => p.note.now { "Waiting enrolments are still being counted." },
             Ok(_) => {},
         }
     }

@@ -37,17 +37,18 @@ impl Forms<'_> {
 
     /// A button that opens a form, which asks why. `more` stands before the question.
     pub(crate) fn with_reason(self, act: Act, about: &[(&str, &str)], label: &str, more: &Markup) -> Markup {
-        let inputs =
-            html! { (more) label { "Why" input name="reason" required maxlength="250"; } button.primary { (label) } };
+        let inputs = html! {
+            (more) label { "Reason" input name="reason" required maxlength="250"; } button.primary { (label) }
+        };
         html! { @if self.visitor.may(act.method()) { details.ask { summary.button { (label) "…" } (self.of(act, about, &inputs)) } } }
     }
 
     /// The same for what ends by itself, which also asks for how long.
     pub(crate) fn for_a_while(self, act: Act, about: &[(&str, &str)], label: &str, terms: &str) -> Markup {
-        let lengths = [(1, "an hour"), (8, "eight hours"), (24, "a day"), (168, "a week"), (720, "30 days")];
+        let lengths = [(1, "1 hour"), (8, "8 hours"), (24, "1 day"), (168, "1 week"), (720, "30 days")];
         let more = html! {
             p.soft { (terms) }
-            label { "For" select name="hours" { @for (hours, text) in lengths { option value=(hours) selected[hours == 24] { (text) } } } }
+            label { "Duration" select name="hours" { @for (hours, text) in lengths { option value=(hours) selected[hours == 24] { (text) } } } }
         };
         self.with_reason(act, about, label, &more)
     }

@@ -39,7 +39,7 @@ impl Health {
         let (mut cluster, mut sources) = (api.cluster(), SourceServiceClient::new(api.clone()));
         let audit = async {
             if !visitor.may(AUDIT) {
-                return Err(Status::permission_denied("The audit log takes the role operator."));
+                return Err(Status::permission_denied("You need the operator role to view the audit log."));
             }
             Ok(api
                 .cluster()
@@ -60,7 +60,7 @@ impl Health {
     }
 
     pub(crate) fn pill(&self) -> Markup {
-        html! { @if self.findings.is_empty() { span.pill.good { "healthy" } } @else { span.pill.bad { "not healthy" } } }
+        html! { @if self.findings.is_empty() { span.pill.good { "healthy" } } @else { span.pill.bad { "unhealthy" } } }
     }
 
     /// Events and messages a second.
@@ -70,8 +70,8 @@ impl Health {
             super::text::decimal(sum, usize::from(sum > 0.0 && sum < 10.0))
         };
         [
-            (rate(|node| node.events_per_second), "events a second"),
-            (rate(|node| node.messages_per_second), "messages a second"),
+            (rate(|node| node.events_per_second), "events per second"),
+            (rate(|node| node.messages_per_second), "messages per second"),
         ]
     }
 
@@ -83,7 +83,7 @@ impl Health {
             @for (place, switch) in self.cluster.kill_switches.iter().enumerate() {
                 div.note.alarm.wait {
                     div.apart {
-                        p { b { bdi { (switch.scope) } " is held" } " until " (Clock::UTC.full(switch.until)) ", by " bdi { (switch.by) } ": " bdi { (switch.reason) } }
+                        p { b { bdi { (switch.scope) } " is paused" } " until " (Clock::UTC.full(switch.until)) " by " bdi { (switch.by) } ": " bdi { (switch.reason) } }
                         @if self.cluster.catch_up.is_none() || switch.scope != "everything" {
                             (forms.button(Act::Release, &[("id", &switch.scope)], "Resume"))
                         }
@@ -108,16 +108,18 @@ impl Health {
             running.filter_map(|node| Some((node, earlier_by(self.now.saturating_sub_unsigned(node.uptime_seconds))?)));
         let lines = html! {
             @for entry in entries.take(CHANGES_MAX) { (changes::entry(entry, false)) }
-            @for (node, seconds) in starts { li.item { "Node " (node.id) " started with release " (node.version) ", " (length(seconds)) " before" } }
+            @for (node, seconds) in starts { li.item { "Node " (node.id) " started with version " (node.version) ", " (length(seconds)) " earlier" } }
         };
         let until = jiff::Timestamp::from_second(since)
             .map(|since| since.strftime("%Y-%m-%dT%H:%M").to_string())
             .unwrap_or_default();
         html! { details.before id=(id) {
-            summary { "What changed before" }
+            summary { "Changes leading up to this" }
             @if !lines.0.is_empty() { ul.inset { (lines) } }
             @match &self.audit {
-                Ok(_) => p { a href=(Address::of("audit").with("until", &until)) { "The audit log up to then" } },
+                Ok(_) => p {
+                    a href=(Address::of("audit").with("until", &until)) { "View the audit log up to that time" }
+                },
                 Err(status) => p.soft { (prose(status.message())) },
             }
         } }

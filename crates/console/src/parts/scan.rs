@@ -54,11 +54,14 @@ impl Scan {
                 div #progress.progress {
                     @if next_page_token.is_empty() {
                         div.empty { @if *searched_count == 0 && !self.is_indexed { (nobody()) } @else { (nothing) } }
-                        @if !self.is_indexed { p.soft role="status" { "Looked at all " (searched) "." } }
+                        @if !self.is_indexed { p.soft role="status" { "Search complete: " (searched) " checked." } }
                     } @else {
                         progress value=(searched_shards) max=(shard_count) aria-label="Shards searched" {}
-                        p.soft role="status" { "Looked at " @if !self.is_indexed { (searched) ", " } (searched_shards) " of " (shard_count) " shards." }
-                        a.button rel="next" href=(page.clone().with("done", "").with("from", next_page_token)) { "Search on" }
+                        p.soft role="status" {
+                            "Checked so far: " @if !self.is_indexed { (searched) ", " }
+                            (searched_shards) " of " (counted(u64::from(*shard_count), "shard")) "."
+                        }
+                        a.button rel="next" href=(page.clone().with("done", "").with("from", next_page_token)) { "Continue searching" }
                     }
                 }
             }
@@ -79,8 +82,8 @@ pub(crate) fn table_with_numbers(heading: &[&str], numbers: std::ops::Range<usiz
 
 pub(crate) fn nobody() -> Markup {
     html! {
-        h2 { "There is no customer yet" }
-        p { "A customer begins with an event: " code { "baton event send ada --trait email=ada@example.com" } }
+        h2 { "No customers yet" }
+        p { "Send an event to create a customer: " code { "baton event send ada --trait email=ada@example.com" } }
     }
 }
 

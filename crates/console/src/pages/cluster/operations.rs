@@ -30,21 +30,26 @@ pub(super) fn of(forms: Forms<'_>, cluster: &admin::Cluster, listed: &Result<Vec
         h2 { "Operations" }
         @match listed {
             Err(status) => p.note.wait { (prose(status.message())) },
-            Ok(operations) if operations.is_empty() => p.soft { "No replica has moved yet. Once a node joins, the balancer moves some there." },
+            Ok(operations) if operations.is_empty() => p.soft {
+                "No replicas have been moved yet. When a node joins, the balancer moves replicas to it."
+            },
             Ok(_) => ul {
                 @for operation in all().filter(|one| !is_over(one)).chain(all().rev().filter(|one| is_over(one)).take(OVER_MAX)) { (line(forms, operation)) }
             },
         }
         @if let Some(pause) = cluster.balancer.as_ref().and_then(|balancer| balancer.paused.as_ref()) {
             div.note.wait.onward {
-                p { "The balancer is paused until " (Clock::UTC.full(pause.until)) ", by " bdi { (pause.by) } ": " bdi { (pause.reason) } }
+                p { "The balancer is paused until " (Clock::UTC.full(pause.until)) " by " bdi { (pause.by) } ": " bdi { (pause.reason) } }
                 (forms.button(Act::ResumeBalancer, &[], "Resume the balancer"))
             }
         }
         div.acts.onward {
-            @if forms.visitor.may(Act::ApplyPlan.method()) { a.button href=(Address::of("plan")) { "Plan" } }
+            @if forms.visitor.may(Act::ApplyPlan.method()) {
+                a.button href=(Address::of("plan")) { "Plan a rebalance" }
+            }
             @if cluster.balancer.as_ref().is_none_or(|balancer| balancer.paused.is_none()) {
-                (forms.for_a_while(Act::PauseBalancer, &[], "Pause the balancer", "Nothing begins to move by itself. What is on its way goes on."))
+                @let terms = "The balancer will not start new moves. Moves in progress continue.";
+                (forms.for_a_while(Act::PauseBalancer, &[], "Pause the balancer", terms))
             }
         }
     }
@@ -57,19 +62,19 @@ fn line(forms: Forms<'_>, operation: &admin::Operation) -> Markup {
         p.apart {
             span { "Shard " (shard) @if *from != 0 { " from node " (from) } " to node " (to) }
             span class={ "pill " (match state.as_str() { "done" => "good", "failed" => "bad", "cancelled" => "off", _ => "now" }) } {
-                (if *cancelling && stage.is_some() { "being cancelled".to_owned() } else { spaced(state) })
+                (spaced(state)) @if *cancelling && stage.is_some() { ", being cancelled" }
             }
         }
         @if let Some(admin::Transfer { sent_bytes, total_bytes, bytes_per_second }) = transfer {
-            progress value=(sent_bytes) max=(total_bytes.max(&1)) aria-label="Data that has arrived" {}
+            progress value=(sent_bytes) max=(total_bytes.max(&1)) aria-label="Data transferred" {}
             p.soft {
                 (bytes(*sent_bytes)) " of " (bytes(*total_bytes))
                 @if let Some(left) = total_bytes.saturating_sub(*sent_bytes).checked_div(*bytes_per_second) { " · " (bytes(*bytes_per_second)) "/s · " (length(left)) " left" }
             }
-        } @else if let Some(stage) = stage { progress value=(stage) max=(STATES.len()) aria-label="Stages that are done" {} }
-        @if !waits_for.is_empty() { p { (if stage.is_some() { "Waits for: " } else { "" }) (prose(waits_for)) } }
+        } @else if let Some(stage) = stage { progress value=(stage) max=(STATES.len()) aria-label="Stages completed" {} }
+        @if !waits_for.is_empty() { p { (if stage.is_some() { "Waiting for: " } else { "" }) (prose(waits_for)) } }
         div.apart {
-            p.soft { "By " bdi { (by) } ", " (Clock::UTC.full(operation.begun_at)) }
+            p.soft { "Started by " bdi { (by) } " on " (Clock::UTC.full(operation.begun_at)) }
             @if !cancelling && stage.is_some_and(|stage| stage < JOINT) { (forms.button(Act::Cancel, &[("id", &id.to_string())], "Cancel")) }
         }
     } }

@@ -76,7 +76,7 @@ impl Life<'_> {
         let more = html! {
             div.inset {
                 @for object in &objects { (fields(object)) }
-                p.soft { "Event " code { bdi { (event.message_id) } } @if event.historical { ", historical: it started nothing" } }
+                p.soft { "Event " code { bdi { (event.message_id) } } @if event.historical { " (historical: triggers nothing)" } }
             }
         };
         Some(Line {
@@ -132,7 +132,7 @@ impl Life<'_> {
         };
         let more = html! {
             (checks::list(checks))
-            p.onward { a href=(Address::message(self.customer, &first.send)) { "Open the message" } " of " (why(self.customer, "journey", &first.journey)) }
+            p.onward { a href=(Address::message(self.customer, &first.send)) { "Open the message" } " from " (why(self.customer, "journey", &first.journey)) }
         };
         Line { id, tone: known.map_or("", |message| fate::of(message).1), text, has_links: false, more }
     }
@@ -152,11 +152,11 @@ pub(in crate::pages) fn sentence(customer: &str, record: &pb::DecisionRecord, cl
             "segment_entered" => { "Entered the segment " (segment) "." },
             "segment_left" => { "Left the segment " (segment) "." },
             "send" if record.fate == "deferred" && record.next.is_some() => {
-                bdi { (record.channel) } " " bdi { (record.step) } " held until " (clock.full(record.next)) ": " (reason)
+                bdi { (record.channel) } " " bdi { (record.step) } " deferred until " (clock.full(record.next)) ": " (reason)
             },
             "step_left" => {
-                (journey) " went from " bdi { (record.step) } " to "
-                @if record.next_step.is_empty() { "its end" } @else { bdi { (record.next_step) } } ": " bdi { (record.way) } "."
+                "In " (journey) ", moved from " bdi { (record.step) } " to "
+                @if record.next_step.is_empty() { "the end" } @else { bdi { (record.next_step) } } ": " bdi { (record.way) } "."
             },
             _ => (prose(&record.summary)),
         }

@@ -15,13 +15,13 @@ use crate::parts::text::{fields, object};
 pub(super) fn show(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock, published: [&[String]; 2]) -> Markup {
     let (id, traits) = (customer.customer_id.as_str(), object(customer.traits.as_ref(), &customer.traits_json));
     let for_how_long = html! {
-        label { "For" select name="hours" {
-            option value="" { "as long as nobody resumes" }
-            @for (hours, words) in [(24, "a day"), (168, "a week"), (720, "30 days")] { option value=(hours) { (words) } }
+        label { "Duration" select name="hours" {
+            option value="" { "until resumed" }
+            @for (hours, words) in [(24, "1 day"), (168, "1 week"), (720, "30 days")] { option value=(hours) { (words) } }
         } }
     };
     html! {
-        aside aria-label="What holds now" {
+        aside aria-label="Current status" {
             section #journeys.sheet data-region { (journeys(forms, customer, clock)) }
             div #standing data-region {
                 (waiting(customer, clock))
@@ -29,7 +29,7 @@ pub(super) fn show(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock, pub
                 (statements(customer, clock))
                 section.sheet {
                     h2 { "Profile" }
-                    @if traits.is_empty() { p.soft { "No traits: an identify event brings some." } }
+                    @if traits.is_empty() { p.soft { "No traits yet. Send an identify event to set them." } }
                     (fields(&traits))
                     @if !customer.segments.is_empty() { p.onward { "Segments: " @for one in &customer.segments { (why(id, "segment", &one.segment)) " " } } }
                 }
@@ -47,12 +47,12 @@ fn journeys(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock) -> Markup 
     let id = customer.customer_id.as_str();
     html! {
         h2 { "Journeys" }
-        @if customer.enrolments.is_empty() { p.soft { "In none at the moment." } }
+        @if customer.enrolments.is_empty() { p.soft { "Not currently in any journey." } }
         @for one in &customer.enrolments {
             div.item {
                 p { b { (why(id, "journey", &one.journey)) } " " code.soft { bdi { (one.key) } } }
-                p.soft { "at " bdi { (one.step) } @if one.deadline.is_some() { " until " (clock.full(one.deadline)) } @else { " since " (clock.full(one.step_time)) } }
-                (forms.with_reason(Act::EndJourney, &[("customer", id), ("id", &one.journey), ("key", &one.key)], "End", &html! {}))
+                p.soft { "At step " bdi { (one.step) } @if one.deadline.is_some() { " until " (clock.full(one.deadline)) } @else { " since " (clock.full(one.step_time)) } }
+                (forms.with_reason(Act::EndJourney, &[("customer", id), ("id", &one.journey), ("key", &one.key)], "End journey", &html! {}))
             }
         }
         @if customer.next_deadline.is_some() { p.onward.soft { "Next timer: " (clock.full(customer.next_deadline)) } }
@@ -63,7 +63,7 @@ fn waiting(customer: &pb::Customer, clock: &Clock) -> Markup {
     html! {
         @if !customer.pending_messages.is_empty() {
             section.sheet {
-                h2 { "Messages that wait" }
+                h2 { "Pending messages" }
                 @for message in &customer.pending_messages {
                     div.item {
                         p { a href=(Address::message(&customer.customer_id, &message.id)) { bdi { (message.channel) } " " bdi { (message.template) } } " " (fate::pill(message)) }
@@ -94,7 +94,9 @@ fn statements(customer: &pb::Customer, clock: &Clock) -> Markup {
     html! {
         section.sheet {
             h2 { "Consent and subscriptions" }
-            @if stated.clone().next().is_none() { p.soft { "Nothing is stated: no consent, and each topic as its default." } }
+            @if stated.clone().next().is_none() {
+                p.soft { "Nothing is recorded: no consent has been given, and each topic uses its default." }
+            }
             @for pb::Statement { subject, value, time, source } in stated {
                 @let tone = if matches!(value.as_str(), "granted" | "subscribed") { "good" } else { "bad" };
                 div.item {
@@ -120,7 +122,7 @@ fn questions(customer: &str, [journeys, segments]: [&[String]; 2]) -> Markup {
                         form.question action=(Address::of("why")) {
                             input type="hidden" name="customer" value=(customer);
                             label { (label) select name=(kind) { @for id in ids { option value=(id) { (id) } } } }
-                            button aria-label={ "Ask about the " (kind) } { "Ask" }
+                            button aria-label={ "Explain this " (kind) } { "Explain" }
                         }
                     }
                 }

@@ -9,18 +9,24 @@ use crate::parts::text::{decimal, number, percent, spaced};
 /// The lift over the hold-out, as one of the page's large figures.
 pub(super) fn headline(experiments: &[pb::Experiment]) -> Option<(String, &'static str)> {
     let arm = experiments.iter().find(|experiment| experiment.split.is_empty())?.arms.get(1)?;
-    Some((lift(arm).unwrap_or_else(|| finding(arm).0.to_owned()), "lift over the hold-out"))
+    Some((lift(arm).unwrap_or_else(|| finding(arm).0), "lift over the hold-out"))
 }
 
 pub(super) fn of(journey: &pb::Journey, experiments: &[pb::Experiment]) -> Markup {
     let has_split = journey.steps.iter().any(|step| step.kind == "split");
     html! {
         @for experiment in experiments { section.sheet {
-            h2 { @if experiment.split.is_empty() { "With the journey and without" } @else { "The variants of " bdi { (experiment.split) } } }
+            h2 { @if experiment.split.is_empty() { "Hold-out comparison" } @else { "A/B test: " bdi { (experiment.split) } } }
             (table_with_numbers(&["Arm", "Size", "Reached the goal", "Lift", "Finding"], 1..4, &html! { @for arm in &experiment.arms { (row(arm, experiment.split.is_empty())) } }))
-            p.soft.onward { "Each counts once, from version " (experiment.since_version) " on. Margins hold with 95 % confidence, however often you look." }
+            p.soft.onward {
+                "Each participant is counted once, starting from version " (experiment.since_version) ". "
+                "Margins are 95 % confidence intervals, and remain valid however often you check them."
+            }
             @if experiment.arms.iter().any(|arm| arm.finding == "mismatch") {
-                p.note.wait { "The sizes of the arms do not fit their shares, so something other than chance has sorted them." }
+                p.note.wait {
+                    "Mismatch: the group sizes do not match their configured shares. Something other than chance "
+                    "affected the assignment, so the groups cannot be compared."
+                }
             }
         } }
         @if journey.holdout > 0.0 && journey.goal.is_empty() { p.note.now { "To compare with the hold-out, give the journey a " code { "goal" } "." } }
@@ -29,13 +35,13 @@ pub(super) fn of(journey: &pb::Journey, experiments: &[pb::Experiment]) -> Marku
 }
 
 fn row(arm: &pb::ExperimentArm, is_holdout: bool) -> Markup {
-    let (word, tone) = finding(arm);
+    let (word, tone, meaning) = finding(arm);
     html! { tr {
         td { bdi { (if is_holdout { spaced(&arm.name) } else { arm.name.clone() }) } }
         td.num { (number(arm.units)) }
         td.num { (number(arm.goals)) " · " (percent(arm.goals, arm.units)) }
         td.num { (lift(arm).unwrap_or_default()) }
-        td { span class={ "pill " (tone) } { (word) } }
+        td { span class={ "pill " (tone) } title=[meaning] { (word) } }
     } }
 }
 
@@ -49,14 +55,16 @@ fn lift(arm: &pb::ExperimentArm) -> Option<String> {
     ))
 }
 
-fn finding(arm: &pb::ExperimentArm) -> (&str, &'static str) {
-    match arm.finding.as_str() {
-        "" => ("control", "off"),
-        "too_early" => ("too early to tell", "now"),
-        "unclear" => ("no difference yet", "now"),
-        "better" => ("better", "good"),
-        "worse" => ("worse", "bad"),
-        "mismatch" => ("cannot be compared", "wait"),
-        other => (other, "off"),
-    }
+/// The finding as the API and the CLI name it, its tone, and an explanation.
+fn finding(arm: &pb::ExperimentArm) -> (String, &'static str, Option<&'static str>) {
+    let (tone, meaning) = match arm.finding.as_str() {
+        "" => return ("control".to_owned(), "off", None),
+        "too_early" => ("now", Some("There is not enough data yet")),
+        "unclear" => ("now", Some("No significant difference from the control so far")),
+        "better" => ("good", Some("Significantly better than the control")),
+        "worse" => ("bad", Some("Significantly worse than the control")),
+        "mismatch" => ("wait", Some("The groups cannot be compared")),
+        _ => ("off", None),
+    };
+    (spaced(&arm.finding), tone, meaning)
 }

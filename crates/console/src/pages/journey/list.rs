@@ -12,7 +12,7 @@ pub(super) fn of(counted: &Counted<'_>) -> Markup {
         li.item id={ "step" (place) } {
             p.apart {
                 a href=(counted.open(&step.id)) aria-current=[(step.id == counted.page.get("step")).then_some("true")] { b { bdi { (name(step)) } } }
-                span.num { (number(counted.at(&step.id).entered)) " came" }
+                span.num { (number(counted.at(&step.id).entered)) " entered" }
             }
             p.soft { bdi { (counted.line(step)) } }
             ul { @for (to, when) in ways(step) { li.apart {
@@ -25,7 +25,7 @@ pub(super) fn of(counted: &Counted<'_>) -> Markup {
                 }
                 span.num.soft { (number(counted.went(&step.id, to))) }
             } }
-            @for end in counted.ended_early(step) { li.apart { span { "ended here: " bdi { (spaced(&end.name)) } } span.num.soft { (number(end.count)) } } } }
+            @for end in counted.ended_early(step) { li.apart { span { "exited here: " bdi { (spaced(&end.name)) } } span.num.soft { (number(end.count)) } } } }
         }
     } } }
 }

@@ -50,7 +50,8 @@ pub(super) fn of(counted: &Counted<'_>) -> Markup {
     let most = real(ways.iter().map(|way| way.count).max().unwrap_or(0).max(1));
     let open = counted.page.get("step");
     html! {
-        svg.picture.shrinks[SHRINKS.contains(&width)] width=(width) height=(height) viewBox={ "0 0 " (width) " " (height) } role="group" aria-label="The steps. The list has the same, with the ways in words." {
+        svg.picture.shrinks[SHRINKS.contains(&width)] width=(width) height=(height) viewBox={ "0 0 " (width) " " (height) } role="group"
+            aria-label="Picture of the steps. The list view shows the same steps and branches as text." {
             g aria-hidden="true" {
                 @for (way, route) in ways.iter().zip(&layout.ways) {
                     path.way.unused[way.count == 0] d=(path(route)) stroke-width=(format!("{:.1}", 1.5 + 10.0 * real(way.count) / most)) {}
@@ -58,7 +59,7 @@ pub(super) fn of(counted: &Counted<'_>) -> Markup {
                 @for (way, route) in ways.iter().zip(&layout.ways) { (label(way, route)) }
             }
             @for (place, (card, spot)) in cards.iter().zip(&layout.boxes).enumerate() {
-                @let ended = if card.ended > 0 { format!("{} ended", number(card.ended)) } else { String::new() };
+                @let ended = if card.ended > 0 { format!("{} exited", number(card.ended)) } else { String::new() };
                 @let is_open = !open.is_empty() && card.opens == open && card.kind != "back";
                 g id={ "box" (place) } transform={ "translate(" (spot.x + MARGIN - BOX_WIDTH / 2) " " (top(*spot)) ")" } {
                     a class=(card.kind) href=(counted.open(&card.opens)) aria-current=[is_open.then_some("true")] {
@@ -110,7 +111,7 @@ fn graph(counted: &Counted<'_>) -> (Vec<Card>, Vec<Edge>) {
     {
         cards.push(Card {
             kind: "end",
-            title: "The end".to_owned(),
+            title: "End".to_owned(),
             line: format!("{} completed", number(ended)),
             ..Card::default()
         });
@@ -121,7 +122,7 @@ fn graph(counted: &Counted<'_>) -> (Vec<Card>, Vec<Edge>) {
         cards.push(Card {
             kind: "back",
             title: format!("Back to {title}"),
-            line: "a loop".to_owned(),
+            line: "loop".to_owned(),
             opens: opens.clone(),
             ended: 0,
         });

@@ -19,19 +19,19 @@ pub(super) async fn detail(api: &Api, counted: &Counted<'_>, step: &pb::JourneyS
         html! {}
     };
     let now = [
-        ("may have gone out", row.unknown),
+        ("outcome unknown", row.unknown),
         ("waiting now", row.waiting),
-        ("asking a person", row.asking),
+        ("waiting for approval", row.asking),
         ("stuck", row.stuck),
-        ("on their way", row.underway),
+        ("waiting for a provider", row.underway),
         ("dead letters", row.dead),
     ];
     let reported = [
         ("delivered", row.delivered),
         ("opened", row.opened),
         ("clicked", row.clicked),
-        ("answered", row.replied),
-        ("not delivered", row.undelivered),
+        ("replied", row.replied),
+        ("undelivered", row.undelivered),
         ("bounced", row.bounced),
         ("unsubscribed", row.unsubscribed),
         ("complained", row.complained),
@@ -39,13 +39,13 @@ pub(super) async fn detail(api: &Api, counted: &Counted<'_>, step: &pb::JourneyS
     let ways = row.left.iter().map(|way| {
         (format!("{} → {}", spaced(&way.name), if way.to.is_empty() { "the end" } else { &way.to }), way.clone())
     });
-    let ends = row.exited.iter().map(|end| (format!("ended: {}", spaced(&end.name)), end.clone()));
+    let ends = row.exited.iter().map(|end| (format!("exited: {}", spaced(&end.name)), end.clone()));
     html! {
         section.sheet {
             div.apart { h2 { bdi { (name(step)) } } a href=(counted.page.clone().with("step", "")) { "Close" } }
             p.soft { bdi { (step.summary) } }
             dl.onward {
-                dt { "came" } dd.num { (number(row.entered)) }
+                dt { "entered" } dd.num { (number(row.entered)) }
                 @if is_message { dt { "decided" } dd.num { (number(row.decided)) } dt { "sent" } dd.num { (number(row.sent)) } }
                 @for (what, count) in reported { @if count > 0 { dt { (what) } dd.num { span.soft { (percent(count, row.sent)) " · " } (number(count)) } } }
                 @for (what, count) in now { @if count > 0 { dt { (what) } dd.num { (number(count)) } } }
@@ -53,11 +53,11 @@ pub(super) async fn detail(api: &Api, counted: &Counted<'_>, step: &pb::JourneyS
             @if is_message { p.onward { a.button href=(Address::of("audience").with("journey", journey).with("step", &step.id)) { "Who would get this?" } } }
         }
         (letter)
-        (counts("Not sent, and why", journey, reasons(&row.not_sent)))
-        (counts("Held at the moment", journey, reasons(&row.held_now)))
-        (counts("Held so far", journey, reasons(&row.held)))
-        (counts("How they left", journey, ways.chain(ends)))
-        @if !row.customer_ids.is_empty() { section.sheet { h2 { "Some who came lately" } (customers(journey, &row.customer_ids)) } }
+        (counts("Not sent, by reason", journey, reasons(&row.not_sent)))
+        (counts("Deferred now, by reason", journey, reasons(&row.held_now)))
+        (counts("Deferred so far, by reason", journey, reasons(&row.held)))
+        (counts("How customers left this step", journey, ways.chain(ends)))
+        @if !row.customer_ids.is_empty() { section.sheet { h2 { "Recent customers" } (customers(journey, &row.customer_ids)) } }
     }
 }
 
@@ -77,7 +77,7 @@ async fn letter(api: &Api, journey: &pb::Journey, step: &pb::JourneyStep, row: &
             let pb::TemplatePreview { subject, text, .. } = preview.into_inner();
             html! {
                 div.letter dir="auto" { @if !subject.is_empty() { p { b { (subject) } } } p.typed { (text) } }
-                p.soft { "As it would go to " a href=(Address::customer(&customer_id)) { bdi { (customer_id) } } " today." }
+                p.soft { "As it would be sent to " a href=(Address::customer(&customer_id)) { bdi { (customer_id) } } " today." }
             }
         });
     }

@@ -12,13 +12,13 @@ const NEAR: u64 = 5;
 pub(super) fn of(files: &[pb::DocumentFile], errors: &[pb::DocumentError]) -> Markup {
     html! {
         div.note.alarm.bad role="alert" {
-            p { b { (counted(errors.len() as u64, "error")) } ". Nothing can be published until they are mended." }
+            p { b { (counted(errors.len() as u64, "error")) } " must be fixed before you can publish." }
             ul { @for error in errors { li {
                 @let place = html! { bdi { (error.file) } ":" (error.line) };
                 @match files.iter().position(|file| file.name == error.file) {
                     Some(file) => { a href={ "#line" (file) "-" (error.line) } { (place) } " " code { (error.path) } },
                     // It is in a published document that the draft no longer fits.
-                    None => { "published " (place) " " (told(error)) },
+                    None => { "In the published document " (place) " " (told(error)) },
                 }
             } } }
         }

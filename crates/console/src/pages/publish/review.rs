@@ -31,7 +31,7 @@ pub(super) async fn of(api: &Api, draft: &Draft) -> Result<Markup, Status> {
     }
     if changes.is_empty() {
         return Ok(
-            html! { p.note.good role="status" { "No errors, and nothing to publish: all of it is published as it is." } },
+            html! { p.note.good role="status" { "No errors, and nothing to publish: no document has changed." } },
         );
     }
     let preview = if changes.iter().all(|change| change.name.starts_with("Template/")) {
@@ -56,14 +56,14 @@ pub(super) async fn of(api: &Api, draft: &Draft) -> Result<Markup, Status> {
         p.note.good role="status" { "No errors. " (counted(changes.len() as u64, "document")) " would be published." }
         @for warning in &warnings { p.note.wait { (prose(warning)) } }
         @for one in overtaken { (one) }
-        section.sheet { h2 { "What would happen to customers at once" } (customers(preview.as_ref(), &changes)) }
+        section.sheet { h2 { "Immediate effect on customers" } (customers(preview.as_ref(), &changes)) }
         @for change in &changes { section.sheet {
             h2 { bdi { (change.name) } @if change.published.is_none() { " " span.pill.good { "new" } } }
-            @if let Some(published) = &change.published { (side_by_side((&format!("Version {}", published.version), &published.text), ("Yours", &change.text))) }
+            @if let Some(published) = &change.published { (side_by_side((&format!("Version {}", published.version), &published.text), ("Your draft", &change.text))) }
         } }
         div.acts.decisive {
             @if let Some(newest) = newer.iter().map(|published| published.version).max() {
-                label.tick { input type="checkbox" name="seen" value=(newest) required; " Take the place of what was published meanwhile" }
+                label.tick { input type="checkbox" name="seen" value=(newest) required; " Overwrite the newer published changes" }
             }
             // The first button is the one that Enter presses, and it publishes nothing.
             button disabled hidden {}
@@ -77,10 +77,11 @@ async fn meanwhile(api: &Api, published: &pb::Definition, edited: u64) -> Markup
     let then = if edited == 0 { None } else { api.document(&published.kind, &published.id, edited).await.ok() };
     html! { section.sheet {
         p.note.wait role="alert" {
-            "While you edited, version " (published.version) " changed " bdi { (published.kind) "/" (published.id) } ", " (Clock::UTC.full(published.publish_time))
-            ". Publishing yours undoes what it lacks of that."
+            "While you were editing, version " (published.version) " changed "
+            bdi { (published.kind) "/" (published.id) } " on " (Clock::UTC.full(published.publish_time))
+            ". Publishing your draft will undo any of those changes that it does not include."
         }
-        (side_by_side(("When you began", then.as_ref().map_or("", |then| &then.text)), (&format!("Version {}", published.version), &published.text)))
+        (side_by_side(("When you started editing", then.as_ref().map_or("", |then| &then.text)), (&format!("Version {}", published.version), &published.text)))
     } }
 }
 
@@ -88,7 +89,10 @@ fn customers(preview: Result<&pb::PreviewResponse, &Status>, changes: &[pb::Docu
     let journeys = match preview {
         Ok(preview) => &preview.journeys,
         Err(status) => {
-            return html! { p.note.wait { "That is not known: " (prose(status.message())) ". " code { "baton journey preview" } " waits longer." } };
+            return html! { p.note.wait {
+                "The preview is not available: " (prose(status.message())) ". Try " code { "baton journey preview" }
+                ", which has a longer timeout."
+            } };
         }
     };
     let is_concerned = |one: &&pb::JourneyPreview| {
@@ -101,7 +105,7 @@ fn customers(preview: Result<&pb::PreviewResponse, &Status>, changes: &[pb::Docu
         @for count in [journey.stay, journey.r#move, journey.exit, journey.enter, journey.send] { td.num { (number(count)) } }
     } } };
     html! {
-        @if journeys.is_empty() { p.soft { "Nothing: nobody would enter a journey, leave one or move." } }
-        @else { (table_with_numbers(&["Journey", "Stay as they are", "Move to the new version", "Leave", "Enter", "Messages"], 1..6, &rows)) }
+        @if journeys.is_empty() { p.soft { "None: no customer would enter, leave or move within a journey." } }
+        @else { (table_with_numbers(&["Journey", "Unchanged", "Move to the new version", "Leave", "Enter", "Messages"], 1..6, &rows)) }
     }
 }
