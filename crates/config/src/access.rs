@@ -13,6 +13,7 @@ pub struct TlsConfig {
     /// Its private key.
     pub key: Option<PathBuf>,
     /// The authorities that sign the certificates of nodes.
+    #[serde(rename(deserialize = "ca"))]
     pub authority: Option<PathBuf>,
 }
 
@@ -24,7 +25,7 @@ impl TlsConfig {
 
     /// A key that is left out beside others.
     pub(super) fn missing(&self) -> Option<&'static str> {
-        let keys = [("tls.certificate", &self.certificate), ("tls.key", &self.key), ("tls.authority", &self.authority)];
+        let keys = [("tls.certificate", &self.certificate), ("tls.key", &self.key), ("tls.ca", &self.authority)];
         let (missing, _) = keys.iter().find(|(_, file)| file.is_none())?;
         keys.iter().any(|(_, file)| file.is_some()).then_some(missing)
     }

@@ -9,7 +9,7 @@ use super::parse_with::ParseWith;
 use crate::Config;
 
 /// The address to listen on that a text means, such as `127.0.0.1:7400`, `localhost:7400` or `[::1]:7400`. The name of another host than
-/// this one is looked up. An error says what to write, as it follows the name of the key.
+/// this one is looked up. An error says what is expected, and follows the name of the key.
 pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
     let text = text.trim();
     if let Ok(address) = text.parse() {
@@ -18,7 +18,7 @@ pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
     let port = text.strip_prefix('*').unwrap_or(text).strip_prefix(':');
     if let Some(port) = port.filter(|port| !port.contains(':')) {
         return Err(format!(
-            "is `{text}`: write `0.0.0.0:{port}` for all addresses of this machine, or `127.0.0.1:{port}`"
+            "must include a host (found `{text}`): use `0.0.0.0:{port}` for all interfaces, or `127.0.0.1:{port}`"
         ));
     }
     let (host, port) = host_and_port(text)?;
@@ -27,32 +27,34 @@ pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
         return Ok(([127, 0, 0, 1], port).into());
     }
     let found =
-        (host, port).to_socket_addrs().map_err(|error| format!("is `{text}`, and no address is known: {error}"))?;
+        (host, port).to_socket_addrs().map_err(|error| format!(
+            "must have a host name that resolves (found `{text}`): {error}"
+        ))?;
     let mut found: Vec<SocketAddr> = found.collect();
     found.sort_by_key(SocketAddr::is_ipv6);
     found
         .into_iter()
         .next()
-        .ok_or_else(|| format!("is `{text}`, and no address is known: write the one of this machine"))
+        .ok_or_else(|| format!("must have a host name that resolves (found `{text}`): use an address of this machine"))
 }
 
 /// The two parts of `host:port`. An error is as that of [`listen_address`].
 pub fn host_and_port(text: &str) -> Result<(&str, u16), String> {
-    let advise = |advice: &str| Err(format!("is `{text}`: {advice}"));
+    let advise = |advice: &str| Err(format!("{advice} (found `{text}`)"));
     if let Some((_, address)) = text.split_once("://") {
-        return advise(&format!("write `{}`", address.trim_end_matches('/')));
+        return advise(&format!("must be `{}`, without a scheme", address.trim_end_matches('/')));
     }
     if text.parse::<Ipv6Addr>().is_ok() || text.starts_with('[') && text.ends_with(']') {
-        return advise("write an IPv6 address in brackets, and its port, such as `[::1]:7400`");
+        return advise("must be an IPv6 address in brackets followed by a port, such as `[::1]:7400`");
     }
     let Some((host, port)) = text.rsplit_once(':') else {
-        return advise("write host and port, such as `127.0.0.1:7400`");
+        return advise("must be a host and a port, such as `127.0.0.1:7400`");
     };
     let Ok(port) = port.parse() else {
-        return advise("write a port of 0 to 65535 behind the last colon");
+        return advise("must end in a port from 0 to 65535");
     };
     if host.is_empty() || host.contains(['/', ' ', '@']) || host.contains(':') && !host.starts_with('[') {
-        return advise("write host and port, such as `127.0.0.1:7400`");
+        return advise("must be a host and a port, such as `127.0.0.1:7400`");
     }
     Ok((host, port))
 }

@@ -30,21 +30,23 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
     within("node.capacity", config.node.capacity, 1..=CAPACITY_MAX)?;
     within("clock.time_scale", config.clock.time_scale, 1..=1_000_000)?;
     if config.clock.time_scale != 1 && config.clock.test_start.is_some() {
-        let advice = "clock.test_start makes customer time stand still: write one of the two";
+        let advice = "clock.test_start freezes customer time, so set only one of the two";
         return refuse("clock.time_scale", config.clock.time_scale, advice);
     }
     if let Some(file) = config.clock.test_offset_file.as_ref().filter(|_| config.clock.test_start.is_some()) {
-        let advice = "clock.test_start makes customer time stand still, whatever the clock shows: write one of the two";
+        let advice =
+            "clock.test_start freezes customer time regardless of the system clock, so set only one of the two";
         return refuse("clock.test_offset_file", file.display(), advice);
     }
     within("limits.connections_max", config.limits.connections_max, 1..=1_000_000)?;
     within("limits.streams_max", config.limits.streams_max, 1..=1_000_000)?;
     within("limits.request_seconds", config.limits.request_seconds, 1..=3_600)?;
     if let Some(key) = config.tls.missing() {
-        return refuse(key, "missing", "TLS takes `certificate`, `key` and `authority`; `baton cert` makes them");
+        return refuse(key, "missing", "TLS requires `certificate`, `key` and `ca`; create them with `baton cert`");
     }
     if let Some((key, address)) = config.node.exposed().filter(|_| !config.tls.is_on()) {
-        let advice = "other machines reach this address in plain text: write a section `tls`, listen on 127.0.0.1, or allow it with node.insecure_plaintext";
+        let advice = "other machines could connect to this address without encryption; add a `tls` section, listen on \
+            127.0.0.1, or set node.insecure_plaintext";
         return refuse(key, address, advice);
     }
     Ok(())
@@ -54,10 +56,18 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
 pub fn cluster(cluster: &ClusterConfig) -> Result<(), ConfigError> {
     within("cluster.shard_count", cluster.shard_count, 1..=4_096)?;
     if baton_model::time::zone(&cluster.fallback_zone).is_none() {
-        return refuse("cluster.fallback_zone", &cluster.fallback_zone, "write an IANA zone such as `Europe/Berlin`");
+        return refuse(
+            "cluster.fallback_time_zone",
+            &cluster.fallback_zone,
+            "expected an IANA time zone such as `Europe/Berlin`",
+        );
     }
     if !cluster.id.is_empty() && cluster.id.parse::<ClusterId>().is_err() {
-        return refuse("cluster.id", &cluster.id, "write 32 hexadecimal digits, or nothing to draw one at birth");
+        return refuse(
+            "cluster.id",
+            &cluster.id,
+            "expected 32 hexadecimal digits; leave it empty to generate an id when the cluster is initialised",
+        );
     }
     within("cluster.trigger_max_age_hours", cluster.trigger_max_age_hours, 1..=24 * DAYS_MAX)?;
     within("cluster.history_days", cluster.history_days, 1..=DAYS_MAX)?;
@@ -74,7 +84,8 @@ fn raft(raft: &RaftConfig) -> Result<(), ConfigError> {
     within("raft.election_max_ms", raft.election_max_ms, ELECTION_TIMEOUT_MAX_MS)?;
     if raft.election_min_ms < 3 * raft.heartbeat_ms || raft.election_max_ms <= raft.election_min_ms {
         let value = format!("{} / {} / {} ms", raft.heartbeat_ms, raft.election_min_ms, raft.election_max_ms);
-        let advice = "write election_min_ms at least three times heartbeat_ms, and election_max_ms above it";
+        let advice = "election_min_ms must be at least three times heartbeat_ms, and election_max_ms must be greater \
+            than election_min_ms";
         return refuse("raft", value, advice);
     }
     Ok(())
@@ -82,7 +93,7 @@ fn raft(raft: &RaftConfig) -> Result<(), ConfigError> {
 
 fn storage(storage: &StorageConfig) -> Result<(), ConfigError> {
     if storage.dir.as_os_str().is_empty() {
-        return refuse("storage.dir", "empty", "write the folder of everything the node keeps");
+        return refuse("storage.dir", "empty", "expected the path of the node's data directory");
     }
     // At least what a log segment takes; at most a petabyte, so that bytes can be counted.
     within("storage.free_min_mib", storage.free_min_mib, 64..=1 << 30)?;
@@ -101,7 +112,11 @@ fn actors(actors: &ActorsSection) -> Result<(), ConfigError> {
 
 fn delivery(delivery: &DeliveryConfig) -> Result<(), ConfigError> {
     if let Some(country) = delivery.default_country.as_ref().filter(|country| !is_country(country)) {
-        return refuse("delivery.default_country", country, "write a two-letter ISO 3166-1 code such as `DE`");
+        return refuse(
+            "delivery.default_country",
+            country,
+            "expected a two-letter ISO 3166-1 country code such as `DE`",
+        );
     }
     within("delivery.retry_wait_ms", delivery.retry_wait_ms, 1..=RETRY_WAIT_MAX_MS)?;
     within("delivery.retry_wait_max_ms", delivery.retry_wait_max_ms, delivery.retry_wait_ms..=RETRY_WAIT_MAX_MS)?;
@@ -120,10 +135,10 @@ fn delivery(delivery: &DeliveryConfig) -> Result<(), ConfigError> {
     for (name, channel) in &delivery.channels {
         let key = || format!("delivery.channels.{name}.providers");
         if channel.providers.is_empty() {
-            return refuse(key(), "[]", "name a provider of delivery.providers, or leave the channel out");
+            return refuse(key(), "[]", "list at least one provider from delivery.providers, or remove the channel");
         }
         if let Some(unknown) = channel.providers.iter().find(|name| !delivery.providers.contains_key(*name)) {
-            return refuse(key(), unknown, "name a provider of delivery.providers");
+            return refuse(key(), unknown, "expected a provider that is configured under delivery.providers");
         }
     }
     Ok(())
@@ -137,7 +152,7 @@ fn within<T: PartialOrd + Display>(
     if range.contains(&value) {
         return Ok(());
     }
-    refuse(key, value, format!("write {} to {}", range.start(), range.end()))
+    refuse(key, value, format!("expected a value from {} to {}", range.start(), range.end()))
 }
 
 fn refuse(key: impl Into<String>, value: impl Display, advice: impl Into<String>) -> Result<(), ConfigError> {

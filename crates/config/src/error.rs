@@ -72,7 +72,7 @@ impl de::Error for ConfigError {
 
     /// Without what was found: it may be a secret in the wrong place.
     fn invalid_type(_: Unexpected<'_>, expected: &dyn Expected) -> Self {
-        Self::new("", format!("cannot be that: write {expected}"))
+        Self::new("", format!("has an invalid value: expected {expected}"))
     }
 
     fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
@@ -80,11 +80,11 @@ impl de::Error for ConfigError {
     }
 
     fn unknown_field(field: &str, known: &'static [&'static str]) -> Self {
-        Self::new(field, format!("is no key: write {}", meant(field, known)))
+        Self::new(field, format!("is not a known configuration key: expected {}", meant(field, known)))
     }
 
     fn missing_field(field: &'static str) -> Self {
-        Self::new(field, "is missing: write it")
+        Self::new(field, "is missing: this key is required")
     }
 }
 

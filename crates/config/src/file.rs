@@ -15,17 +15,19 @@ use super::written::{Data, Place, Written};
 pub(super) fn read(path: &Path) -> Result<Written, ConfigError> {
     let refused = |message: String| ConfigError::new("", format!("{} {message}", path.display()));
     let bytes = fs::read(path).map_err(|error| match error.kind() {
-        ErrorKind::NotFound => refused("does not exist: name the configuration file".to_owned()),
+        ErrorKind::NotFound => refused("does not exist: check the path of the configuration file".to_owned()),
         _ => refused(format!("cannot be read: {error}")),
     })?;
-    let text = String::from_utf8(bytes).map_err(|_| refused("is not UTF-8: save it with that encoding".to_owned()))?;
+    let text = String::from_utf8(bytes).map_err(|_| refused(
+        "is not valid UTF-8: save it with that encoding".to_owned(),
+    ))?;
     let file = File { path: Arc::from(path), text: &text };
     let table = DeTable::parse(&text).map_err(|error| {
         // Not the error as a whole: that shows the line, which may hold a secret.
         let place = error.span().unwrap_or_default().start;
         let what =
-            if file.lacks_quotes(place) { "a text stands in quotes: write `key = \"text\"`" } else { error.message() };
-        ConfigError::new("", format!("this is not TOML: {what}")).placed(file.place(place))
+            if file.lacks_quotes(place) { "strings must be quoted, as in `key = \"value\"`" } else { error.message() };
+        ConfigError::new("", format!("invalid TOML: {what}")).placed(file.place(place))
     })?;
     Ok(Written { place: file.place(0), data: file.table(table.get_ref()) })
 }

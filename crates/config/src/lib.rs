@@ -1,9 +1,16 @@
-//! The configuration of a node: defaults < TOML file < `BATON__SECTION__KEY` < flags. Every value knows where it came from.
+//! Loads and validates the configuration of a node.
 //!
-//! What must be equal on every node is not here: it lives in the system group (`baton cluster settings`).
+//! [`LoadedConfig`] merges four layers into a [`Config`]. Each overrides the previous one: defaults, the TOML file,
+//! `BATON__SECTION__KEY` environment variables, and command-line flags. It records the origin of every value, so a
+//! [`ConfigError`] can name the line or the variable to fix.
+//!
+//! Settings that must be equal on every node are stored in the system group once the cluster is initialised, and are
+//! changed with `baton cluster settings`. This crate must not depend on the crates that run a node, such as
+//! `baton-control` and `baton-node`.
 
 mod access;
 pub mod address;
+mod aliases;
 pub mod check;
 mod delivery;
 mod environment;
@@ -84,6 +91,7 @@ pub struct ClusterConfig {
     /// How many shards the cluster is born with; 1 to 4,096. Never changed afterwards.
     pub shard_count: u32,
     /// The zone of customers about whom nothing better is known: an IANA name.
+    #[serde(rename(deserialize = "fallback_time_zone"))]
     pub fallback_zone: String,
     /// An older event updates what is known and triggers nothing. Hours.
     pub trigger_max_age_hours: u32,
@@ -264,7 +272,7 @@ impl Default for ClockConfig {
 /// An instant, where one is written.
 fn instant<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<jiff::Timestamp>, D::Error> {
     let parse = |text: &str| {
-        let wanted = "write an instant such as `2026-03-02T09:00:00Z`";
+        let wanted = "expected a timestamp such as `2026-03-02T09:00:00Z`";
         text.parse().map(Some).map_err(|_| format!("is `{text}`: {wanted}"))
     };
     deserializer.deserialize_str(parse_with::ParseWith(parse))

@@ -8,7 +8,7 @@ use super::check::check;
 use super::error::ConfigError;
 use super::reader::read;
 use super::written::{Data, Place, Written};
-use super::{Config, environment, file, secret_files, warnings};
+use super::{Config, aliases, environment, file, secret_files, warnings};
 
 /// A configuration with the origin of each value.
 #[derive(Debug, Clone)]
@@ -43,14 +43,11 @@ impl LoadedConfig {
         Self::over(Written::from_json(&own, &Place::Default), environment(heard), flags)
     }
 
-    pub(super) fn over(
-        mut written: Written,
-        environment: Written,
-        flags: &[(&str, Value)],
-    ) -> Result<Self, ConfigError> {
-        written.lay_over(environment);
+    pub(super) fn over(base: Written, environment: Written, flags: &[(&str, Value)]) -> Result<Self, ConfigError> {
+        let mut written = aliases::resolve(base)?;
+        written.lay_over(aliases::resolve(environment)?);
         for (key, value) in flags {
-            written.lay_over(Written::from_json(value, &Place::Flag).at(key));
+            written.lay_over(aliases::resolve(Written::from_json(value, &Place::Flag).at(key))?);
         }
         secret_files::read(&mut written, secret_files::credentials_folder().as_deref())?;
         let mut config: Config = read(&written)?;
@@ -96,7 +93,8 @@ impl LoadedConfig {
 
     /// Where the value of `key` came from.
     fn source(&self, key: &str) -> String {
-        match self.written.find(key).map(|written| &written.place) {
+        let written = self.written.find(key).or_else(|| self.written.find(&aliases::standard_name(key)?));
+        match written.map(|written| &written.place) {
             Some(Place::File { path, .. } | Place::SecretFile { path }) => path.display().to_string(),
             Some(Place::Environment { .. }) => "environment".to_owned(),
             Some(Place::Flag) => "flag".to_owned(),

@@ -4,14 +4,14 @@ use std::fmt;
 
 use serde::de::{Error, Visitor};
 
-/// Takes a text that the function understands. Its error follows the name of the key: `is .., write ..`.
+/// Takes a text that the function understands. Its error follows the name of the key: `is ..: expected ..`.
 pub(super) struct ParseWith<T>(pub(super) fn(&str) -> Result<T, String>);
 
 impl<T> Visitor<'_> for ParseWith<T> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("text")
+        f.write_str("a string")
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<T, E> {

@@ -57,28 +57,28 @@ fn parse_url(text: &str) -> Result<Option<String>, String> {
     }
     let refuse = |advice: &str| Err(format!("is `{text}`: {advice}"));
     let Some((scheme, rest)) = text.split_once("://") else {
-        return refuse(&format!("write `https://{text}`"));
+        return refuse(&format!("add a scheme, as in `https://{text}`"));
     };
     let scheme = scheme.to_ascii_lowercase();
     if !["https", "http"].contains(&scheme.as_str()) {
-        return refuse("write a URL that begins with `https://`");
+        return refuse("expected a URL that begins with `https://`");
     }
     let rest = rest.trim_end_matches('/');
     let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     if host.is_empty() || host.contains('@') {
-        return refuse("write a host and, if there is one, a path, such as `https://news.shop.example/mail`");
+        return refuse("expected a host and an optional path, such as `https://news.shop.example/mail`");
     }
     if !host.is_ascii() {
-        return refuse("write the host as mails have it, in ASCII: it begins with `xn--`");
+        return refuse("the host must be ASCII; use its Punycode form, which begins with `xn--`");
     }
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~%:[]/".contains(&byte);
     if !host.bytes().chain(path.bytes()).all(is_plain) {
-        return refuse("write letters, digits, `-`, `.`, `_`, `~` and `%` alone: links are put behind it");
+        return refuse("use only letters, digits, `-`, `.`, `_`, `~` and `%`, because links are appended to this URL");
     }
     let url = format!("{scheme}://{}{path}", host.to_ascii_lowercase());
     if url.len() > URL_BYTES_MAX {
         return Err(format!(
-            "has {} characters: write at most {URL_BYTES_MAX}, a link has to fit into a line",
+            "has {} characters: expected at most {URL_BYTES_MAX}, so that a link fits on one line of an email",
             url.len()
         ));
     }
@@ -106,15 +106,15 @@ mod tests {
         assert_eq!(parse_url(" "), Ok(None));
         let long = format!("https://news.shop.example/{}", "a".repeat(200));
         let wrong = [
-            ("news.shop.example", "write `https://news.shop.example`"),
+            ("news.shop.example", "as in `https://news.shop.example`"),
             ("ftp://news.shop.example", "begins with `https://`"),
-            ("https://", "write a host"),
-            ("https://ada:secret@news.shop.example", "write a host"),
+            ("https://", "expected a host"),
+            ("https://ada:secret@news.shop.example", "expected a host"),
             ("https://münchen.example", "`xn--`"),
-            ("https://news.shop.example/?a=", "links are put behind it"),
-            ("https://news.shop.example/{link}", "links are put behind it"),
-            ("https://news.shop.example/a b", "links are put behind it"),
-            (&long, "write at most 200"),
+            ("https://news.shop.example/?a=", "links are appended"),
+            ("https://news.shop.example/{link}", "links are appended"),
+            ("https://news.shop.example/a b", "links are appended"),
+            (&long, "expected at most 200"),
         ];
         for (text, said) in wrong {
             let error = parse_url(text).unwrap_err();

@@ -31,8 +31,8 @@ impl Reader {
     fn text(&self, wanted: &str) -> Result<&str, ConfigError> {
         match &self.written.data {
             Data::Text(text) => Ok(text),
-            Data::List(_) => Err(self.refuse(format!("is a list: write {wanted}"))),
-            Data::Table(_) => Err(self.refuse(format!("is a table: write {wanted}"))),
+            Data::List(_) => Err(self.refuse(format!("is a list: expected {wanted}"))),
+            Data::Table(_) => Err(self.refuse(format!("is a table: expected {wanted}"))),
         }
     }
 
@@ -40,7 +40,7 @@ impl Reader {
     fn number<T>(&self, wanted: &str, parse: impl Fn(&str) -> Option<T>) -> Result<T, ConfigError> {
         let text = self.text(wanted)?;
         // TOML allows them between digits.
-        parse(&text.replace('_', "")).ok_or_else(|| self.refuse(format!("is `{text}`: write {wanted}")))
+        parse(&text.replace('_', "")).ok_or_else(|| self.refuse(format!("is `{text}`: expected {wanted}")))
     }
 
     fn whole<T: TryFrom<i128>>(&self) -> Result<T, ConfigError> {
@@ -54,7 +54,7 @@ impl Reader {
             Data::Text(text) => inline::list(text, &self.written.place),
             Data::Table(_) => None,
         };
-        let items = items.ok_or_else(|| self.refuse("is no list: write `[\"a\", \"b\"]`"))?;
+        let items = items.ok_or_else(|| self.refuse("is not a list: expected a list such as `[\"a\", \"b\"]`"))?;
         Ok(items.into_iter().map(|written| Self { key: self.key.clone(), written }).collect())
     }
 
@@ -64,7 +64,7 @@ impl Reader {
         let fields = match table.data {
             Data::Table(fields) => fields,
             Data::Text(text) if text.is_empty() => BTreeMap::new(),
-            Data::Text(_) | Data::List(_) => return Err(self.refuse("is no table: write its keys with their values")),
+            Data::Text(_) | Data::List(_) => return Err(self.refuse("is not a table: expected keys with values")),
         };
         let key = |name: &str| if self.key.is_empty() { name.to_owned() } else { format!("{}.{name}", self.key) };
         Ok(fields.into_iter().map(|(name, written)| (name.clone(), Self { key: key(&name), written })).collect())
@@ -117,12 +117,12 @@ impl<'de> Deserializer<'de> for Reader {
         match text.to_ascii_lowercase().as_str() {
             "true" | "yes" | "on" | "1" => visitor.visit_bool(true),
             "false" | "no" | "off" | "0" => visitor.visit_bool(false),
-            _ => Err(self.refuse(format!("is `{text}`: write true or false"))),
+            _ => Err(self.refuse(format!("is `{text}`: expected true or false"))),
         }
     }
 
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
-        let text = self.text("text")?.to_owned();
+        let text = self.text("a string")?.to_owned();
         visitor.visit_string(text).map_err(|error: ConfigError| error.within(&self.key, &self.written))
     }
 
@@ -168,7 +168,7 @@ impl<'de> Deserializer<'de> for Reader {
         let plain = |word: &str| word.to_lowercase().replace(['_', '-', ' '], "");
         match words.iter().find(|word| plain(word) == plain(text)) {
             Some(word) => visitor.visit_enum((*word).into_deserializer()),
-            None => Err(self.refuse(format!("is `{text}`: write {}", meant(text, words)))),
+            None => Err(self.refuse(format!("is `{text}`: expected {}", meant(text, words)))),
         }
     }
 

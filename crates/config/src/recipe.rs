@@ -11,15 +11,15 @@ pub fn read_recipe(written: &str) -> Result<Recipe, String> {
     let text = match built_in().into_iter().find(|(name, _)| name.eq_ignore_ascii_case(written)) {
         Some((_, text)) => text.to_owned(),
         None if written.contains(['/', '.']) => {
-            file(written).map_err(|error| format!("names {written}, which cannot be read: {error}"))?
+            file(written).map_err(|error| format!("refers to {written}, which cannot be read: {error}"))?
         }
         None => {
             let names = built_in().map(|(name, _)| name);
             let meant = nearest(written, &names).map_or_else(|| one_of(&names), |meant| format!("`{meant}`"));
-            return Err(format!("is `{written}`: write {meant}, or the path of a file"));
+            return Err(format!("is `{written}`: expected {meant}, or the path of a recipe file"));
         }
     };
-    let faults = |errors: Vec<_>| errors.iter().fold("is wrong:".to_owned(), |all, error| format!("{all}\n{error}"));
+    let faults = |errors: Vec<_>| errors.iter().fold("is invalid:".to_owned(), |all, error| format!("{all}\n{error}"));
     Recipe::read(written, &text).map_err(faults)
 }
 
@@ -27,5 +27,5 @@ fn file(path: &str) -> std::io::Result<String> {
     let mut bytes = Vec::new();
     std::fs::File::open(path)?.take(Source::BYTES_MAX as u64).read_to_end(&mut bytes)?;
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    text.ok_or_else(|| std::io::Error::other("it is not UTF-8; save it with that encoding"))
+    text.ok_or_else(|| std::io::Error::other("the file is not valid UTF-8; save it with that encoding"))
 }

@@ -46,6 +46,7 @@ pub struct ConnectionConfig {
     #[serde(default)]
     pub security: BrokerSecurity,
     /// Whom to trust instead of the machine's authorities. PEM.
+    #[serde(rename(deserialize = "ca"))]
     pub authority: Option<PathBuf>,
     /// What Baton shows; with `key`. PEM.
     pub certificate: Option<PathBuf>,
@@ -85,7 +86,7 @@ impl SourcesConfig {
             if signing.secret.expose().trim().is_empty() {
                 return Err(ConfigError::new(
                     format!("sources.secrets.{name}.secret"),
-                    "is empty: write what the sender signs with",
+                    "is empty: expected the sender's signing secret",
                 ));
             }
         }
@@ -142,8 +143,7 @@ impl ConnectionConfig {
     /// The files that it names, each with its key.
     pub fn files(&self) -> impl Iterator<Item = (&'static str, &PathBuf)> {
         let Self { authority, certificate, key, credentials, .. } = self;
-        let files =
-            [("authority", authority), ("certificate", certificate), ("key", key), ("credentials", credentials)];
+        let files = [("ca", authority), ("certificate", certificate), ("key", key), ("credentials", credentials)];
         files.into_iter().filter_map(|(key, file)| Some((key, file.as_ref()?)))
     }
 
@@ -152,39 +152,39 @@ impl ConnectionConfig {
         let (is_kafka, is_plain) = (self.r#type == BrokerKind::Kafka, self.security == BrokerSecurity::Plaintext);
         let logins = [self.user.is_some(), self.token.is_some(), self.credentials.is_some()];
         let faults = [
-            ("servers", self.servers.is_empty(), "is empty: write `[\"host:port\"]`"),
+            ("servers", self.servers.is_empty(), "is empty: expected a list such as `[\"host:port\"]`"),
             (
                 "servers",
                 self.servers.iter().any(|server| server.contains('@')),
-                "has a login: write it as `user` and `password`",
+                "contains credentials: move them to `user` and `password`",
             ),
             (
                 "password",
                 self.user.is_some() != self.password.is_some(),
-                "and `user` go together: write both, or neither",
+                "and `user` must be set together: set both or neither",
             ),
             (
                 "key",
                 self.certificate.is_some() != self.key.is_some(),
-                "and `certificate` go together: write both, or neither",
+                "and `certificate` must be set together: set both or neither",
             ),
             (
                 "security",
                 is_plain && (self.authority.is_some() || self.key.is_some()),
-                "is `plaintext`, which takes no certificate: write `tls`",
+                "is `plaintext`, but certificates are configured: set it to `tls`",
             ),
-            ("token", is_kafka && self.token.is_some(), "is for NATS: write `user` and `password`"),
-            ("credentials", is_kafka && self.credentials.is_some(), "is for NATS: write `user` and `password`"),
+            ("token", is_kafka && self.token.is_some(), "applies only to NATS: use `user` and `password`"),
+            ("credentials", is_kafka && self.credentials.is_some(), "applies only to NATS: use `user` and `password`"),
             (
                 "mechanism",
                 self.mechanism.is_some() && !(is_kafka && self.user.is_some()),
-                "is for a `user` of Kafka: leave it out",
+                "applies only to a Kafka connection with a `user`: remove it",
             ),
-            ("group", !is_kafka && self.group.is_some(), "is for Kafka: leave it out"),
+            ("group", !is_kafka && self.group.is_some(), "applies only to Kafka: remove it"),
             (
                 "user",
                 logins.into_iter().filter(|is_there| *is_there).count() > 1,
-                "or `token` or `credentials` logs in: write one of them",
+                "cannot be combined with `token` or `credentials`: set only one of the three",
             ),
         ];
         let fault = faults.into_iter().find(|(_, is_wrong, _)| *is_wrong).map(|(key, _, what)| (key, what.to_owned()));

@@ -5,6 +5,7 @@ use std::io::Write;
 
 use serde_json::Value;
 
+use super::aliases::standard_name;
 use super::{ChannelConfig, Config, LoadedConfig};
 
 const PAGE: &str = include_str!("../../../docs/configuration.md");
@@ -55,10 +56,13 @@ fn provider(kind: &str, keys: &[&str]) -> String {
 
 /// Compares keys and defaults of the code with those of the rows below some headings.
 fn compare(code: &BTreeSet<(String, String)>, is_meant: impl Fn(&Row) -> bool) {
+    // The page documents the standard name of a key that has two.
+    let name = |key: &String| standard_name(key).unwrap_or_else(|| key.clone());
+    let code: BTreeSet<_> = code.iter().map(|(key, default)| (name(key), default.clone())).collect();
     // A key that stands again further below has that default.
     let page: BTreeMap<_, _> = rows().into_iter().filter(is_meant).map(|row| (row.key, row.default)).collect();
     let page: BTreeSet<_> = page.into_iter().map(|(key, default)| (key.to_owned(), default.to_owned())).collect();
-    let (missing, unknown): (Vec<_>, Vec<_>) = (code.difference(&page).collect(), page.difference(code).collect());
+    let (missing, unknown): (Vec<_>, Vec<_>) = (code.difference(&page).collect(), page.difference(&code).collect());
     assert!(missing.is_empty() && unknown.is_empty(), "the page lacks {missing:?}, the code does not know {unknown:?}");
 }
 
@@ -82,7 +86,7 @@ fn the_page_has_every_key_with_its_default_and_no_other() {
 fn the_page_has_every_type_of_provider_with_its_keys() {
     let known = load(&provider("none", &[])).unwrap_err();
     let types: Vec<&str> = PROVIDERS.iter().map(|(kind, _)| *kind).collect();
-    assert!(known.ends_with(&format!("write {}", baton_journey::nearest::one_of(&types))), "{known}");
+    assert!(known.ends_with(&format!("expected {}", baton_journey::nearest::one_of(&types))), "{known}");
 
     for (kind, required) in PROVIDERS {
         let config = load(&provider(kind, required)).unwrap();
@@ -124,7 +128,7 @@ fn ranges_are_those_that_are_checked() {
                 None => provider("file", &["path = 'messages.jsonl'", &format!("{} = {beyond}", row.key)]),
             };
             let error = load(&toml).unwrap_err();
-            assert!(error.ends_with(&format!("write {least} to {most}")), "{}: {error}", row.key);
+            assert!(error.ends_with(&format!("expected a value from {least} to {most}")), "{}: {error}", row.key);
             ranges += 1;
         }
     }
@@ -163,12 +167,12 @@ fn the_page_has_every_key_of_secrets_and_connections() {
 fn a_connection_that_would_never_work_is_refused_without_its_secret() {
     for (keys, key, words) in [
         ("servers = []", "servers", "is empty"),
-        ("servers = ['ada:s3cret@localhost:4222']", "servers", "has a login"),
+        ("servers = ['ada:s3cret@localhost:4222']", "servers", "contains credentials"),
         ("servers = ['localhost']", "servers", "port"),
-        ("servers = ['a:1'], password = 's3cret'", "password", "go together"),
-        ("servers = ['a:1'], user = 'ada', password = 's3cret', token = 's3cret'", "user", "write one of them"),
-        ("servers = ['a:1'], security = 'plaintext', authority = 'ca.pem'", "security", "write `tls`"),
-        ("servers = ['a:1'], group = 'baton'", "group", "is for Kafka"),
+        ("servers = ['a:1'], password = 's3cret'", "password", "must be set together"),
+        ("servers = ['a:1'], user = 'ada', password = 's3cret', token = 's3cret'", "user", "set only one of the three"),
+        ("servers = ['a:1'], security = 'plaintext', authority = 'ca.pem'", "security", "set it to `tls`"),
+        ("servers = ['a:1'], group = 'baton'", "group", "applies only to Kafka"),
     ] {
         let error = load(&format!("[sources.connections]\nshop = {{type = 'nats', {keys}}}")).unwrap_err();
         let is_told = error.contains(&format!("sources.connections.shop.{key}")) && error.contains(words);

@@ -20,14 +20,17 @@ pub(super) fn of(config: &Config, written: &Written) -> Vec<ConfigError> {
     let advertised = ("node.advertise_peer".to_owned(), &config.node.advertise_peer);
     for (key, address) in others.chain([advertised]).filter(|(_, address)| !address.is_empty()) {
         let wrong = address::host_and_port(address).err();
-        warnings.extend(wrong.map(|what| ConfigError::new(key, format!("{what}. No node reaches it as it is"))));
+        warnings.extend(wrong.map(|what| ConfigError::new(key, format!(
+            "{what}; other nodes cannot connect to it as written"
+        ))));
     }
     if config.public.listen.is_some() && config.public.url.is_none() {
-        let message = "has no `public.url` beside it: events are taken there, but no message has a link to it";
+        let message = "is set without `public.url`: events are accepted there, but messages will not link to it";
         warnings.push(ConfigError::new("public.listen", message));
     }
     if config.public.is_plaintext() {
-        let message = "begins with `http://`: mail programs unsubscribe by `https://` alone. Write the URL of a proxy that speaks TLS";
+        let message = "begins with `http://`, but email clients unsubscribe only over `https://`: use the URL of a \
+            proxy that terminates TLS";
         warnings.push(ConfigError::new("public.url", message));
     }
     warnings.into_iter().map(|warning| warning.located(written)).collect()
@@ -42,7 +45,10 @@ fn unknown_keys(key: &str, provider: &ProviderConfig, table: &Written) -> Vec<Co
     unknown
         .map(|name| {
             let message =
-                format!("has no effect, a provider of this type has no such key: write {}", meant(name, &known));
+                format!(
+                    "has no effect because this type of provider has no such key: expected {}",
+                    meant(name, &known)
+                );
             ConfigError::new(format!("{key}.{name}"), message)
         })
         .collect()
@@ -52,15 +58,21 @@ fn unknown_keys(key: &str, provider: &ProviderConfig, table: &Written) -> Vec<Co
 fn without_effect(key: &str, provider: &ProviderConfig) -> Vec<ConfigError> {
     match &provider.kind {
         ProviderKind::Smtp { user: Some(_), password: None, .. } => {
-            vec![ConfigError::new(format!("{key}.user"), "has no effect without `password`: nobody logs in")]
+            vec![ConfigError::new(
+                format!("{key}.user"),
+                "has no effect without `password`: Baton will not authenticate",
+            )]
         }
         ProviderKind::Smtp { user: None, password: Some(_), .. } => {
-            vec![ConfigError::new(format!("{key}.password"), "has no effect without `user`: nobody logs in")]
+            vec![ConfigError::new(
+                format!("{key}.password"),
+                "has no effect without `user`: Baton will not authenticate",
+            )]
         }
         ProviderKind::Call { hosts, .. } => {
             let never_asked = hosts.iter().filter(|host| as_asked(host) != **host);
             let warning = |host: &String| {
-                let message = format!("has `{host}`, which no request goes to: write `{}`", as_asked(host));
+                let message = format!("contains `{host}`, which will never match a request: use `{}`", as_asked(host));
                 ConfigError::new(format!("{key}.hosts"), message)
             };
             never_asked.map(warning).collect()

@@ -111,6 +111,26 @@ impl Written {
         })
     }
 
+    /// Its fields, if it is a table or a string that is written as one.
+    pub(super) fn table(&mut self) -> Option<&mut BTreeMap<String, Self>> {
+        inline::open_table(self);
+        if let Data::Table(fields) = &mut self.data { Some(fields) } else { None }
+    }
+
+    /// Calls `action` for each table that may contain a key matching `pattern`, in which `*` matches any name. It gets
+    /// the table's fields, the prefix of their full keys, and the last name of the pattern.
+    pub(super) fn visit<E>(
+        &mut self,
+        prefix: &str,
+        pattern: &str,
+        action: &impl Fn(&mut BTreeMap<String, Self>, &str, &str) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let Some(fields) = self.table() else { return Ok(()) };
+        let Some((first, rest)) = pattern.split_once('.') else { return action(fields, prefix, pattern) };
+        let mut matching = fields.iter_mut().filter(|(name, _)| first == "*" || name.as_str() == first);
+        matching.try_for_each(|(name, inner)| inner.visit(&format!("{prefix}{name}."), rest, action))
+    }
+
     /// The names of its keys; none if it is no table.
     pub(super) fn names(&self) -> impl Iterator<Item = &String> {
         let fields = match &self.data {

@@ -13,13 +13,13 @@ fn an_address_is_understood_or_says_what_to_write() {
         ("::1:7400", "in brackets"),
         ("::1", "in brackets"),
         ("[::1]", "in brackets"),
-        ("localhost", "write host and port, such as `127.0.0.1:7400`"),
-        ("7400", "write host and port"),
-        (":7400", "write `0.0.0.0:7400` for all addresses of this machine, or `127.0.0.1:7400`"),
-        ("*:7400", "write `0.0.0.0:7400`"),
-        ("http://localhost:7400/", "write `localhost:7400`"),
-        ("localhost:http", "write a port"),
-        ("localhost:70000", "write a port"),
+        ("localhost", "must be a host and a port, such as `127.0.0.1:7400`"),
+        ("7400", "must be a host and a port"),
+        (":7400", "use `0.0.0.0:7400` for all interfaces, or `127.0.0.1:7400`"),
+        ("*:7400", "use `0.0.0.0:7400`"),
+        ("http://localhost:7400/", "must be `localhost:7400`"),
+        ("localhost:http", "must end in a port"),
+        ("localhost:70000", "must end in a port"),
     ];
     for (text, expected) in table {
         let found = listen_address(text).map_or_else(|error| error, |address| address.to_string());

@@ -36,7 +36,7 @@ fn a_flag_wins_over_the_file() {
 fn a_section_or_field_that_is_not_known_is_refused() {
     for toml in ["[nod]\n", "[delivery]\nretry_wait = 1\n", "[clock]\nscale = 2\n"] {
         let error = load(toml).unwrap_err();
-        assert!(error.contains(" is no key: write "), "{toml}: {error}");
+        assert!(error.contains(" is not a known configuration key: expected "), "{toml}: {error}");
     }
 }
 
@@ -95,8 +95,60 @@ fn the_type_of_a_key_says_what_its_characters_mean() {
     assert!(loaded.warnings().is_empty(), "{:?}", loaded.warnings());
 
     let typed = load("[node]\nzone = 01\n").unwrap_err();
-    assert!(typed.contains(":2: this is not TOML"), "{typed}");
+    assert!(typed.contains(":2: invalid TOML"), "{typed}");
     assert_eq!(load("[node]\nzone = 1\ncapacity = '2'\n").unwrap().config.node.zone, "1");
+}
+
+/// For each key with two names: a file that ends in its table, the table, the old name and the standard name.
+const ALIASED: [(&str, &str, &str, &str); 3] = [
+    ("[cluster]\n", "cluster", "fallback_zone", "fallback_time_zone"),
+    ("[tls]\ncertificate = 'node.pem'\nkey = 'node.key'\n", "tls", "authority", "ca"),
+    ("[sources.connections.shop]\ntype = 'nats'\nservers = ['a:1']\n", "sources.connections.shop", "authority", "ca"),
+];
+
+#[test]
+fn both_names_of_a_key_work_in_every_layer_and_the_dump_shows_the_old_one() {
+    for (toml, table, old, standard) in ALIASED {
+        let row = |loaded: Result<LoadedConfig, String>| {
+            loaded.unwrap().rows().into_iter().find(|row| row.key == format!("{table}.{old}")).unwrap()
+        };
+        for in_file in [old, standard] {
+            // A time zone is also a valid path.
+            let toml = format!("{toml}{in_file} = 'Europe/Berlin'\n");
+            let from_file = row(with(&toml, &[]));
+            assert_eq!(from_file.value, "\"Europe/Berlin\"");
+            assert!(from_file.source.starts_with(std::path::MAIN_SEPARATOR), "{from_file:?}");
+            for in_environment in [old, standard] {
+                let variable = format!("BATON__{table}__{in_environment}").replace('.', "__").to_uppercase();
+                let overridden = row(with(&toml, &[(&variable, "Asia/Tokyo")]));
+                assert_eq!((overridden.value.as_str(), overridden.source.as_str()), ("\"Asia/Tokyo\"", "environment"));
+            }
+        }
+    }
+}
+
+#[test]
+fn both_names_of_a_key_in_one_layer_are_refused() {
+    for (toml, table, old, standard) in ALIASED {
+        let expected = format!("{table}.{old} is an alias of `{standard}`, which is also set (");
+        let in_file = with(&format!("{toml}{old} = 'UTC'\n{standard} = 'UTC'\n"), &[]).unwrap_err();
+        assert!(in_file.contains(&expected), "{in_file}");
+        let [old, standard] = [old, standard].map(|name| format!("BATON__{table}__{name}").replace('.', "__"));
+        let in_environment = with(toml, &[(&old, "UTC"), (&standard, "UTC")]).unwrap_err();
+        assert_eq!(in_environment, format!("{old}: {expected}{standard}): remove one"));
+    }
+}
+
+#[test]
+fn errors_use_the_standard_name_of_a_key() {
+    for (toml, expected) in [
+        ("[cluster]\nfallback_zone = 'Mars/Base'\n", ":2: cluster.fallback_time_zone is Mars/Base"),
+        ("[cluster]\nfallback_timezone = 'UTC'\n", "expected `fallback_time_zone`"),
+        ("[tls]\ncertificate = 'node.pem'\nkey = 'node.key'\n", "tls.ca is missing"),
+    ] {
+        let error = with(toml, &[]).unwrap_err();
+        assert!(error.contains(expected), "{toml}: {error}");
+    }
 }
 
 #[test]
@@ -145,7 +197,7 @@ fn every_secret_may_come_from_a_file_and_is_not_shown() {
             assert!(!shown.contains("48151623") && !shown.contains("no such key"), "{shown}");
         }
         let both = with(&format!("{others}{name} = 'x'\n"), &[(&variable, path)]).unwrap_err();
-        assert!(both.starts_with(&format!("{variable}: {key}_file is given beside `{name}`")), "{both}");
+        assert!(both.starts_with(&format!("{variable}: {key}_file conflicts with `{name}`")), "{both}");
     }
 }
 
@@ -193,39 +245,39 @@ fn no_secret_is_ever_shown_whatever_it_looks_like() {
 #[test]
 fn an_error_says_where_and_of_which_key_and_what_to_write() {
     let table = [
-        ("", "BATON__NODE__ZON", "1", "BATON__NODE__ZON: node.zon is no key: write `zone`"),
+        ("", "BATON__NODE__ZON", "1", "BATON__NODE__ZON: node.zon is not a known configuration key: expected `zone`"),
         (
             "",
             "BATON__RAFT__HEARTBEAT_MS",
             "1s",
-            "BATON__RAFT__HEARTBEAT_MS: raft.heartbeat_ms is `1s`: write a whole number of milliseconds, 0 or more",
+            "BATON__RAFT__HEARTBEAT_MS: raft.heartbeat_ms is `1s`: expected a whole number of milliseconds, 0 or more",
         ),
         (
             "",
             "BATON__CLUSTER__SHARD_COUNT",
             "0",
-            "BATON__CLUSTER__SHARD_COUNT: cluster.shard_count is 0: write 1 to 4096",
+            "BATON__CLUSTER__SHARD_COUNT: cluster.shard_count is 0: expected a value from 1 to 4096",
         ),
-        ("", "BATON__NODE__GRPC", ":7400", "BATON__NODE__GRPC: node.grpc is `:7400`: write `0.0.0.0:7400`"),
-        ("", "BATON__CLOCK__TEST_START", "monday", "clock.test_start is `monday`: write an instant such as"),
+        ("", "BATON__NODE__GRPC", ":7400", "BATON__NODE__GRPC: node.grpc must include a host (found `:7400`)"),
+        ("", "BATON__CLOCK__TEST_START", "monday", "clock.test_start is `monday`: expected a timestamp such as"),
         ("", "BATON__DELIVERY__PROVIDERS__RELAY__PORT", "25", "delivery.providers.relay.type is missing"),
-        ("[node]\nzone = eu-west\n", "", "", ":2: this is not TOML: a text stands in quotes"),
-        ("[node]\nzone = 01 # the first\n", "", "", ":2: this is not TOML: a text stands in quotes"),
-        ("[node]\nzone = \"a\nzone = 1\n", "", "", ":2: this is not TOML: invalid basic string"),
-        ("\n\n[storage]\ncustomers = 'fjal'\n", "", "", ":4: storage.customers is `fjal`: write `fjall`"),
+        ("[node]\nzone = eu-west\n", "", "", ":2: invalid TOML: strings must be quoted"),
+        ("[node]\nzone = 01 # the first\n", "", "", ":2: invalid TOML: strings must be quoted"),
+        ("[node]\nzone = \"a\nzone = 1\n", "", "", ":2: invalid TOML: invalid basic string"),
+        ("\n\n[storage]\ncustomers = 'fjal'\n", "", "", ":4: storage.customers is `fjal`: expected `fjall`"),
         (
             "[delivery.providers.a]\ntype = 'webhook'\nsecret = 'x'\n",
             "",
             "",
-            "delivery.providers.a.url is missing: write it",
+            "delivery.providers.a.url is missing: this key is required",
         ),
         (
             "[delivery.providers.a]\ntype = 'mail'\n",
             "",
             "",
-            "delivery.providers.a.type is `mail`: write `file`, `webhook`, `call`, `smtp` or `http`",
+            "delivery.providers.a.type is `mail`: expected `file`, `webhook`, `call`, `smtp` or `http`",
         ),
-        ("[delivery.providers]\na = 'x'\n", "", "", "delivery.providers.a is no table"),
+        ("[delivery.providers]\na = 'x'\n", "", "", "delivery.providers.a is not a table"),
     ];
     for (toml, variable, value, expected) in table {
         let error = with(toml, &[(variable, value)]).unwrap_err();
@@ -238,7 +290,8 @@ fn what_has_no_effect_is_a_warning_with_what_was_meant() {
     let table = [
         (
             format!("{RELAY}pasword = 'x'\n"),
-            "delivery.providers.relay.pasword has no effect, a provider of this type has no such key: write `password`",
+            "delivery.providers.relay.pasword has no effect because this type of provider has no such key: \
+             expected `password`",
         ),
         (RELAY.to_owned(), "delivery.providers.relay.user has no effect without `password`"),
         (
@@ -247,13 +300,13 @@ fn what_has_no_effect_is_a_warning_with_what_was_meant() {
         ),
         (
             "[delivery.providers.a]\ntype = 'call'\nhosts = ['https://API.example.com/']\n".to_owned(),
-            "write `api.example.com`",
+            "use `api.example.com`",
         ),
         (
             "[node]\nadvertise_peer = 'http://node-1:7401'\n".to_owned(),
-            "node.advertise_peer is `http://node-1:7401`: write `node-1:7401`",
+            "node.advertise_peer must be `node-1:7401`, without a scheme (found `http://node-1:7401`)",
         ),
-        ("[public]\nlisten = '0.0.0.0:7403'\n".to_owned(), "public.listen has no `public.url` beside it"),
+        ("[public]\nlisten = '0.0.0.0:7403'\n".to_owned(), "public.listen is set without `public.url`"),
         ("[public]\nurl = 'http://news.shop.example'\n".to_owned(), "public.url begins with `http://`"),
     ];
     for (toml, expected) in table {

@@ -41,11 +41,11 @@ fn an_error_names_the_key_and_no_secret() {
         ("token", b"", "is empty"),
         ("token", b" \r\n", "is empty"),
         ("token", b"s3cret\nmore\n", "has several lines"),
-        ("token", b"\xff\xfes\0", "is not UTF-8"),
-        ("token", long.as_bytes(), "has more than"),
+        ("token", b"\xff\xfes\0", "is not valid UTF-8"),
+        ("token", long.as_bytes(), "is larger than"),
         ("s3cret", b"", "cannot be read"),
         (".", b"", "cannot be read"),
-        ("", b"", "names no file"),
+        ("", b"", "must be the path of a file"),
     ];
     for (path, bytes, expected) in table {
         let error = token(path, bytes).unwrap_err();
