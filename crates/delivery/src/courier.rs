@@ -107,7 +107,7 @@ impl Admission for NodeAdmission {
     fn attempt(&mut self, mut delivery: Delivery, screening: Screening) -> BoxFuture<'_, Result<Attempted, Reason>> {
         let attempt = async move {
             let (parts, later) = (&*self.parts, |reason| Ok(Obstacle { provider: None, reason }.into()));
-            let Some(slot) = &mut self.slot else { return later("the channel is no inbox any more".to_owned()) };
+            let Some(slot) = &mut self.slot else { return later("the channel is no longer an inbox".to_owned()) };
             track(&parts.links, &mut delivery);
             let address = screening.destination.as_ref().map(|destination| destination.address.clone());
             match parts.list.screen(&delivery, screening).await {
@@ -147,7 +147,7 @@ impl Admission for NodeAdmission {
                     detail: reason.clone(),
                 });
                 if let Err(error) = parts.record_bad_address(bounce, token).await {
-                    tracing::warn!(%error, "a bounce applies only to the customer whose message it was");
+                    tracing::warn!(%error, "cannot suppress a bounced address; the bounce applies only to this customer");
                 }
             }
             Ok(attempted)

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use baton_actors::Waiting;
 use baton_control::suppression::SuppressionList;
+use baton_model::plural::counted;
 use baton_model::send::Category;
 use baton_ports::clock::MachineTime;
 use jiff::SignedDuration;
@@ -41,7 +42,7 @@ impl ProviderHealth {
         let unconfirmed = (age > UNCONFIRMED_MAX).then(|| format!("{} (for {})", list.why_not_current(), words(age)));
         let refusing = self.refusing().into_iter().map(|(provider, (answer, count))| {
             format!(
-                "provider {provider} has refused {count} messages in a row and accepted none; the last answer: {answer}"
+                "provider {provider} has refused {count} messages in a row and accepted none; last response: {answer}"
             )
         });
         unconfirmed.into_iter().chain(late(&self.waiting.all())).chain(refusing).chain(self.rules.problems()).collect()
@@ -96,7 +97,8 @@ fn late(waiting: &[Waiting]) -> Vec<String> {
         let whose =
             provider.map_or_else(|| "a queue".to_owned(), |provider| format!("the queue of provider {provider}"));
         format!(
-            "{whose} is falling behind: {sends} messages wait, the oldest for {}; {}",
+            "{whose} is falling behind: {} waiting, the oldest for {}; {}",
+            counted(sends, "message"),
             words(oldest.oldest),
             oldest.obstacle.reason
         )
@@ -124,7 +126,8 @@ mod tests {
         assert_eq!(
             late(&[waiting(Category::Transactional, 5, 61), waiting(Category::Transactional, 7, 125)]),
             [
-                "the queue of provider relay is falling behind: 12 messages wait, the oldest for 2m 5s; every slot is taken"
+                "the queue of provider relay is falling behind: 12 messages waiting, the oldest for 2m 5s; \
+                 every slot is taken"
             ]
         );
         assert_eq!(late(&[waiting(Category::Marketing, 900, 3_601)]).len(), 1);

@@ -69,7 +69,7 @@ impl CatalogItems {
         let items: Fields = try_join_all(variables).await?.into_iter().collect();
         if weight(&items) > WEIGHT_MAX {
             return Err(ItemsError::Unfit(format!(
-                "its items have more than {WEIGHT_MAX} bytes: name fewer, or smaller ones"
+                "the message's catalog items exceed {WEIGHT_MAX} bytes: use fewer or smaller items"
             )));
         }
         Ok(items)
@@ -85,8 +85,8 @@ impl CatalogItems {
         let named =
             if let Value::List(list) = given { &list[..list.len().min(IDS_MAX)] } else { std::slice::from_ref(given) };
         let unfit = || {
-            let write = "give it a text, a whole number, or a list of those";
-            ItemsError::Unfit(format!("`vars.{name}` is no id of an item of `{}`: {write}", from.0))
+            let write = "expected a string, a whole number, or a list of those";
+            ItemsError::Unfit(format!("`vars.{name}` is not a valid item id for catalog `{}`: {write}", from.0))
         };
         let ids: Vec<Option<ItemId>> =
             named.iter().map(|one| id_of(one).ok_or_else(unfit)).collect::<Result<_, _>>()?;
@@ -114,7 +114,7 @@ impl CatalogItems {
                 Ok(answer) => layers.extend(answer),
                 Err(reason) if layers.is_empty() && catalog.fallback.is_none() => {
                     return Err(ItemsError::Unavailable(format!(
-                        "the service of catalog `{name}` gives no item: {reason}"
+                        "cannot fetch an item from the service of catalog `{name}`: {reason}"
                     )));
                 }
                 Err(_) => {}

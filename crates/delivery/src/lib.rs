@@ -1,6 +1,12 @@
-//! Sending messages from this node: its configured providers and their health, the last checks before a request, links and catalog items.
+//! Delivers the messages that this node's shards have decided to send.
 //!
-//! The actors of shards reach it through the ports `Courier`, `Items` and `UnsubscribeLinks`.
+//! * [`providers`] builds the providers from the node's configuration.
+//! * [`courier`] makes the last checks before each request, such as the suppression list.
+//! * [`provider_health`], [`delivery_health`] and [`reputation`] track failures, delays, bounces and complaints.
+//! * [`links`] and [`tracked_links`] sign the links in messages, and [`items`] looks up catalog items.
+//!
+//! Shard actors use this crate through the `Courier`, `Items` and `UnsubscribeLinks` ports. It must not depend on
+//! `baton-api` or `baton-ingress`.
 
 pub mod courier;
 pub mod delivery_health;

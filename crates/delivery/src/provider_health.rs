@@ -105,9 +105,9 @@ impl ProviderHealth {
                 match line {
                     Line::Fails(FailingProvider { provider, since, answer, waiting, .. }) => {
                         let (paused, answer) = (answer.ends_with(PAUSED), without_provider_words(&answer));
-                        tracing::warn!(provider, %since, answer, waiting, paused, "a provider fails");
+                        tracing::warn!(provider, %since, answer, waiting, paused, "a provider is failing");
                     }
-                    Line::Works(provider) => tracing::info!(provider, "a provider works again"),
+                    Line::Works(provider) => tracing::info!(provider, "a provider has recovered"),
                 }
             }
             sleep(LOOK_EVERY).await;
@@ -135,7 +135,11 @@ impl ProviderHealth {
                 .set_paused(provider, paused.iter().any(|(name, failing)| name == provider && failing.is_our_fault));
             let answers = self.metrics.recipes.set_unread(provider, total);
             if answers > 0 {
-                tracing::warn!(provider, answers, "no line of a recipe takes an answer: `baton message list` has it");
+                tracing::warn!(
+                    provider,
+                    answers,
+                    "a provider's recipe does not recognise a response; see `baton message list`"
+                );
             }
         }
     }

@@ -60,7 +60,10 @@ pub enum ProviderError {
         reason: String,
     },
     /// Somebody asks for one that is not there.
-    #[error("delivery.providers.{name} is not configured: name the file with `--config`, and write {known}")]
+    #[error(
+        "delivery.providers.{name} is not configured: pass the configuration file with `--config`, and choose from its \
+         providers ({known})"
+    )]
     Absent {
         /// As it was asked for.
         name: String,
@@ -171,7 +174,7 @@ impl Providers {
 
 fn limits(name: &str, config: &ProviderConfig) -> Result<Limits, ProviderError> {
     let rate = config.per_second.map_or_else(|| Rate::new(PER_SECOND, config.in_flight_max), Rate::strict);
-    let rate = rate.map_err(|error| wrong(name, "per_second", format!("gives no rate: {error}")))?;
+    let rate = rate.map_err(|error| wrong(name, "per_second", format!("is not a valid rate: {error}")))?;
     let breaker = BreakerConfig { failures_max: FAILURES_MAX, open_for: OPEN_FOR };
     Ok(Limits {
         gate: GateConfig { breaker, in_flight_max: config.in_flight_max, rate },
@@ -260,14 +263,22 @@ fn wrong(name: &str, key: &str, reason: impl Into<String>) -> ProviderError {
 fn wrong_webhook(name: &str, error: WebhookConfigError) -> ProviderError {
     match error {
         // A URL with a login in it is a secret.
-        WebhookConfigError::Url { url } if url.contains('@') => wrong(name, "url", "is no URL: write `https://…`"),
+        WebhookConfigError::Url { url } if url.contains('@') => wrong(
+            name,
+            "url",
+            "is not a valid URL: expected `https://…`",
+        ),
         WebhookConfigError::Url { url } if url.contains("://") => {
-            wrong(name, "url", format!("is `{url}`: write a URL that begins with `https://` or `http://`"))
+            wrong(name, "url", format!("is `{url}`: expected a URL that begins with `https://` or `http://`"))
         }
         WebhookConfigError::Url { url } => {
-            wrong(name, "url", format!("is `{url}`: write `https://{url}` or `http://{url}`"))
+            wrong(name, "url", format!("is `{url}`: add a scheme, as in `https://{url}` or `http://{url}`"))
         }
-        WebhookConfigError::Secret => wrong(name, "secret", "signs nothing: write `whsec_` and the key in base64"),
+        WebhookConfigError::Secret => wrong(
+            name,
+            "secret",
+            "is not a valid signing secret: expected `whsec_` followed by base64",
+        ),
         WebhookConfigError::Client(source) => ProviderError::Machine { name: name.to_owned(), source: source.into() },
     }
 }
@@ -275,7 +286,11 @@ fn wrong_webhook(name: &str, error: WebhookConfigError) -> ProviderError {
 fn wrong_call(name: &str, error: CallConfigError) -> ProviderError {
     match error {
         CallConfigError::Authorization => {
-            wrong(name, "authorization", "has characters that no header may have, such as a line break: remove them")
+            wrong(
+                name,
+                "authorization",
+                "contains characters that are not allowed in an HTTP header, such as a line break: remove them",
+            )
         }
         CallConfigError::Client(source) => ProviderError::Machine { name: name.to_owned(), source: source.into() },
     }
@@ -284,11 +299,11 @@ fn wrong_call(name: &str, error: CallConfigError) -> ProviderError {
 fn wrong_relay(name: &str, error: SmtpConfigError) -> ProviderError {
     match error {
         SmtpConfigError::From { from } => {
-            wrong(name, "from", format!("is `{from}`: write a mailbox such as `Shop <hello@shop.example>`"))
+            wrong(name, "from", format!("is `{from}`: expected an email address such as `Shop <hello@shop.example>`"))
         }
         SmtpConfigError::Tls { host, source } => {
             let reason = std::error::Error::source(&source).map_or_else(|| source.to_string(), ToString::to_string);
-            wrong(name, "host", format!("is `{host}`, and TLS to it cannot be prepared: {reason}"))
+            wrong(name, "host", format!("is `{host}`, for which TLS cannot be set up: {reason}"))
         }
     }
 }

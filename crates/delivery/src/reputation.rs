@@ -76,7 +76,7 @@ impl Reputation {
             let sent = sum(|counts| counts.sent);
             let reports = [
                 (sum(|counts| counts.bounced), "bounced", limits.bounces_percent_max),
-                (sum(|counts| counts.complained), "were complained about", limits.complaints_percent_max),
+                (sum(|counts| counts.complained), "drew complaints", limits.complaints_percent_max),
             ];
             let is_beyond = |(count, _, percent): &(u32, &str, f64)| {
                 *count >= REPORTS_MIN && f64::from(*count) * 100.0 > f64::from(sent) * percent
@@ -122,9 +122,9 @@ pub async fn watch<F, E>(
             match hold(channel.clone(), BY, reason.clone(), PAUSE).await {
                 Ok(()) => {
                     reputation.all().remove(&channel);
-                    tracing::error!(%channel, reason, "a channel has paused");
+                    tracing::error!(%channel, reason, "paused a channel because of its bounce or complaint rate");
                 }
-                Err(error) => tracing::debug!(%channel, %error, "a channel cannot be paused yet"),
+                Err(error) => tracing::debug!(%channel, %error, "cannot pause a channel yet"),
             }
         }
         sleep(LOOK_EVERY).await;
@@ -151,7 +151,7 @@ mod tests {
         };
         let (bounced, complained) = (MessageStatus::Bounced, MessageStatus::Complained);
         assert_eq!(judged(200, (21, bounced), 0, 24), "21 of 200 messages bounced, more than 10 %");
-        assert_eq!(judged(800, (5, complained), 0, 1), "5 of 800 messages were complained about, more than 0.5 %");
+        assert_eq!(judged(800, (5, complained), 0, 1), "5 of 800 messages drew complaints, more than 0.5 %");
         assert_eq!(judged(200, (20, bounced), 0, 1), "");
         assert_eq!(judged(199, (199, bounced), 0, 1), "", "too few messages");
         assert_eq!(judged(200, (4, complained), 0, 1), "", "too few reports");

@@ -40,14 +40,14 @@ impl Account {
         let known: Vec<&str> = recipe.keys.keys().map(String::as_str).collect();
         if let Some(key) = given.keys().find(|key| !known.contains(key)) {
             let meant = nearest(key, &known).map_or_else(|| one_of(&known), |meant| format!("`{meant}`"));
-            return Err(AccountError::new(key, format!("is no key of its recipe: write {meant}")));
+            return Err(AccountError::new(key, format!("is not a key of this provider's recipe: expected {meant}")));
         }
         let value =
             |(name, key): (&String, &Key)| match (given.get(name.as_str()).filter(|text| !text.trim().is_empty()), key)
             {
                 (Some(text), _) => Ok((name.clone(), Value::from(*text))),
                 (None, Key::Optional(default)) => Ok((name.clone(), default.clone())),
-                (None, Key::Needed) => Err(AccountError::new(name, "is missing: its recipe needs it")),
+                (None, Key::Needed) => Err(AccountError::new(name, "is missing: the recipe requires it")),
             };
         let values = recipe.keys.iter().map(value).collect::<Result<_, _>>()?;
         let account = Self { recipe, values };

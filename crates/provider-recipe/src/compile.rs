@@ -98,13 +98,13 @@ impl Compiler<'_> {
         self.require(
             document.answers.iter().any(|line| line.accepted.is_some()),
             "answers",
-            "has no line with `accepted`: write one",
+            "at least one entry must have `accepted`",
         );
         let is_push = channel == ChannelKind::Push;
         self.require(
             is_push != platforms.is_empty(),
             "platforms",
-            "is for `channel: push`, which needs it: write such as `[android]`",
+            "is required for `channel: push`, as in `[android]`, and not allowed for other channels",
         );
         let outcomes = document.outcomes.and_then(|outcomes| self.outcomes(outcomes, channel, &keys));
         for key in outcomes.iter().flat_map(|outcomes| &outcomes.proofs).flat_map(crate::verify::Proof::keys) {
@@ -116,7 +116,7 @@ impl Compiler<'_> {
         self.require(
             is_open != hosts.is_empty(),
             "hosts",
-            "is for a URL whose host messages say, which needs it: write the hosts that may be asked",
+            "must list the allowed hosts if the URL's host comes from the message, and is not allowed otherwise",
         );
         let (is_idempotent, idempotency_window) = idempotency?;
         Some(Recipe {
@@ -150,7 +150,8 @@ impl Compiler<'_> {
             let is_taken = OF_THE_TABLE.contains(&name.as_str())
                 || variables(document.channel).any(|taken| taken == name && name != "from");
             let message = format!(
-                "has `{name}`: write a name in small letters that does not end in `_file`, and that neither a message nor a provider's table has"
+                "invalid key name `{name}`: expected a lower-case name that does not end in `_file` and is not already \
+                 a message variable or a provider configuration key"
             );
             self.require(is_name && !is_taken && !name.ends_with("_file"), field, &message);
             keys.insert(name.clone(), key);
@@ -158,7 +159,9 @@ impl Compiler<'_> {
         let (hidden, shown) = document.request.auth.as_ref().map(crate::Auth::keys).unwrap_or_default();
         let of_auth = hidden.iter().chain(&shown).map(|name| ("request.auth", *name));
         for (field, name) in of_auth.chain(document.secrets.iter().map(|name| ("secrets", name))) {
-            self.require(keys.contains_key(name), field, &format!("names the key `{name}`: write it under `needs`"));
+            self.require(keys.contains_key(name), field, &format!(
+                "the key `{name}` is not declared: add it to `needs`"
+            ));
         }
         (keys, hidden.into_iter().chain(&document.secrets).cloned().collect())
     }
@@ -178,17 +181,17 @@ impl Compiler<'_> {
                 self.shape(form, &path.field("form"), names).map(|shape| (Encoding::Form, shape))
             }
             (None, None) => None,
-            _ => self.refuse(&path.field("form"), "is a map of fields, in place of `json`: write one of the two"),
+            _ => self.refuse(&path.field("form"), "must be a map of fields, and cannot be combined with `json`"),
         };
         let (method, url) = match (post, put, get) {
             (Some(url), None, None) => ("POST", url),
             (None, Some(url), None) => ("PUT", url),
             (None, None, Some(url)) => ("GET", url),
-            _ => return self.refuse(&path, "has one URL: write it behind `post`, `put` or `get`"),
+            _ => return self.refuse(&path, "must have exactly one URL, under `post`, `put` or `get`"),
         };
         let path = path.field(&method.to_ascii_lowercase());
         if !["https://", "http://", "{{"].iter().any(|start| url.starts_with(start)) {
-            return self.refuse(&path, "is no URL: write `https://…`");
+            return self.refuse(&path, "is not a URL: expected `https://…`");
         }
         Some(RequestShape { method, url: self.take(&path, Text::compile(url, names))?, headers, body })
     }
@@ -201,7 +204,7 @@ impl Compiler<'_> {
             ),
             Value::Map(fields) => {
                 if fields.iter().any(|(name, _)| name.starts_with('{')) {
-                    return self.refuse(path, "is read as a map: put quotes around it, as in `\"{{ to }}\"`");
+                    return self.refuse(path, "is parsed as a YAML map: put it in quotes, as in `\"{{ to }}\"`");
                 }
                 let when = fields.get(WHEN).and_then(|when| self.expression(&text(when), &path.field(WHEN), names));
                 let fields = fields.iter().filter(|(name, _)| *name != WHEN);
@@ -231,12 +234,15 @@ impl Compiler<'_> {
             meanings.iter().filter_map(|(name, meaning, said)| Some((name, *meaning, said.as_ref()?))).collect();
         let [(name, meaning, said)] = written[..] else {
             let names = baton_journey::nearest::one_of(&meanings.map(|(name, ..)| name));
-            return self.refuse(path, &format!("means one thing: write {names}"));
+            return self.refuse(path, &format!("must have exactly one of {names}"));
         };
         let said = match said {
             Value::Bool(true) => None,
             Value::String(source) => self.expression(source, &path.field(name), names),
-            _ => self.refuse(&path.field(name), "says what is kept of the answer: write an expression, or `true`"),
+            _ => self.refuse(
+                &path.field(name),
+                "must be `true`, or an expression that selects what to keep from the response",
+            ),
         };
         let after = line.after.as_ref().and_then(|after| self.expression(&text(after), &path.field("after"), names));
         Some(AnswerLine { when: when?, meaning, said, after })

@@ -1,13 +1,17 @@
-//! Recipes: how a provider is asked over HTTP, what its answers mean, and what it tells later.
+//! Compiles and evaluates provider recipes.
+//!
+//! A [`Recipe`] is a YAML document that describes a provider's HTTP API: how to build a request, how to interpret the
+//! response, and how to verify and parse the provider's webhooks. An [`Account`] combines a recipe with the credentials
+//! and settings of one configured provider.
 //!
 //! ```text
 //! YAML ──Recipe::read──▶ Recipe ──account──▶ Account
 //!
-//! message ──Account::request──▶ HttpRequest       answer ──Account::verdict──▶ Verdict
-//! webhook ──Account::believe──▶ ──Account::news──▶ reports, replies
+//! message ──Account::request──▶ HttpRequest       response ──Account::verdict──▶ Verdict
+//! webhook ──Account::news──▶ reports, replies
 //! ```
 //!
-//! Nothing here opens a connection: `baton-providers` authenticates and sends.
+//! This crate is pure: it must not perform I/O or read a clock. `baton-providers` authenticates and sends the requests.
 
 mod account;
 mod answers;

@@ -66,8 +66,8 @@ impl Recipe {
             ),
             (
                 !events.iter().all(finds_message),
-                "has `events` that can match no message: send `callback` in the request, or send `ref` and read it with \
-                 `outcomes.ref`, or keep the provider's id with `accepted` and read it with `outcomes.id`",
+                "has `events` that cannot be matched to a message: send `callback` in the request, or send `ref` and \
+                 read it with `outcomes.ref`, or keep the provider's id with `accepted` and read it with `outcomes.id`",
             ),
             (
                 has_only_callback && !sends_callback,
@@ -75,7 +75,7 @@ impl Recipe {
             ),
             (
                 has_only_callback && replies.is_some(),
-                "has only `verify: callback`, which never proves a reply: add another method, such as `password`",
+                "has only `verify: callback`, which cannot verify replies: add another method, such as `password`",
             ),
         ];
         checks.into_iter().filter_map(|(applies, warning)| applies.then_some(warning)).collect()

@@ -48,12 +48,12 @@ impl RequestShape {
 
     /// The request; the error says what this message lacks.
     pub(crate) fn fill(&self, values: &[&Value]) -> Result<HttpRequest, String> {
-        let url = self.url.text(values, in_url).ok_or("a value of the URL is missing, or is `.` or `..`")?;
+        let url = self.url.text(values, in_url).ok_or("a value in the URL is missing, or is `.` or `..`")?;
         let header = |(name, shape): &(String, Shape)| Some((name.clone(), in_header(&text(&shape.value(values)?))));
         let mut headers: Vec<_> = self.headers.iter().filter_map(header).collect();
         let mut body = String::new();
         if let Some((encoding, shape)) = &self.body {
-            let value = shape.value(values).ok_or("nothing of the body has a value")?;
+            let value = shape.value(values).ok_or("the request body is empty because none of its fields has a value")?;
             let media_type;
             (media_type, body) = match encoding {
                 Encoding::Json => ("application/json", value.to_string()),

@@ -48,14 +48,14 @@ fn idempotency_keys_may_have_a_lifetime() {
 fn outcomes_that_can_match_nothing_are_warned_of() {
     let events = "events: [{when: 'true', is: delivered}]";
     for (sent, outcomes, warning) in [
-        ("to", format!("verify: password, {events}"), Some("can match no message")),
-        ("data.ref", format!("verify: password, ref: item.r, {events}"), Some("can match no message")),
-        ("ref", format!("verify: password, {events}"), Some("can match no message")),
+        ("to", format!("verify: password, {events}"), Some("cannot be matched to a message")),
+        ("data.ref", format!("verify: password, ref: item.r, {events}"), Some("cannot be matched to a message")),
+        ("ref", format!("verify: password, {events}"), Some("cannot be matched to a message")),
         ("ref_parts[0]", format!("verify: password, ref: item.r, {events}"), None),
         ("callback", format!("verify: callback, {events}"), None),
         ("to", format!("verify: password, id: item.id, {events}"), None),
         ("to", format!("verify: callback, id: item.id, {events}"), Some("every webhook is refused")),
-        ("callback", "verify: callback, replies: {from: item.from}".to_owned(), Some("never proves a reply")),
+        ("callback", "verify: callback, replies: {from: item.from}".to_owned(), Some("cannot verify replies")),
         ("to", "verify: password".to_owned(), Some("without `events` or `replies`")),
     ] {
         let request = format!("request: {{post: 'https://a.example', json: {{a: ['{{{{ {sent} }}}}']}}}}");
@@ -121,24 +121,24 @@ fn a_mistake_is_told_with_its_place_and_what_to_write() {
         ("{{ to }}", "{{ to", "6:14: request.json.to: has a `{{` without its `}}`"),
         ("{{ to }}", "{{ subject }}", "6:14: request.json.to: "),
         ("'{{ to }}'", "{{ to }}", "quotes"),
-        ("bearer: token", "bearer: key", "request.auth: names the key `key`: write it under `needs`"),
+        ("bearer: token", "bearer: key", "request.auth: the key `key` is not declared: add it to `needs`"),
         ("bearer:", "digest:", "`bearer`"),
-        ("https://a.example/", "a.example", "4:9: request.post: is no URL"),
-        ("https://a.example/", "'https://{{ to }}/'", "hosts: is for a URL whose host messages say"),
+        ("https://a.example/", "a.example", "4:9: request.post: is not a URL"),
+        ("https://a.example/", "'https://{{ to }}/'", "hosts: must list the allowed hosts"),
         ("[token]", "[token, body]", "needs: has `body`"),
-        ("channel: sms", "channel: push", "platforms: is for `channel: push`"),
-        ("accepted: body.id", "accepted: body.id, refused: true", "answers[0]: means one thing"),
+        ("channel: sms", "channel: push", "platforms: is required for `channel: push`"),
+        ("accepted: body.id", "accepted: body.id, refused: true", "answers[0]: must have exactly one of"),
         ("answers:", "idempotent: soon\nanswers:", "idempotent: must be `true`, `false`, or how long"),
         ("answers:", "idempotent: 0h\nanswers:", "idempotent: must be"),
         ("answers:", "outcomes: {verify: {signature: rsa, header: a}}\nanswers:", "`ed25519`"),
-        ("accepted:", "refused:", "answers: has no line with `accepted`"),
-        ("answers:", "outcomes: {verify: md5}\nanswers:", "outcomes.verify: `md5` is not known"),
+        ("accepted:", "refused:", "answers: at least one entry must have `accepted`"),
+        ("answers:", "outcomes: {verify: md5}\nanswers:", "outcomes.verify: unknown verification method `md5`"),
         ("answers:", "outcomes: {verify: []}\nanswers:", "outcomes.verify: is empty"),
-        ("answers:", "outcomes: {verify: password, each: 'body[0]'}\nanswers:", "outcomes.each: is no path"),
+        ("answers:", "outcomes: {verify: password, each: 'body[0]'}\nanswers:", "outcomes.each: is not a field path"),
         (
             "answers:",
             "outcomes: {verify: password, events: [{when: 'true', is: failed}]}\nanswers:",
-            "write `undelivered`",
+            "use `undelivered`",
         ),
     ] {
         let faults = Recipe::read("r.yaml", &right.replace(from, to)).err().unwrap_or_default();
@@ -148,8 +148,8 @@ fn a_mistake_is_told_with_its_place_and_what_to_write() {
         let given: BTreeMap<_, _> = given.iter().copied().collect();
         Account::new(Recipe::read("r.yaml", &right).unwrap(), &given).err().unwrap().to_string()
     };
-    assert_eq!(wrong(&[("token", " ")]), "token is missing: its recipe needs it");
-    assert_eq!(wrong(&[("tokn", "t")]), "tokn is no key of its recipe: write `token`");
+    assert_eq!(wrong(&[("token", " ")]), "token is missing: the recipe requires it");
+    assert_eq!(wrong(&[("tokn", "t")]), "tokn is not a key of this provider's recipe: expected `token`");
 }
 
 #[test]

@@ -91,7 +91,8 @@ impl Proof {
             _ => {
                 let known = "`bearer`, `callback`, `password`, `mailgun`, `meta`, `sendgrid`, `standard_webhooks`, `svix`, `twilio`, `vonage`";
                 return Err(format!(
-                    "`{name}` is not known: write one of {known}, `{{hmac: sha256, header: ..}}` or `{{signature: ed25519, header: ..}}`"
+                    "unknown verification method `{name}`: expected one of {known}, `{{hmac: sha256, header: ..}}` or \
+                     `{{signature: ed25519, header: ..}}`"
                 ));
             }
         })
@@ -128,7 +129,10 @@ impl Proof {
                 unless(given.iter().flatten().any(|given| is_same(given, secret)), "the password")
             }
             Self::Callback => {
-                unless(webhook.reference.is_some(), "the end of the callback address").map(|_| Trust::OneMessage)
+                unless(
+                    webhook.reference.is_some(),
+                    "the token at the end of the callback URL",
+                ).map(|_| Trust::OneMessage)
             }
         }
     }
@@ -163,13 +167,16 @@ impl Account {
         let Some(secret) = self.value(SECRET) else { return Ok(()) };
         self.proofs().try_for_each(|proof| match proof {
             Proof::Sendgrid if public_point(secret).is_none() => {
-                Err(AccountError::new(SECRET, "is no public key: write the verification key of the signed webhook"))
+                Err(AccountError::new(
+                    SECRET,
+                    "is not a public key: expected the verification key of the signed webhook",
+                ))
             }
             Proof::Signature(scheme) if scheme.is_ed25519() && !scheme.takes(secret) => {
-                Err(AccountError::new(SECRET, "is not an Ed25519 public key: write its 32 bytes in base64 or hex"))
+                Err(AccountError::new(SECRET, "is not an Ed25519 public key: expected 32 bytes in base64 or hex"))
             }
             Proof::Signature(scheme) if !scheme.takes(secret) => {
-                Err(AccountError::new(SECRET, "is not `whsec_` and base64"))
+                Err(AccountError::new(SECRET, "must be `whsec_` followed by base64"))
             }
             _ => Ok(()),
         })

@@ -50,10 +50,10 @@ pub struct CallProvider {
 #[derive(Debug, thiserror::Error)]
 pub enum CallConfigError {
     /// The authorization is no header. Its text is not repeated.
-    #[error("authorization has characters that no header may have")]
+    #[error("authorization contains characters that are not allowed in an HTTP header")]
     Authorization,
     /// The HTTP client cannot be built.
-    #[error("the HTTP client does not start")]
+    #[error("cannot create the HTTP client")]
     Client(#[source] reqwest::Error),
 }
 
@@ -77,20 +77,22 @@ impl CallProvider {
 
     /// The request, if it may be made.
     fn prepare(&self, delivery: &Delivery, request: &Request) -> Result<reqwest::RequestBuilder, String> {
-        let url = Url::parse(&request.url).map_err(|error| format!("`{}` is no URL: {error}", request.url))?;
+        let url = Url::parse(&request.url).map_err(|error| format!("`{}` is not a valid URL: {error}", request.url))?;
         let host = destination::host(&url);
         if !self.hosts.contains(&host) {
             self.refused.fetch_add(1, Ordering::Relaxed);
-            return Err(format!("`{host}` is none of the hosts that `{}` may ask: add it to `hosts`", self.name));
+            return Err(format!("`{host}` is not an allowed host for provider `{}`: add it to `hosts`", self.name));
         }
         destination::check_literal(&url).map_err(|forbidden| self.refuse(forbidden))?;
         let method = Method::from_bytes(request.method.as_bytes()).map_err(|error| error.to_string())?;
         let mut headers = HeaderMap::new();
         headers.extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
         for (name, value) in &request.headers {
-            let name = HeaderName::try_from(name).map_err(|_| format!("`{name}` is no name of a header"))?;
+            let name = HeaderName::try_from(name).map_err(|_| format!("`{name}` is not a valid header name"))?;
             let value =
-                HeaderValue::try_from(value).map_err(|_| format!("`{name}` has characters that no header may have"))?;
+                HeaderValue::try_from(value).map_err(|_| format!(
+                    "`{name}` contains characters that are not allowed in an HTTP header"
+                ))?;
             headers.insert(name, value);
         }
         let key = HeaderValue::try_from(delivery.send_id.to_string()).map_err(|error| error.to_string())?;
@@ -106,7 +108,7 @@ impl CallProvider {
     /// Counts a call to an address that is not asked, and gives the reason.
     fn refuse(&self, forbidden: Forbidden) -> String {
         self.refused.fetch_add(1, Ordering::Relaxed);
-        format!("the call is refused: {forbidden}")
+        format!("the call was refused: {forbidden}")
     }
 }
 
@@ -122,7 +124,7 @@ impl Provider for CallProvider {
     fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome> {
         Box::pin(async move {
             let Rendered::Request(request) = &delivery.message else {
-                let reason = format!("`{}` asks services and carries no messages", self.name);
+                let reason = format!("`{}` is a `call` provider and cannot send messages", self.name);
                 return Outcome::FailedForGood { reason };
             };
             let prepared = match self.prepare(&delivery, request) {

@@ -35,7 +35,7 @@ pub struct ProviderConfig {
 
 /// A channel names a provider that is not there.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("channel `{channel}` names the provider `{provider}`, which is not configured under delivery.providers")]
+#[error("channel `{channel}` uses provider `{provider}`, which is not configured under delivery.providers")]
 pub struct UnknownProvider {
     /// The channel.
     pub channel: ChannelId,
@@ -176,15 +176,15 @@ impl ProviderCourier {
         let (gates, name) = (self.gates(), |place: &usize| self.providers[*place].provider.name());
         let working = order.iter().find(|place| !gates.all()[**place].is_broken());
         let reason = match working {
-            Some(place) if gates.all()[*place].is_busy() => "every slot of the provider is taken".to_owned(),
-            Some(_) => "the provider's rate is used up".to_owned(),
+            Some(place) if gates.all()[*place].is_busy() => "the provider is at its concurrency limit".to_owned(),
+            Some(_) => "the provider's rate limit has been reached".to_owned(),
             None => {
                 let is_paused =
                     |place: &usize| gates.all()[*place].failing().is_some_and(|failing| failing.is_our_fault);
                 let why = if order.iter().any(is_paused) {
                     "paused until its account is fixed"
                 } else {
-                    "rests after failures in a row"
+                    "backing off after consecutive failures"
                 };
                 format!("{why}: {}", order.iter().map(name).collect::<Vec<_>>().join(", "))
             }

@@ -68,9 +68,9 @@ impl Provider for FileSink {
             let (done, outcome) = oneshot::channel();
             let line = line::write(&delivery);
             if self.queue.send(Pending { line, done }).await.is_err() {
-                return Outcome::RetryLater { reason: "the file's writing thread has ended".to_owned(), after: None };
+                return Outcome::RetryLater { reason: "the file writer thread has stopped".to_owned(), after: None };
             }
-            outcome.await.unwrap_or_else(|_| Outcome::Unknown { reason: "the file's writing thread ended".to_owned() })
+            outcome.await.unwrap_or_else(|_| Outcome::Unknown { reason: "the file writer thread stopped".to_owned() })
         })
     }
 }

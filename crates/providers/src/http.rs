@@ -95,7 +95,7 @@ impl HttpProvider {
         if hosts.is_some() && recipe.hosts.is_empty() {
             return Err(AccountError::new(
                 "hosts",
-                "is for a recipe whose messages say where they go: write `endpoint`",
+                "applies only to recipes that take the host from the message: use `endpoint` instead",
             ));
         }
         let hosts = (!recipe.hosts.is_empty()).then(|| hosts.unwrap_or_else(|| recipe.hosts.clone()));
@@ -108,7 +108,7 @@ impl HttpProvider {
             builder = builder.http2_keep_alive_interval(PING_EVERY).http2_keep_alive_while_idle(true);
         }
         let client = builder.build().map_err(|error| {
-            AccountError::new("type", format!("needs an HTTP client, which does not start: {error}"))
+            AccountError::new("type", format!("requires an HTTP client, which cannot be created: {error}"))
         })?;
         Ok(Self {
             endpoint: endpoint.as_deref().map(origin).transpose()?,
@@ -199,11 +199,11 @@ impl HttpProvider {
 
     /// The request, if it may be made.
     fn request(&self, written: HttpRequest) -> Result<Request, String> {
-        let mut url = Url::parse(&written.url).map_err(|error| format!("the recipe makes no URL of it: {error}"))?;
+        let mut url = Url::parse(&written.url).map_err(|error| format!("the recipe produced an invalid URL: {error}"))?;
         if let Some(hosts) = &self.hosts {
             let host = destination::host(&url);
             if !url.username().is_empty() || !hosts.iter().any(|allowed| is_allowed(&host, allowed)) {
-                return Err(self.refuse(&format!("`{host}` is none of the `hosts` of `{}`", self.name)));
+                return Err(self.refuse(&format!("`{host}` is not in the `hosts` of provider `{}`", self.name)));
             }
             destination::check_literal(&url).map_err(|forbidden| self.refuse(&forbidden.to_string()))?;
         }
@@ -215,7 +215,7 @@ impl HttpProvider {
         let mut request =
             Request::new(Method::from_bytes(written.method.as_bytes()).map_err(|error| error.to_string())?, url);
         for (name, value) in written.headers {
-            let wrong = || format!("`{name}` has characters that no header may have");
+            let wrong = || format!("`{name}` contains characters that are not allowed in an HTTP header");
             request.headers_mut().insert(
                 HeaderName::try_from(&name).map_err(|_| wrong())?,
                 HeaderValue::try_from(value).map_err(|_| wrong())?,
@@ -228,7 +228,7 @@ impl HttpProvider {
     /// Counts a request to a place that is not asked, and gives the reason.
     fn refuse(&self, why: &str) -> String {
         self.refused.fetch_add(1, Ordering::Relaxed);
-        format!("the request is refused: {why}")
+        format!("the request was refused: {why}")
     }
 }
 
@@ -267,7 +267,7 @@ fn origin(endpoint: &str) -> Result<Url, AccountError> {
         |url: &Url| matches!(url.scheme(), "http" | "https") && url.path() == "/" && url.username().is_empty();
     let url = Url::parse(endpoint).ok().filter(is_origin);
     url.ok_or_else(|| {
-        AccountError::new("endpoint", "is a scheme and a host, without a path: write such as `https://api.eu.example`")
+        AccountError::new("endpoint", "must be a scheme and a host without a path, such as `https://api.eu.example`")
     })
 }
 

@@ -1,12 +1,15 @@
-//! Where messages go out: a file, a webhook, a mail relay, a provider with a recipe; and what keeps the way to them orderly.
+//! Sends messages to providers: files, webhooks, SMTP relays and HTTP APIs that a recipe describes.
 //!
-//! * [`file`], [`webhook`], [`smtp`], [`http`] and [`call`] implement [`Provider`](baton_ports::channel::Provider): one attempt, bounded in time,
-//!   with an [`Outcome`](baton_ports::channel::Outcome) that says *unknown* wherever the message may have been taken.
-//! * [`ProviderCourier`] picks the provider of each attempt and keeps its limits.
-//! * [`delivery`] says when a provider may be asked, and which one: circuit breaker, rate, concurrency, fail-over. Pure.
-//! * [`sink`] holds the other side, for the demo and for tests: a webhook receiver and a mail server that count sends.
+//! * [`file`], [`webhook`], [`smtp`], [`http`] and [`call`] implement [`Provider`](baton_ports::channel::Provider).
+//!   Each makes one attempt with a timeout and returns an [`Outcome`](baton_ports::channel::Outcome), which is
+//!   *unknown* whenever the provider may have accepted the message without confirming it.
+//! * [`ProviderCourier`] chooses the provider for each attempt and enforces its limits.
+//! * [`delivery`] contains the pure logic behind that choice: circuit breaker, rate limit, concurrency limit and
+//!   failover.
+//! * [`sink`] contains receivers for the demo and for tests: a webhook server and an SMTP server that count sends.
 //!
-//! The crate reads no clock for what it says, only for how long it waits. A [`Secret`] never prints.
+//! The crate reads the clock only to measure waits, never for the content of a request. A [`Secret`] is never printed.
+//! The crate must not depend on storage, consensus or the node's configuration.
 
 pub mod call;
 mod courier;

@@ -96,13 +96,13 @@ pub struct SmtpProvider {
 #[derive(Debug, thiserror::Error)]
 pub enum SmtpConfigError {
     /// The sender's mailbox cannot be read.
-    #[error("from `{from}` is not a mailbox: write `Name <user@host>` or `user@host`")]
+    #[error("from `{from}` is not a valid email address: expected `Name <user@host>` or `user@host`")]
     From {
         /// As configured.
         from: String,
     },
     /// The roots of trust cannot be loaded, or the host is not a name that a certificate can have.
-    #[error("TLS to `{host}` cannot be prepared")]
+    #[error("cannot set up TLS for `{host}`")]
     Tls {
         /// As configured.
         host: String,
@@ -145,7 +145,7 @@ impl SmtpProvider {
                 self.answered(Said::Message, &error, envelope)
                     .unwrap_or_else(|| Outcome::Unknown { reason: describe(&error) })
             }
-            Err(_) => Outcome::Unknown { reason: format!("no answer to the message within {:?}", self.timeout) },
+            Err(_) => Outcome::Unknown { reason: format!("no response to the message within {:?}", self.timeout) },
         }
     }
 
@@ -169,7 +169,10 @@ impl SmtpProvider {
                     return Err(Outcome::FailedForGood { reason: reason.to_owned() });
                 }
                 Err(Refusal::Silent) => {
-                    let reason = format!("it did not take the envelope within {:?}", self.command_timeout);
+                    let reason = format!(
+                        "the SMTP relay did not accept the envelope within {:?}",
+                        self.command_timeout
+                    );
                     return Err(Outcome::RetryLater { reason, after: None });
                 }
             }
@@ -220,7 +223,7 @@ impl Provider for SmtpProvider {
     fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome> {
         Box::pin(async move {
             let Rendered::Email(email) = &delivery.message else {
-                return Outcome::FailedForGood { reason: "a mail relay carries mails only".to_owned() };
+                return Outcome::FailedForGood { reason: "an SMTP relay can only send email".to_owned() };
             };
             match mail::build(email, &delivery, &self.from) {
                 Ok(message) => self.attempt(message.envelope(), &message.formatted()).await,
@@ -247,13 +250,13 @@ fn parameters(
     let addresses = envelope.to().iter().chain(envelope.from());
     if !addresses.map(AsRef::<str>::as_ref).all(str::is_ascii) {
         if !connection.server_info().supports_feature(Extension::SmtpUtfEight) {
-            return Err(Refusal::Unsupported("the address is not ASCII and the relay does not know SMTPUTF8"));
+            return Err(Refusal::Unsupported("the address is not ASCII and the SMTP relay does not support SMTPUTF8"));
         }
         parameters.push(MailParameter::SmtpUtfEight);
     }
     if !message.is_ascii() {
         if !connection.server_info().supports_feature(Extension::EightBitMime) {
-            return Err(Refusal::Unsupported("the mail is not ASCII and the relay does not know 8BITMIME"));
+            return Err(Refusal::Unsupported("the email is not ASCII and the SMTP relay does not support 8BITMIME"));
         }
         parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
     }

@@ -65,7 +65,7 @@ pub enum WebhookConfigError {
     #[error("secret is not `whsec_` followed by base64")]
     Secret,
     /// The HTTP client cannot be built.
-    #[error("the HTTP client does not start")]
+    #[error("cannot create the HTTP client")]
     Client(#[source] reqwest::Error),
 }
 
@@ -151,7 +151,7 @@ pub(crate) fn lost(error: &reqwest::Error) -> Outcome {
     if error.is_connect() || error.is_builder() {
         return Outcome::RetryLater { reason: format!("no connection: {cause}"), after: None };
     }
-    Outcome::Unknown { reason: format!("no answer: {cause}") }
+    Outcome::Unknown { reason: format!("no response: {cause}") }
 }
 
 #[cfg(test)]

@@ -91,11 +91,13 @@ impl Services {
         let request = Rendered::Request(Request { method: "GET".to_owned(), url, headers, body: Fields::new() });
         let channel: ChannelId = CALL.parse().expect("it is an id");
         let asked = self.courier.attempt(&channel, &service.providers, standalone_delivery(request, &*self.clock));
-        let late = |_| format!("no answer within {:?}", service.timeout);
+        let late = |_| format!("no response within {:?}", service.timeout);
         match tokio::time::timeout(service.timeout, asked).await.map_err(late)?.outcome {
             Outcome::Answered { status: 200..300, body: Value::Map(fields) } => Ok(Some(fields)),
             Outcome::Answered { status: 404 | 410, .. } => Ok(None),
-            Outcome::Answered { status, .. } => Err(format!("it answers {status}, and not 200 with a JSON object")),
+            Outcome::Answered { status, .. } => Err(format!(
+                "the service returned status {status}; expected 200 with a JSON object"
+            )),
             outcome => Err(outcome.reason().to_owned()),
         }
     }

@@ -27,7 +27,7 @@ impl RecipeAccount {
             return Err(wrong(
                 name,
                 "type",
-                "is `http`, whose name stands in URLs: call the provider by letters, digits, `-` and `_`",
+                "is `http`, so the provider's name appears in URLs: use only letters, digits, `-` and `_` in the name",
             ));
         }
         let recipe = read_recipe(&config.recipe).map_err(|reason| wrong(name, "recipe", reason))?;

@@ -12,19 +12,22 @@ fn a_provider_that_cannot_be_is_named_with_its_key_and_what_to_write() {
         ("type = 'file'\npath = '/nowhere/at/all'\n".to_owned(), ""),
         (
             webhook.replace("http://", ""),
-            "delivery.providers.one.url is `127.0.0.1:1/`: write `https://127.0.0.1:1/` or",
+            "delivery.providers.one.url is `127.0.0.1:1/`: add a scheme, as in `https://127.0.0.1:1/` or",
         ),
         (
             webhook.replace("http://", "ftp://"),
-            "delivery.providers.one.url is `ftp://127.0.0.1:1/`: write a URL that begins with",
+            "delivery.providers.one.url is `ftp://127.0.0.1:1/`: expected a URL that begins with",
         ),
-        (webhook.replace("http://", "ftp://ada:s3cret@"), "delivery.providers.one.url is no URL"),
-        (webhook.replace("whsec_YQ==", "s3cret!"), "delivery.providers.one.secret signs nothing: write `whsec_`"),
+        (webhook.replace("http://", "ftp://ada:s3cret@"), "delivery.providers.one.url is not a valid URL"),
+        (
+            webhook.replace("whsec_YQ==", "s3cret!"),
+            "delivery.providers.one.secret is not a valid signing secret: expected `whsec_`",
+        ),
         (
             "type = 'call'\nhosts = []\nauthorization = \"s3cret\\u0000\"\n".to_owned(),
-            "delivery.providers.one.authorization has",
+            "delivery.providers.one.authorization contains",
         ),
-        (relay.replace("a@b.example", "Shop"), "delivery.providers.one.from is `Shop`: write a mailbox"),
+        (relay.replace("a@b.example", "Shop"), "delivery.providers.one.from is `Shop`: expected an email address"),
     ];
     for (provider, expected) in table {
         let config: DeliveryConfig = toml::from_str(&format!("[providers.one]\n{provider}")).unwrap();

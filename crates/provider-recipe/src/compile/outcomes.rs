@@ -35,13 +35,13 @@ impl Compiler<'_> {
         self.require(
             !written.is_empty(),
             "outcomes.verify",
-            "is empty: write how a webhook proves that it is the provider's",
+            "is empty: expected at least one method to verify that a webhook comes from the provider",
         );
         let lacks_token = proofs.contains(&Proof::Twilio) && !keys.contains_key(TOKEN);
         self.require(
             !lacks_token,
             "outcomes.verify",
-            "is `twilio`, which signs with the key `token`: write it under `needs`",
+            "`twilio` verifies signatures with the key `token`: add it to `needs`",
         );
         let each = self.each(document.each.as_deref(), &path);
         let lines = document.events.iter().enumerate();
@@ -58,7 +58,7 @@ impl Compiler<'_> {
         if matches!(line.is, MessageStatus::Decided | MessageStatus::Failed | MessageStatus::NotSent) {
             return self.refuse(
                 &path.field("is"),
-                "is nothing that a provider reports: write `undelivered` for a message that it gave up",
+                "is not a status that a provider can report: use `undelivered` for a message that it gave up on",
             );
         }
         let when = self.expression(&line.when, &path.field("when"), &OF_WEBHOOKS);
@@ -83,7 +83,7 @@ impl Compiler<'_> {
             _ => {
                 return self.refuse(
                     &path,
-                    "is for `email`, `sms` and `whatsapp`, whose customers are found by address: leave it out",
+                    "applies only to `email`, `sms` and `whatsapp`, where customers can be found by address: remove it",
                 );
             }
         };
@@ -114,7 +114,7 @@ impl Compiler<'_> {
         if root.as_deref() == Some("body") && names.iter().all(is_name) {
             return Some(Each(names));
         }
-        self.refuse(&within.field("each"), "is no path of fields: write such as `body.entry.changes`")
+        self.refuse(&within.field("each"), "is not a field path: expected a path such as `body.entry.changes`")
     }
 
     fn optional(&mut self, source: Option<&String>, path: &Path) -> Option<Expression> {

@@ -137,6 +137,6 @@ fn a_callback_address_speaks_of_its_own_message_alone() {
     let told = news(OUTCOMES, &[("webhook_password", "another")], (&[], NESTED), Some("mine")).unwrap();
     assert!(told.reports.iter().all(|report| report.message == Named::Reference("mine".to_owned())), "{told:?}");
     assert_eq!((told.reports.len(), told.replies.len()), (3, 0));
-    let refused = "`webhook_password` is not configured; the end of the callback address is missing or wrong";
+    let refused = "`webhook_password` is not configured; the token at the end of the callback URL is missing or wrong";
     assert_eq!(news(OUTCOMES, &[], (&[], NESTED), None), Err(Disbelief::Unproven(refused.to_owned())));
 }

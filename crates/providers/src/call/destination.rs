@@ -16,12 +16,12 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Forbidden {
     #[error(
-        "its host leads to the loopback address {0}: write `localhost` in the URL and in `hosts` if this machine is meant"
+        "the host resolves to the loopback address {0}: to call this machine, use `localhost` in the URL and in `hosts`"
     )]
     Loopback(IpAddr),
-    #[error("its host leads to the link-local address {0}, which journeys never ask")]
+    #[error("the host resolves to the link-local address {0}, which journeys may not call")]
     LinkLocal(IpAddr),
-    #[error("its host leads to the unspecified address {0}, which journeys never ask")]
+    #[error("the host resolves to the unspecified address {0}, which journeys may not call")]
     Unspecified(IpAddr),
 }
 

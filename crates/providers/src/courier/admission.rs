@@ -145,7 +145,9 @@ impl Slot {
     pub async fn deliver(&mut self, delivery: Delivery) -> Attempted {
         let Some(Permit { provider: place, pass }) = self.permit else {
             let (channel, platform) = (delivery.channel, delivery.device.map(|device| device.kind).unwrap_or_default());
-            let reason = format!("no provider of `{channel}` serves devices of type `{platform}`: see its `platforms`");
+            let reason = format!(
+                "no provider of channel `{channel}` supports devices of type `{platform}`: check `platforms`"
+            );
             return Attempted { provider: None, outcome: Outcome::FailedForGood { reason: one_line(&reason, 200) } };
         };
         self.made_request = true;

@@ -168,7 +168,7 @@ async fn mails_come_from_the_mailbox_of_the_first_provider_that_has_one() {
 #[tokio::test]
 async fn with_every_circuit_open_nobody_is_asked() {
     let courier = courier(&Skipping::start(), [config("a", 0, 2, 8, 1e6)], &["a"]).unwrap();
-    for expected in ["told to", "told to", "not asked: rests after failures in a row: a"] {
+    for expected in ["told to", "told to", "not asked: backing off after consecutive failures: a"] {
         assert_eq!(attempt(&courier, &[]).await, expected);
     }
 }
@@ -202,13 +202,13 @@ async fn an_attempt_that_is_dropped_gives_its_slot_back() {
 async fn a_wait_that_is_too_long_is_not_begun() {
     let courier = courier(&Skipping::start(), [config("rare", 0, 0, 8, 0.001)], &["rare"]).unwrap();
     assert_eq!(attempt(&courier, &[]).await, "rare");
-    assert_eq!(attempt(&courier, &[]).await, "not asked: the provider's rate is used up");
+    assert_eq!(attempt(&courier, &[]).await, "not asked: the provider's rate limit has been reached");
 }
 
 #[tokio::test]
 async fn what_is_not_configured_is_named() {
     let error = courier(&Skipping::start(), [config("a", 0, 0, 8, 1e6)], &["a", "b"]).err().unwrap().to_string();
-    assert_eq!(error, "channel `email` names the provider `b`, which is not configured under delivery.providers");
+    assert_eq!(error, "channel `email` uses provider `b`, which is not configured under delivery.providers");
     let courier = ProviderCourier::new([], &BTreeMap::new(), Skipping::start()).unwrap();
     assert_eq!(attempt(&courier, &[]).await, "not asked: channel `email` has no provider on this node");
     assert_eq!(attempt(&courier, &["c"]).await, "not asked: there is no provider `c` on this node");
@@ -240,7 +240,7 @@ async fn a_transactional_message_gets_the_next_slot() {
 
 #[tokio::test]
 async fn a_node_has_its_share_of_a_rate_that_holds_for_the_cluster() {
-    for (is_rate_shared, second) in [(true, "not asked: the provider's rate is used up"), (false, "a")] {
+    for (is_rate_shared, second) in [(true, "not asked: the provider's rate limit has been reached"), (false, "a")] {
         let provider = ProviderConfig { is_rate_shared, ..config("a", 0, 0, 8, 10.0) };
         let courier = courier(&Skipping::start(), [provider], &["a"]).unwrap();
         courier.share(1, 100);

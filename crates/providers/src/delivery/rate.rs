@@ -21,7 +21,7 @@ pub enum RateError {
     #[error("per_second {0} is not between 0.001 and 1,000,000")]
     PerSecond(f64),
     /// Nothing could ever go.
-    #[error("burst is 0: write at least 1")]
+    #[error("burst is 0: expected at least 1")]
     Burst,
 }
 
@@ -178,6 +178,6 @@ mod tests {
             Rate::new(f64::NAN, 1).unwrap_err().to_string(),
             "per_second NaN is not between 0.001 and 1,000,000"
         );
-        assert_eq!(Rate::new(1.0, 0).unwrap_err().to_string(), "burst is 0: write at least 1");
+        assert_eq!(Rate::new(1.0, 0).unwrap_err().to_string(), "burst is 0: expected at least 1");
     }
 }

@@ -51,7 +51,9 @@ impl Authenticator {
             }
             Some(Auth::Header { name, prefix, value }) => {
                 let name = HeaderName::try_from(name)
-                    .map_err(|_| AccountError::new("recipe", format!("has `{name}`, which is no name of a header")))?;
+                    .map_err(|_| AccountError::new("recipe", format!(
+                        "uses `{name}`, which is not a valid header name"
+                    )))?;
                 header(name, format!("{prefix}{}", keys.get(value)?), value)
             }
             Some(Auth::Oauth { url, id, secret, scope }) => {
@@ -64,7 +66,10 @@ impl Authenticator {
             Some(Auth::Apns { key, key_id, team_id }) => {
                 let signer = Signer::of_p8(keys.get(key)?, keys.get(key_id)?);
                 let signer = signer
-                    .ok_or_else(|| AccountError::new(key, "is no key of APNs: write the text of its `.p8` file"))?;
+                    .ok_or_else(|| AccountError::new(
+                        key,
+                        "is not an APNs private key: expected the contents of its `.p8` file",
+                    ))?;
                 Ok(Self::Apns {
                     team_id: keys.get(team_id)?.to_owned(),
                     tokens: Box::new(Tokens::new(signer, APNS_TOKEN_KEPT)),
@@ -96,7 +101,7 @@ impl Authenticator {
             }
             Self::Vapid(vapid) => vapid.seal(request, message, now)?,
         };
-        let unfit = || Outcome::OurFault { reason: "the token has characters that no header may have".to_owned() };
+        let unfit = || Outcome::OurFault { reason: "the token is not a valid HTTP header value".to_owned() };
         request.headers_mut().insert(AUTHORIZATION, sensitive(&text).ok_or_else(unfit)?);
         Ok(Some(token))
     }
@@ -119,7 +124,7 @@ impl<'a> Keys<'a> {
         self.0
             .value(key)
             .map(str::trim)
-            .ok_or_else(|| AccountError::new(key, "is missing: its recipe authenticates with it"))
+            .ok_or_else(|| AccountError::new(key, "is missing: the recipe requires it for authentication"))
     }
 }
 
@@ -135,5 +140,8 @@ fn sensitive(text: &str) -> Option<HeaderValue> {
 }
 
 fn no_header(key: &str) -> AccountError {
-    AccountError::new(key, "has characters that no header may have, such as a line break: remove them")
+    AccountError::new(
+        key,
+        "contains characters that are not allowed in an HTTP header, such as a line break: remove them",
+    )
 }

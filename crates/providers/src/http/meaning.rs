@@ -34,7 +34,7 @@ impl Answer {
             headers.iter().filter_map(|(name, text)| Some((name.to_string(), Value::from(text.to_str().ok()?))));
         let answer = HttpAnswer { status, headers: Value::Map(texts.collect()), body: value(body.as_bytes()) };
         let Some(Verdict { meaning, said, after }) = account.verdict(&answer, message) else {
-            return Err(format!("no line of the recipe takes it: {}", reason(status, body.as_bytes())));
+            return Err(format!("the recipe does not recognise the response: {}", reason(status, body.as_bytes())));
         };
         let reason = || reason(status, said.as_ref().unwrap_or(&body).as_bytes());
         let after = retry_after(&headers, attempted_at).or(after).map(|after| after.min(RETRY_AFTER_MAX));

@@ -75,8 +75,8 @@ async fn a_token_of_client_credentials_is_used_until_the_provider_does_not_know_
     for (name, reason) in [
         ("accepted", ""),
         ("our_fault", "answered 401: (hidden) has ended"),
-        ("not_asked", "no token: answered 503"),
-        ("our_fault", "no token: answered 400: invalid_client"),
+        ("not_asked", "cannot get a token: answered 503"),
+        ("our_fault", "cannot get a token: answered 400: invalid_client"),
         ("accepted", ""),
     ] {
         let outcome = provider.deliver(testing::note(1, 1)).await;
@@ -101,17 +101,20 @@ async fn what_certainly_did_not_go_out_is_not_in_doubt() {
     let mut two = testing::email(1, 1);
     let Rendered::Email(Email { to, .. }) = &mut two.message else { panic!("it is a mail") };
     *to = "ada@example.org, eve@example.org".to_owned();
-    assert_eq!(provider.deliver(two).await.reason(), "to `ada@example.org, eve@example.org` is not a mailbox");
+    assert_eq!(
+        provider.deliver(two).await.reason(),
+        "to `ada@example.org, eve@example.org` is not a valid email address"
+    );
 }
 
 #[test]
 fn credentials_that_could_never_work_are_refused_without_being_repeated() {
     for (auth, told) in [
-        ("{bearer: a}", "a has characters that no header may have"),
-        ("{google: {key: a, scope: s}}", "a is no key of a service account"),
-        ("{apns: {key: a, key_id: a, team_id: a}}", "a is no key of APNs"),
-        ("{vapid: {public_key: a, private_key: a, subject: a}}", "a is not the private key of `a`"),
-        ("{aws: {service: s, region: a, id: a, secret: a}}", "a has characters that no header may have"),
+        ("{bearer: a}", "a contains characters that are not allowed"),
+        ("{google: {key: a, scope: s}}", "a is not a service account key"),
+        ("{apns: {key: a, key_id: a, team_id: a}}", "a is not an APNs private key"),
+        ("{vapid: {public_key: a, private_key: a, subject: a}}", "a is not the private key for `a`"),
+        ("{aws: {service: s, region: a, id: a, secret: a}}", "a contains characters that are not allowed"),
     ] {
         let error = provider("sms", &format!("{{post: 'https://a.example', auth: {auth}}}"), &[("a", "hunter\n2")])
             .err()

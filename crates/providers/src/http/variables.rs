@@ -48,7 +48,10 @@ pub(super) fn of(delivery: &Delivery, account: &Account, reference: Option<Refer
         (Rendered::Note(note), kind) if kind != ChannelKind::Email => {
             all.note(note, &account.recipe, delivery.device.as_ref())?;
         }
-        _ => return Err(for_good(format!("its recipe is for another type of channel than `{}`", delivery.channel))),
+        _ => return Err(for_good(format!(
+            "the provider's recipe does not support the type of channel `{}`",
+            delivery.channel
+        ))),
     }
     Ok(all.0)
 }
@@ -56,7 +59,9 @@ pub(super) fn of(delivery: &Delivery, account: &Account, reference: Option<Refer
 /// Refuses an account's sender that is none.
 pub(super) fn check_sender(from: &str) -> Result<(), AccountError> {
     let wrong =
-        |_| AccountError::new("from", format!("is `{from}`: write a mailbox such as `Shop <hello@shop.example>`"));
+        |_| AccountError::new("from", format!(
+            "is `{from}`: expected an email address such as `Shop <hello@shop.example>`"
+        ));
     from.parse::<Mailbox>().map(drop).map_err(wrong)
 }
 
@@ -67,7 +72,7 @@ impl Variables {
     fn mail(&mut self, email: &Email, account: &Account) -> Result<(), Outcome> {
         let Email { from, reply_to, to, unsubscribe, subject, text, html } = email.clone();
         let mailbox = |field: &str, text: &str| {
-            text.parse::<Mailbox>().map_err(|_| for_good(format!("{field} `{text}` is not a mailbox")))
+            text.parse::<Mailbox>().map_err(|_| for_good(format!("{field} `{text}` is not a valid email address")))
         };
         // Parsed, so that a trait with a comma in it does not reach two.
         self.text("to", mailbox("to", &to)?.email.to_string());

@@ -16,7 +16,7 @@ pub(super) fn describe(error: &SmtpError) -> String {
     }
     match error.source() {
         // lettre's word for a connection that ends where an answer should come.
-        Some(cause) if cause.to_string() == "incomplete response" => "it closed the connection".to_owned(),
+        Some(cause) if cause.to_string() == "incomplete response" => "the SMTP relay closed the connection".to_owned(),
         Some(cause) => cause.downcast_ref().map_or_else(|| cut(&cause.to_string()), describe_io),
         None => cut(&error.to_string()),
     }

@@ -51,7 +51,7 @@ impl Connections {
         }
         let wait = self.config.command_timeout();
         let opened = timeout(wait, self.open()).await;
-        Ok((opened.map_err(|_| retry(format!("it did not let us in within {wait:?}")))??, false))
+        Ok((opened.map_err(|_| retry(format!("the SMTP handshake did not complete within {wait:?}")))??, false))
     }
 
     fn take_idle(&self) -> Option<AsyncSmtpConnection> {

@@ -21,11 +21,11 @@ pub const HEADER_ATTEMPT: &str = "X-Baton-Attempt";
 /// Why no mail can be made.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum MailError {
-    #[error("{field} `{text}` is not a mailbox")]
+    #[error("{field} `{text}` is not a valid email address")]
     Mailbox { field: &'static str, text: String },
-    #[error("the mail has neither text nor html")]
+    #[error("the email has neither a text nor an HTML body")]
     Empty,
-    #[error("the mail cannot be built: {0}")]
+    #[error("cannot build the email: {0}")]
     Build(#[from] lettre::error::Error),
 }
 

@@ -61,11 +61,11 @@ async fn what_cannot_be_a_mail_fails_for_good() {
         delivery
     };
     let table = [
-        (testing::note(1, 1), "a mail relay carries mails only"),
-        (change(|email| email.to = "nobody".to_owned()), "to `nobody` is not a mailbox"),
-        (change(|email| email.to = "a@b.example\r\nBcc: c@d.example".to_owned()), "is not a mailbox"),
-        (change(|email| email.from = Some("@".to_owned())), "from `@` is not a mailbox"),
-        (change(|email| (email.text, email.html) = (None, None)), "the mail has neither text nor html"),
+        (testing::note(1, 1), "an SMTP relay can only send email"),
+        (change(|email| email.to = "nobody".to_owned()), "to `nobody` is not a valid email address"),
+        (change(|email| email.to = "a@b.example\r\nBcc: c@d.example".to_owned()), "is not a valid email address"),
+        (change(|email| email.from = Some("@".to_owned())), "from `@` is not a valid email address"),
+        (change(|email| (email.text, email.html) = (None, None)), "the email has neither a text nor an HTML body"),
         (change(|email| email.text = Some("x".repeat(2_000_000))), "552 "),
         (change(|email| email.to = "žofie@example.org".to_owned()), "SMTPUTF8"),
     ];
@@ -91,7 +91,7 @@ const HELLO: &str = "250 relay";
 #[tokio::test]
 async fn where_a_relay_breaks_off_decides_the_outcome() {
     let table: [(&'static [&'static str], &str, &str); 17] = [
-        (&[""], "retry", "it closed the connection"),
+        (&[""], "retry", "the SMTP relay closed the connection"),
         (&["-"], "retry", ""),
         (&["554 not you"], "retry", "554 not you"),
         (&["220 hi", HELLO, ""], "retry", ""),
@@ -102,7 +102,7 @@ async fn where_a_relay_breaks_off_decides_the_outcome() {
         (&["220 hi", HELLO, "250 ok", "450 greylisted"], "retry", "greylisted"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "-"], "retry", "envelope"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", ""], "unknown", ""),
-        (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "-"], "unknown", "no answer to the message"),
+        (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "-"], "unknown", "no response to the message"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "452 full"], "retry", "full"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "554 5.7.1 not from here"], "retry", "not from here"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "554 spam"], "failed", "spam"),
@@ -208,5 +208,5 @@ fn a_bad_configuration_is_named_without_its_password() {
     let config = SmtpConfig { from: "shop".to_owned(), credentials, ..config(LOOPBACK) };
     assert!(!format!("{config:?}").contains("hunter2"));
     let error = SmtpProvider::new(config).err().unwrap().to_string();
-    assert_eq!(error, "from `shop` is not a mailbox: write `Name <user@host>` or `user@host`");
+    assert_eq!(error, "from `shop` is not a valid email address: expected `Name <user@host>` or `user@host`");
 }

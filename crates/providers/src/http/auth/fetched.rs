@@ -56,7 +56,7 @@ impl Grant {
         // Each is encoded before they are joined (RFC 6749 §2.3.1).
         let encoded = |key: &String| Ok(form_urlencoded::byte_serialize(keys.get(key)?.as_bytes()).collect());
         let proof = Proof::Client { id: encoded(id)?, secret: encoded(secret)? };
-        let url = Url::parse(keys.get(url)?).map_err(|_| AccountError::new(url, "is no URL: write `https://…`"))?;
+        let url = Url::parse(keys.get(url)?).map_err(|_| AccountError::new(url, "is not a URL: expected `https://…`"))?;
         Ok(Self { url, scope: scope.map(str::to_owned), proof })
     }
 
@@ -70,7 +70,10 @@ impl Grant {
                 proof: Proof::Assertion { signer, issuer: file.client_email },
             })
         });
-        grant.ok_or_else(|| AccountError::new(key, "is no key of a service account: write the text of its JSON file"))
+        grant.ok_or_else(|| AccountError::new(
+            key,
+            "is not a service account key: expected the contents of its JSON file",
+        ))
     }
 }
 
@@ -99,7 +102,7 @@ impl Fetched {
             });
             Ok(Arc::clone(token))
         };
-        timeout(self.timeout, get).await.unwrap_or_else(|_| Err(not_asked("no answer in time")))
+        timeout(self.timeout, get).await.unwrap_or_else(|_| Err(not_asked("the request timed out")))
     }
 
     /// Nothing happens while one is being fetched.
@@ -121,8 +124,10 @@ impl Fetched {
                 let lasts = answer["expires_in"].to_string().trim_matches('"').parse().unwrap_or(LASTS_SECONDS);
                 Ok((token.into(), began + Duration::from_secs(lasts.min(LASTS_SECONDS).into()) * 9 / 10))
             }
-            (200, _) => Err(not_asked("the answer has no `access_token`")),
-            (400..=404, _) => Err(Outcome::OurFault { reason: format!("no token: {}", reason(status, &body)) }),
+            (200, _) => Err(not_asked("the response has no `access_token`")),
+            (400..=404, _) => {
+                Err(Outcome::OurFault { reason: format!("cannot get a token: {}", reason(status, &body)) })
+            }
             _ => Err(not_asked(&reason(status, &body))),
         }
     }
@@ -150,5 +155,5 @@ impl Fetched {
 }
 
 fn not_asked(why: &str) -> Outcome {
-    Outcome::NotAsked { reason: format!("no token: {why}"), after: None }
+    Outcome::NotAsked { reason: format!("cannot get a token: {why}"), after: None }
 }

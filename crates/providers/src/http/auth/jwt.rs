@@ -67,7 +67,7 @@ impl Signer {
             }
         };
         let signature =
-            signature.map_err(|_| Outcome::OurFault { reason: "the private key does not sign".to_owned() })?;
+            signature.map_err(|_| Outcome::OurFault { reason: "cannot sign with the private key".to_owned() })?;
         Ok(format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature)))
     }
 }

@@ -38,14 +38,16 @@ impl Vapid {
         let pair = decode(keys.get(private_key)?).zip(decode(keys.get(public_key)?));
         let signer = pair.and_then(|(private, public)| Some((Signer::of_pair(&private, &public)?, public)));
         let wrong = || {
-            AccountError::new(private_key, format!("is not the private key of `{public_key}`: write both in base64url"))
+            AccountError::new(private_key, format!(
+                "is not the private key for `{public_key}`: expected a matching pair in base64url"
+            ))
         };
         let (signer, public) = signer.ok_or_else(wrong)?;
         let contact = keys.get(subject)?;
         if !contact.starts_with("mailto:") && !contact.starts_with("https://") {
             return Err(AccountError::new(
                 subject,
-                format!("is `{contact}`: write `mailto:` and an address, or an `https://` URL"),
+                format!("is `{contact}`: expected a `mailto:` address or an `https://` URL"),
             ));
         }
         Ok(Self {
@@ -65,7 +67,7 @@ impl Vapid {
         let plain = request.body().and_then(reqwest::Body::as_bytes).unwrap_or_default();
         if plain.len() > PLAIN_BYTES_MAX {
             return Err(for_good(format!(
-                "the message has {} bytes, and Web Push carries {PLAIN_BYTES_MAX}",
+                "the message is {} bytes, but Web Push allows at most {PLAIN_BYTES_MAX}",
                 plain.len()
             )));
         }
