@@ -1,6 +1,9 @@
-//! The brokers that sources read: Kafka (librdkafka, with the feature `kafka`) and NATS `JetStream`.
+//! Clients for the message brokers that sources read from: Kafka and NATS `JetStream`.
 //!
-//! Nothing connects before it is asked for something.
+//! [`kafka()`] and [`nats()`] turn a [`Connection`] into an implementation of the [`Broker`] port, which connects on
+//! first use. Kafka support uses librdkafka and requires the `kafka` feature.
+//!
+//! Of Baton's crates, this one may depend only on `baton-model` and `baton-ports`.
 
 mod connection;
 #[cfg(feature = "kafka")]
@@ -19,7 +22,7 @@ pub fn kafka(connection: &Connection) -> Result<Arc<dyn Broker>, BrokerError> {
     return kafka::Kafka::new(connection).map(|kafka| Arc::new(kafka) as _);
     #[cfg(not(feature = "kafka"))]
     Err(BrokerError(format!(
-        "this program cannot reach {}, it was built without Kafka: build it with `--features kafka`",
+        "cannot connect to {}: this binary was built without Kafka support; rebuild it with `--features kafka`",
         connection.servers.join(", ")
     )))
 }

@@ -112,7 +112,7 @@ impl Nats {
             }
             created => created,
         };
-        let consumer = consumer.map_err(|error| failed("no consumer is made", error))?;
+        let consumer = consumer.map_err(|error| failed("cannot create a consumer", error))?;
         if !is_queue {
             consumers::delete(&stream, &known.earlier).await?;
         }
@@ -122,7 +122,7 @@ impl Nats {
         let (batch, window) = (FETCH_RECORDS_MAX.min(limit(granted.max_batch)), limit(granted.max_ack_pending));
         let asked = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(batch);
         let messages =
-            asked.heartbeat(HEARTBEAT).messages().await.map_err(|error| failed("no message is asked for", error))?;
+            asked.heartbeat(HEARTBEAT).messages().await.map_err(|error| failed("cannot request messages", error))?;
         let lost_at = Arc::clone(self.lost_at.lock().await.entry(reading.source.clone()).or_default());
         let mut partition = NatsPartition::new(client, stream.clone(), messages, reading.from, window, lost_at);
         partition.background.spawn(predecessors.delete_when_abandoned(stream, reading));
@@ -156,7 +156,7 @@ async fn get_stream(client: &Client, name: &str) -> Result<Stream, BrokerError> 
     context.set_timeout(ANSWER_MAX);
     context.get_stream(name).await.map_err(|error| match error.kind() {
         GetStreamErrorKind::JetStream(said) if said.error_code() == ErrorCode::STREAM_NOT_FOUND => {
-            BrokerError(format!("there is no stream `{name}`"))
+            BrokerError(format!("stream `{name}` does not exist"))
         }
         _ => failed(format_args!("stream `{name}`"), error),
     })

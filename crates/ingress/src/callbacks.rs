@@ -65,7 +65,7 @@ impl Callbacks for ProviderCallbacks {
                 tracing::warn!(
                     provider,
                     url = one_line(&url, 2_000),
-                    "a provider sends reports once somebody opens this link"
+                    "open this link to confirm the subscription; the provider sends no delivery reports until then"
                 );
             }
             if without_sender > 0 {

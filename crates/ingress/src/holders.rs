@@ -78,7 +78,7 @@ async fn deliver(
     };
     let answers = persist(calls, &events.iter().collect::<Vec<_>>()).await;
     if answers.iter().any(|answer| matches!(answer, EventAnswer::Retry { .. } | EventAnswer::Unknown)) {
-        return Err(OwnCallError { reason: "a customer who has the address could not be told".to_owned() });
+        return Err(OwnCallError { reason: "cannot update a customer who has this address".to_owned() });
     }
     Ok(())
 }

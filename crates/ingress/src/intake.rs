@@ -64,7 +64,7 @@ impl Intake for LibraryIntake {
         let parts: Vec<&str> =
             path.split('/').map(|part| if part.contains(KEY_PREFIX) { "KEY" } else { part }).collect();
         let message =
-            format!("a request to `{}` was answered 404: check the URL that the sender uses", parts.join("/"));
+            format!("a request to `{}` returned 404: check the URL that the sender uses", parts.join("/"));
         self.warnings.note(&EventWarning::new("unknown_path", "path", message), None);
     }
 }
@@ -85,7 +85,7 @@ impl LibraryIntake {
 
     fn note_rejection(&self, key: &Key, answer: &EventAnswer, customer: Option<&CustomerId>) {
         let EventAnswer::Rejected { reason, field } = answer else { return };
-        let message = format!("a call with the key `{}` was rejected: {}", key.name, reason.detail);
+        let message = format!("a call with API key `{}` was rejected: {}", key.name, reason.detail);
         self.warnings.note(&EventWarning::new("rejected", field.as_deref().unwrap_or("call"), message), customer);
     }
 }

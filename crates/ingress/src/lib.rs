@@ -1,6 +1,12 @@
-//! What comes in without gRPC: the Segment API, sources, the callbacks of providers, and the links in messages.
+//! Handles the input that does not arrive over gRPC.
 //!
-//! `baton-http` and `baton-brokers` bring the requests and records. What follows from them goes through the node's own API.
+//! * [`intake`] accepts events from the Segment-compatible API.
+//! * [`sources`] accepts webhooks and reads from Kafka and NATS.
+//! * [`callbacks`] processes delivery reports and replies from providers.
+//! * [`preferences`] and [`tracking`] handle the unsubscribe and tracking links in messages.
+//!
+//! `baton-http` and `baton-brokers` supply the requests and records through ports, so this crate must not depend on
+//! them directly. It applies the resulting changes through the node's own API.
 
 pub mod callbacks;
 pub mod holders;

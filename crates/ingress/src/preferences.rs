@@ -73,7 +73,7 @@ impl Preferences for CustomerPreferences {
             // A call to another node may hang for longer than the customer does.
             let end = Instant::now() + ANSWER_MAX;
             let done = timeout_at(end, self.carry_out(&named, &wish, end)).await;
-            done.unwrap_or_else(|_| Err(unavailable("the node that leads the customer's shard did not answer")))
+            done.unwrap_or_else(|_| Err(unavailable("the leader of the customer's shard did not respond")))
         };
         change.boxed()
     }
@@ -160,7 +160,7 @@ impl CustomerPreferences {
             if let Some(EventAnswer::Rejected { reason, .. }) =
                 answers.iter().find(|answer| matches!(answer, EventAnswer::Rejected { .. }))
             {
-                return Err(unavailable(format!("the customer's statement is rejected: {reason}")));
+                return Err(unavailable(format!("the customer's preference change was rejected: {reason}")));
             }
             if answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))) {
                 self.count(named, wish).await;
@@ -173,7 +173,7 @@ impl CustomerPreferences {
             if !answers.contains(&EventAnswer::Duplicate) {
                 sleep(ASK_AGAIN_AFTER).await;
             } else if rounds == ROUNDS_MAX {
-                return Err(unavailable("the customer's statements do not stay"));
+                return Err(unavailable("the customer's preference changes did not take effect"));
             } else {
                 // It was made before, and taken back within the same instant, as may be while customer time stands still.
                 (rounds, salt) = (rounds + 1, self.salt());
@@ -251,7 +251,7 @@ impl CustomerPreferences {
         let (customer, detail) = (named.customer.clone(), source(wish).to_owned());
         let report = OutcomeReport { customer, send, status: MessageStatus::Unsubscribed, at: None, detail };
         if let Err(error) = self.calls.report(report).await {
-            tracing::warn!(%error, "an unsubscribe is not counted for its message");
+            tracing::warn!(%error, "cannot attribute an unsubscribe to its message");
         }
     }
 }

@@ -75,6 +75,6 @@ impl Sources {
             let _turn = turn;
             work()
         });
-        done.await.map_err(|_| "the mapping has ended early".to_owned())
+        done.await.map_err(|_| "the mapping task stopped unexpectedly".to_owned())
     }
 }

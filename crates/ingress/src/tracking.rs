@@ -38,7 +38,7 @@ impl LinkTracker {
             let note =
                 async || Ok(calls.consents(&report.customer, &purpose).await? && calls.report(report.clone()).await?);
             if let Err(error) = retry(note).await {
-                tracing::debug!(%error, "an open or a click was not noted");
+                tracing::debug!(%error, "cannot record an open or a click");
             }
             drop(place);
         });

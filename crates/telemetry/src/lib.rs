@@ -1,6 +1,7 @@
-//! What a node says about itself: log lines ([`log`]) and metrics ([`Metrics`]).
+//! Logging ([`log`]) and Prometheus metrics ([`Metrics`]) for a node.
 //!
-//! Nothing here decides anything, and nothing else reads what is written here.
+//! Telemetry is output only: no decision may depend on what is recorded here. Of Baton's crates, this one may depend
+//! only on `baton-model`.
 
 pub mod log;
 mod metrics;

@@ -49,7 +49,7 @@ impl Default for LogConfig {
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
     /// The filter cannot be read.
-    #[error("telemetry.filter is `{filter}`: write a level, or `module=level`, separated by commas")]
+    #[error("telemetry.filter is `{filter}`: expected a comma-separated list of levels or `module=level` pairs")]
     Filter {
         /// As configured.
         filter: String,

@@ -163,36 +163,36 @@ impl Metrics {
 
     fn register(&mut self) {
         let r = self.registry.sub_registry_with_prefix(PREFIX);
-        r.register("events", "Events answered, by result", self.events.clone());
+        r.register("events", "Events processed, by result", self.events.clone());
         r.register(
             "event_warnings",
-            "Warnings to senders of events that were accepted, by reason",
+            "Warnings returned to senders for accepted events, by reason",
             self.event_warnings.clone(),
         );
-        r.register("refusals", "Work refused because a bound was full, by bound", self.refusals.clone());
-        r.register("deliveries", "Attempts to deliver, by channel and outcome", self.deliveries.clone());
+        r.register("refusals", "Work refused because a limit was reached, by bound", self.refusals.clone());
+        r.register("deliveries", "Delivery attempts, by channel and outcome", self.deliveries.clone());
         r.register("timers_due", "Timers that are due and not yet fired, by shard", self.timers_due.clone());
         r.register("timers_fired", "Timers that fired", self.timers_fired.clone());
         r.register("timers_late", "Timers that fired more than one second late", self.timers_late.clone());
         r.register(
             "active_customers",
-            "Active customers, which the leader holds in memory, by shard",
+            "Active customers that the leader keeps in memory, by shard",
             self.active_customers.clone(),
         );
         r.register(
             "standby_customers",
-            "Customers in the warm standby of this node, which may lead their shard next, by shard",
+            "Customers kept in warm standby in case this node becomes leader, by shard",
             self.standby_customers.clone(),
         );
         r.register_with_unit(
             "active_customers_memory",
-            "What active customers take in memory, roughly, by shard",
+            "Approximate memory used by active customers, by shard",
             Unit::Bytes,
             self.active_customers_memory.clone(),
         );
         r.register_with_unit(
             "standby_customers_memory",
-            "What customers in the warm standby of this node take in memory, roughly, by shard",
+            "Approximate memory used by customers in warm standby on this node, by shard",
             Unit::Bytes,
             self.standby_customers_memory.clone(),
         );
@@ -201,25 +201,25 @@ impl Metrics {
             "Reads of a customer's records before a decision, because they were not in memory",
             self.customer_reads.clone(),
         );
-        r.register("batch_decisions", "Decisions in one proposal", self.batch_decisions.clone());
+        r.register("batch_decisions", "Decisions per Raft proposal", self.batch_decisions.clone());
         r.register("apply_lag_entries", "Log entries committed and not yet applied, by shard", self.apply_lag.clone());
-        r.register("outbox_sends", "Sends released and not yet ended, by shard", self.outbox_sends.clone());
+        r.register("outbox_sends", "Sends in the outbox that have not finished, by shard", self.outbox_sends.clone());
         seconds(
             r,
             "outbox_oldest_age",
             "Age of the oldest send in the outbox, by shard",
             self.outbox_oldest_age.clone(),
         );
-        seconds(r, "decision", "Time the core took for one decision", self.decision.clone());
-        seconds(r, "log_append", "Time an append to the log took until it was durable", self.log_append.clone());
-        seconds(r, "log_sync", "Time one sync of the log took", self.log_sync.clone());
-        seconds(r, "apply", "Time it took to apply a batch of entries", self.apply.clone());
-        seconds(r, "timer_lateness", "Time from a timer's instant to its firing", self.timer_lateness.clone());
-        seconds(r, "delivery", "Time one attempt to deliver took", self.delivery.clone());
+        seconds(r, "decision", "Time taken to make one decision", self.decision.clone());
+        seconds(r, "log_append", "Time until an append to the Raft log is durable", self.log_append.clone());
+        seconds(r, "log_sync", "Time taken to sync the Raft log to disk", self.log_sync.clone());
+        seconds(r, "apply", "Time taken to apply a batch of log entries", self.apply.clone());
+        seconds(r, "timer_lateness", "Delay between a timer's due time and its firing", self.timer_lateness.clone());
+        seconds(r, "delivery", "Duration of one delivery attempt", self.delivery.clone());
         let violations = self.wake_source_violations.clone();
-        r.register("wake_source_violations", "Enrolments found without anything that will ever wake them", violations);
+        r.register("wake_source_violations", "Enrolments found with nothing that can ever resume them", violations);
         let put_back = self.disks_put_back.clone();
-        r.register("disks_put_back", "Times that this node went on from an older disk than others remember", put_back);
+        r.register("disks_put_back", "Times this node started from an older disk than its peers last saw", put_back);
     }
 
     fn register_providers(&mut self) {
@@ -227,22 +227,22 @@ impl Metrics {
         seconds(
             r,
             "provider_failing",
-            "For how long a provider has been failing, 0 while it works, by provider",
+            "How long a provider has been failing, or 0 if it is healthy, by provider",
             self.provider_failing.clone(),
         );
         r.register(
             "provider_answer_code",
-            "Code of the last answer of a provider that fails, 0 if it gave none, by provider",
+            "Status code of a failing provider's last response, or 0 if there was none, by provider",
             self.provider_answer_code.clone(),
         );
         r.register(
             "provider_waiting_sends",
-            "Sends that were tried in vain and wait for a provider that fails, by provider",
+            "Sends waiting to be retried at a failing provider, by provider",
             self.provider_waiting_sends.clone(),
         );
         r.register(
             "provider_refused_calls",
-            "Calls of journeys refused for their host or address, by provider",
+            "Calls from journeys refused because of their host or address, by provider",
             self.provider_refused_calls.clone(),
         );
     }
@@ -257,8 +257,8 @@ impl Metrics {
         self.rules.register(r);
         self.recipes.register(r);
         self.delays.register(r);
-        r.register("calls", "Calls of clients answered, by method and gRPC code", self.calls.clone());
-        seconds(r, "call", "Time a call took; for a stream, until it began, by method", self.call.clone());
+        r.register("calls", "Client calls completed, by method and gRPC code", self.calls.clone());
+        seconds(r, "call", "Duration of a call, or time until a stream began, by method", self.call.clone());
     }
 
     /// Says who knows how the node is. It is asked whenever somebody asks for the metrics: cheap and without waiting.

@@ -65,7 +65,7 @@ pub(super) fn config(connection: &Connection) -> ClientConfig {
 /// Why there is no client. The error of a setting repeats its value, which may be a secret.
 pub(super) fn refused(error: &KafkaError) -> BrokerError {
     match error {
-        KafkaError::ClientConfig(_, _, name, _) => BrokerError(format!("librdkafka does not take its `{name}`")),
+        KafkaError::ClientConfig(_, _, name, _) => BrokerError(format!("librdkafka rejected the value of `{name}`")),
         other => BrokerError(other.to_string()),
     }
 }
@@ -115,10 +115,10 @@ impl Client {
         let cause = self.consumer.context().cause.lock().unwrap_or_else(PoisonError::into_inner).clone();
         BrokerError(match (error.rdkafka_error_code(), cause) {
             (Some(RDKafkaErrorCode::UnknownTopicOrPartition | RDKafkaErrorCode::UnknownTopic), _) => {
-                format!("there is no topic `{topic}`")
+                format!("topic `{topic}` does not exist")
             }
             (Some(RDKafkaErrorCode::TopicAuthorizationFailed), _) => {
-                format!("this user may not read the topic `{topic}`")
+                format!("this user is not authorised to read topic `{topic}`")
             }
             (_, Some(cause)) => cause,
             (_, None) => error.to_string(),

@@ -37,7 +37,7 @@ pub(super) fn open(config: ClientConfig, reading: Reading) -> Result<Box<dyn Par
 
 impl Partition for KafkaPartition {
     fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched, BrokerError>> {
-        let ended = || Err(BrokerError("the thread that reads has ended".to_owned()));
+        let ended = || Err(BrokerError("the Kafka reader thread has stopped".to_owned()));
         self.0.recv().map(move |fetched| fetched.unwrap_or_else(ended)).boxed()
     }
 

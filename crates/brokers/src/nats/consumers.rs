@@ -104,7 +104,10 @@ impl Predecessors {
 
 pub(super) async fn delete(stream: &Stream, consumers: &[String]) -> Result<(), BrokerError> {
     for name in consumers {
-        stream.delete_consumer(name).await.map_err(|error| failed(format_args!("consumer `{name}` stays"), error))?;
+        stream
+            .delete_consumer(name)
+            .await
+            .map_err(|error| failed(format_args!("cannot delete consumer `{name}`"), error))?;
     }
     Ok(())
 }

@@ -75,8 +75,8 @@ impl NatsPartition {
         let is_full = self.unacknowledged.len() >= self.window;
         let mut coming = if is_full { None } else { timeout(FETCH_WAIT, self.messages.next()).await.ok() };
         while let Some(message) = coming.take() {
-            let message = message.ok_or_else(|| BrokerError("the consumer has ended".to_owned()))?;
-            if let Some(record) = self.take(message.map_err(|error| failed("no message comes", error))?)? {
+            let message = message.ok_or_else(|| BrokerError("the consumer has stopped".to_owned()))?;
+            if let Some(record) = self.take(message.map_err(|error| failed("cannot receive messages", error))?)? {
                 bytes += record.body.len();
                 records.push(record);
             }
@@ -87,9 +87,9 @@ impl NatsPartition {
         // Single messages may be deleted. Where the stream begins behind a gap, they were lost to its limits.
         let after_gap = records.iter().zip(expected..).position(|(record, expected)| record.offset != expected);
         if let Some(place) = after_gap {
-            let info = self.stream.get_info().await.map_err(|error| failed("the stream", error))?;
+            let info = self.stream.get_info().await.map_err(|error| failed("cannot query the stream", error))?;
             if extent(&info.state).start > expected + place as u64 {
-                return Err(BrokerError("messages are gone that were not read".to_owned()));
+                return Err(BrokerError("messages were removed from the stream before they were read".to_owned()));
             }
         }
 
@@ -105,7 +105,8 @@ impl NatsPartition {
             && info.state.last_sequence >= next
         {
             return BrokerError(format!(
-                "the connection is lost repeatedly at sequence {next} of stream `{}`: if a message from there on has headers that are not UTF-8, delete it",
+                "the connection keeps dropping at sequence {next} of stream `{}`: if a message at or after that \
+                 sequence has headers that are not UTF-8, delete it",
                 info.config.name
             ));
         }
@@ -114,10 +115,10 @@ impl NatsPartition {
 
     /// The record of a message; `None` for one of a work queue that was taken before and not acknowledged.
     fn take(&mut self, message: Message) -> Result<Option<Payload>, BrokerError> {
-        let info = message.info().map_err(|error| failed("a message is none of the stream", error))?;
+        let info = message.info().map_err(|error| failed("received a message without stream metadata", error))?;
         self.delivered += 1;
         if info.consumer_sequence != self.delivered || info.delivered > 1 {
-            return Err(BrokerError("a message was lost on its way here".to_owned()));
+            return Err(BrokerError("a message was lost in transit".to_owned()));
         }
         let (offset, nanos) = (info.stream_sequence, info.published.unix_timestamp_nanos());
         let name = format!("{}:{offset}@{}", info.stream, nanos / 1_000_000);
@@ -144,7 +145,7 @@ impl Partition for NatsPartition {
     fn acknowledge(&mut self, before: u64) -> BoxFuture<'_, Result<(), BrokerError>> {
         let acknowledge = async move {
             while let Some((_, acker)) = self.unacknowledged.pop_front_if(|(offset, _)| *offset < before) {
-                acker.ack().await.map_err(|error| failed("a message is not acknowledged", error))?;
+                acker.ack().await.map_err(|error| failed("cannot acknowledge a message", error))?;
             }
             Ok(())
         };

@@ -87,7 +87,7 @@ impl ProviderCallbacks {
         match persist(&self.calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
             Some(EventAnswer::Accepted(_)) => {}
             Some(EventAnswer::Duplicate | EventAnswer::Rejected { .. }) => return Ok(false),
-            _ => return Err(OwnCallError { reason: "a reply is not taken yet".to_owned() }),
+            _ => return Err(OwnCallError { reason: "a reply has not been accepted yet".to_owned() }),
         }
         if let Some(send) = last {
             let report = OutcomeReport { customer, send, status: MessageStatus::Replied, at, detail: String::new() };
@@ -112,7 +112,12 @@ impl ProviderCallbacks {
             let outcome = courier.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
             if !matches!(outcome, Outcome::Accepted { .. }) {
                 let answer = without_provider_words(outcome.reason());
-                tracing::warn!(provider = names[0], keyword = keyword.name(), answer, "a keyword was not confirmed");
+                tracing::warn!(
+                    provider = names[0],
+                    keyword = keyword.name(),
+                    answer,
+                    "cannot send the confirmation for a keyword reply"
+                );
             }
         });
     }

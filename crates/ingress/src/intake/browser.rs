@@ -29,8 +29,8 @@ pub(super) fn as_trusted(
         Identity::Anonymous | Identity::Claimed => "is missing",
         Identity::Signed(_) => "is not the HMAC-SHA256 of the user id in hex",
     };
-    let loss = if left_out.is_empty() { String::new() } else { format!(", and loses {}", left_out.join(", ")) };
-    let message = format!("{fault}: an event with the key `{}` triggers nothing{loss}", key.name);
+    let loss = if left_out.is_empty() { String::new() } else { format!(" and loses {}", left_out.join(", ")) };
+    let message = format!("{fault}, so this event from API key `{}` triggers nothing{loss}", key.name);
     Ok((event, Some(EventWarning::new("unsigned", "context.userHash", message))))
 }
 

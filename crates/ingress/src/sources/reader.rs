@@ -129,11 +129,11 @@ impl Reader {
         });
         let loss = |records| Some(Loss { at: self.sources().customers.clock.wall_now(), records });
         if self.is_recreated(&progress, extent).await? {
-            tracing::error!(%source, partition, "the topic was recreated: the partition is read from its beginning");
+            tracing::error!(%source, partition, "the topic was recreated; reading the partition from the beginning");
             progress = Progress { next: extent.start, pin: None, mark: None, loss: loss(0), ..progress };
         } else if progress.next < extent.start {
             let records = extent.start - progress.next;
-            tracing::error!(%source, partition, records, "the broker has removed records before they were read");
+            tracing::error!(%source, partition, records, "the broker removed records before they were read");
             (progress.next, progress.loss) = (extent.start, loss(records));
         } else if progress.mark.is_none() && progress.next > extent.start && self.writes_marks() {
             progress.mark = self.sample(progress.next - 1).await?.map(|record| Mark::after(None, record));
@@ -211,7 +211,7 @@ impl Reader {
         let mut writes = vec![records::progress_write(progress)];
         writes.extend(with_leftovers.then(|| records::leftovers_write(&self.id, leftovers)));
         if !self.served.handle.write(self.epoch, writes).await {
-            return Err(format!("shard {} does not take the offset now", self.served.shard));
+            return Err(format!("shard {} cannot store the offset right now", self.served.shard));
         }
         self.see(progress);
         Ok(())
@@ -225,7 +225,12 @@ impl Reader {
     fn tell(&self, problem: Option<String>) {
         self.seen(|seen| {
             if let (None, Some(problem)) = (&seen.problem, &problem) {
-                tracing::warn!(source = %self.id.source, partition = self.id.number, problem, "a partition is not read on");
+                tracing::warn!(
+                    source = %self.id.source,
+                    partition = self.id.number,
+                    problem,
+                    "cannot continue reading a partition"
+                );
             }
             seen.problem = problem;
         });

@@ -116,7 +116,7 @@ impl TopicReading {
             if seen.with(&self.source, |seen| std::mem::replace(&mut seen.problem, problem.clone())).is_none()
                 && let Some(problem) = problem
             {
-                tracing::warn!(source = %self.source, problem, "the topic of a source cannot be read");
+                tracing::warn!(source = %self.source, problem, "cannot read the topic of a source");
             }
             if let Ok(now) = counted {
                 partitions.send_modify(|known| {

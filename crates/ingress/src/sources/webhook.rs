@@ -30,7 +30,7 @@ impl Webhooks for Sources {
             let map = self.aside(move || Batch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX, format));
             let mut batch = map.await.map_err(WebhookError::NotYet)?;
             let large = u32::try_from(batch.weight.saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
-            let no_room = |_| WebhookError::NotYet("this node holds as many large requests as it can".to_owned());
+            let no_room = |_| WebhookError::NotYet("this node is handling too many large requests".to_owned());
             let _held = self.held_bytes.try_acquire_many(large).map_err(no_room)?;
             batch.address(&self.calls, &mut Found::new()).await.map_err(WebhookError::NotYet)?;
             if !has_id {

@@ -83,7 +83,7 @@ impl<S: Subscriber> Layer<S> for Repeats {
             (is_told, over)
         };
         for (line, times) in over {
-            tracing::warn!(times, line, "this came again within a minute, and was left out");
+            tracing::warn!(times, line, "suppressed repeats of a log message within one minute");
         }
         is_told
     }

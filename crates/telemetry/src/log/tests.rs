@@ -108,5 +108,5 @@ fn lines_are_kept_for_whoever_asks_for_help() {
 fn a_filter_that_cannot_be_read_is_named() {
     let config = LogConfig { filter: "shard=loud".to_owned(), ..LogConfig::default() };
     let error = subscriber(&config, std::io::sink).err().unwrap().to_string();
-    assert!(error.starts_with("telemetry.filter is `shard=loud`: write a level"), "{error}");
+    assert!(error.starts_with("telemetry.filter is `shard=loud`: expected a comma-separated list"), "{error}");
 }

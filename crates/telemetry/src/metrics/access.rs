@@ -25,9 +25,9 @@ impl AccessMetrics {
     }
 
     pub(super) fn register(&self, registry: &mut Registry) {
-        registry.register("access_refusals", "Calls and connections turned away, by reason", self.refusals.clone());
-        registry.register("closed", "Whether calls need TLS and a key: 1 or 0", self.closed.clone());
-        let help = "When the certificate of the node ends, since 1970; 0 without one";
+        registry.register("access_refusals", "Calls and connections refused, by reason", self.refusals.clone());
+        registry.register("closed", "Whether the cluster is secured (TLS and API keys): 1 or 0", self.closed.clone());
+        let help = "Expiry of the node's certificate as a Unix timestamp, or 0 if it has none";
         seconds(registry, "certificate_expiry_timestamp", help, self.certificate_expiry.clone());
     }
 }

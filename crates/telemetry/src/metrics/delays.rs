@@ -39,7 +39,7 @@ impl DelayMetrics {
             "How long the oldest message has waited for a provider",
             self.oldest.clone(),
         );
-        let help = "Messages that a provider has refused since it last accepted one, from ten on";
+        let help = "Consecutive messages refused by a provider, reported once there are ten";
         registry.register("provider_refusals_in_a_row", help, self.refusals.clone());
         let help = "Time since this node last confirmed that its suppression list and kill switches are current";
         registry.register("suppression_list_age_seconds", help, self.list_age.clone());

@@ -76,7 +76,7 @@ impl NodeCollector {
     /// From now on this is asked. The first one stays.
     pub(super) fn ask(&self, look: Look) {
         if self.0.set(look).is_err() {
-            tracing::error!("somebody says already how the node is");
+            tracing::error!("the source of the node state metrics is already registered");
         }
     }
 }
@@ -91,7 +91,7 @@ impl Collector for NodeCollector {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut to = Gauges(encoder);
         let version = VersionLabel { version: env!("CARGO_PKG_VERSION") };
-        to.family("build_info", "The release that runs, by version; always 1.", None, [(version, 1_u64)])?;
+        to.family("build_info", "Running release of Baton, by version; always 1.", None, [(version, 1_u64)])?;
         match self.0.get().and_then(|look| look()) {
             Some(state) => to.state(&state),
             None => Ok(()),
@@ -107,44 +107,49 @@ impl Gauges<'_> {
         let obstacles = state.obstacles.iter().map(|&reason| (ObstacleLabel { reason }, 1_u64));
         self.one(
             "ready",
-            "Whether the node is ready, as /readyz says: 1 or 0.",
+            "Whether the node is ready, as reported by /readyz: 1 or 0.",
             None,
             &flag(state.obstacles.is_empty()),
         )?;
-        self.family("obstacles", "What keeps the node from being ready, by reason; always 1.", None, obstacles)?;
+        self.family("obstacles", "Obstacles to readiness, by reason; always 1.", None, obstacles)?;
         if let Some(disk) = state.disk {
             let bytes = Some(&Unit::Bytes);
-            self.one("disk_free", "Free space on the disk of the data.", bytes, &disk.free_bytes)?;
-            self.one("disk_size", "Size of the disk of the data.", bytes, &disk.size_bytes)?;
+            self.one("disk_free", "Free space on the data disk.", bytes, &disk.free_bytes)?;
+            self.one("disk_size", "Size of the data disk.", bytes, &disk.size_bytes)?;
             self.one("disk_free_min", "Free space below which the node refuses writes.", bytes, &disk.free_min_bytes)?;
         }
-        self.one("controller", "Whether the node looks after the cluster: 1 or 0.", None, &flag(state.is_controller))?;
+        self.one(
+            "controller",
+            "Whether the node is the cluster controller: 1 or 0.",
+            None,
+            &flag(state.is_controller),
+        )?;
         let help =
-            "Whether the node is in touch with a majority of the nodes, which moves and publishing need: 1 or 0.";
+            "Whether the node can reach a quorum of nodes, which replica moves and publishing require: 1 or 0.";
         self.one("system_quorum", help, None, &flag(state.system_has_quorum))?;
         let shards = |flag_of: fn(&ShardState) -> bool| {
             state.shards.iter().map(move |(shard, state)| (ShardLabel::of(*shard), flag(flag_of(state))))
         };
-        let help = "Whether the node leads the shard and decides, by shard: 1 or 0.";
+        let help = "Whether the node is the active leader of the shard, by shard: 1 or 0.";
         self.family("shard_leader", help, None, shards(|shard| shard.leads))?;
-        let help = "Whether the replica here is in touch with a majority of its shard, by shard: 1 or 0.";
+        let help = "Whether this node's replica can reach a quorum of its shard, by shard: 1 or 0.";
         self.family("shard_quorum", help, None, shards(|shard| shard.has_quorum))?;
         self.peers(&state.peers)?;
         let moves = state.moves.iter().map(|(&state, count)| (StateLabel { state }, *count));
-        self.family("moves", "Replicas on their way in the whole cluster, by state.", None, moves)?;
-        let help = "For how long a replica on its way has been in its state, the longest of all.";
+        self.family("moves", "Replica moves in progress across the cluster, by state.", None, moves)?;
+        let help = "Longest time that any replica move has been in its current state.";
         self.one("move_age", help, Some(&Unit::Seconds), &state.move_age_seconds)
     }
 
     fn peers(&mut self, peers: &BTreeMap<NodeId, PeerState>) -> fmt::Result {
         let of = |node: &NodeId| PeerLabel { peer: node.0 };
         let reachable = peers.iter().map(|(node, peer)| (of(node), flag(peer.is_reachable)));
-        self.family("peer_reachable", "Whether another node answers this one, by node: 1 or 0.", None, reachable)?;
+        self.family("peer_reachable", "Whether a peer responds to this node, by node: 1 or 0.", None, reachable)?;
         let lag = peers.iter().map(|(node, peer)| (of(node), peer.lag_entries));
-        let help = "Log entries of shards that this node leads and another one has not got yet, by node.";
+        let help = "Log entries that a peer has yet to receive for shards that this node leads, by node.";
         self.family("peer_lag_entries", help, None, lag)?;
         let offsets = peers.iter().filter_map(|(node, peer)| Some((of(node), peer.clock_offset_seconds?)));
-        let help = "By how much the clock of another node is ahead of this one's, by node.";
+        let help = "How far a peer's clock is ahead of this node's clock, by node.";
         self.family("peer_clock_offset", help, Some(&Unit::Seconds), offsets)
     }
 

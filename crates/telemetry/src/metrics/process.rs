@@ -35,22 +35,22 @@ impl Collector for ProcessCollector {
         let taken = match Taken::read() {
             Ok(taken) => taken,
             Err(error) => {
-                tracing::debug!(%error, "what this process takes cannot be read");
+                tracing::debug!(%error, "cannot read the resource usage of this process");
                 return Ok(());
             }
         };
         let mut show = |name, help, unit, metric: &dyn Encode| metric.encode(&mut encoder, name, help, unit);
         let (seconds, bytes) = (Some(&Unit::Seconds), Some(&Unit::Bytes));
         show("cpu", "Total user and system CPU time.", seconds, &ConstCounter::new(taken.cpu_seconds))?;
-        show("start_time", "When the process started, since 1970.", seconds, &gauge(taken.start_time_seconds))?;
+        show("start_time", "Process start time as a Unix timestamp.", seconds, &gauge(taken.start_time_seconds))?;
         show("resident_memory", "Resident memory.", bytes, &gauge(taken.resident_bytes))?;
         show("virtual_memory", "Virtual memory.", bytes, &gauge(taken.virtual_bytes))?;
-        let limit = "Memory that the process may take: what its container or the machine has.";
+        let limit = "Memory available to the process: the container's limit or the machine's total.";
         show("memory_limit", limit, bytes, &gauge(taken.memory_limit_bytes))?;
         show("threads", "Threads.", None, &gauge(taken.threads))?;
         show("open_fds", "Open file descriptors.", None, &gauge(taken.open_files))?;
         if let Some(max) = taken.open_files_max {
-            show("max_fds", "File descriptors that may be open.", None, &gauge(max))?;
+            show("max_fds", "Maximum number of open file descriptors.", None, &gauge(max))?;
         }
         Ok(())
     }

@@ -62,20 +62,20 @@ impl RecipeMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register(
             "provider_unread_answers",
-            "Answers that no line of a recipe took, by provider",
+            "Responses that the provider's recipe did not recognise, by provider",
             self.unread.clone(),
         );
         registry.register(
             "provider_paused",
-            "Whether a provider waits for its account to be mended: 1 or 0",
+            "Whether a provider is paused until its account is fixed: 1 or 0",
             self.paused.clone(),
         );
         registry.register(
             "provider_webhook_items",
-            "What the webhooks of providers told, by provider and result",
+            "Items received in provider webhooks, by provider and result",
             self.items.clone(),
         );
-        let help = "Whether a channel is held for its bounces or complaints: 1 or 0";
+        let help = "Whether a channel is paused because of bounces or complaints: 1 or 0";
         registry.register("channel_paused", help, self.channels_paused.clone());
     }
 }

@@ -28,7 +28,7 @@ impl RuleMetrics {
     }
 
     pub(super) fn register(&self, registry: &mut Registry) {
-        let help = "A rule was too expensive within the last hour, by document; always 1";
+        let help = "Documents with a rule that was too expensive within the last hour; always 1";
         registry.register("rule_failing", help, self.failing.clone());
     }
 }

@@ -61,14 +61,14 @@ impl SourceMetrics {
     }
 
     pub(super) fn register(&self, registry: &mut Registry) {
-        registry.register("source_items", "What came from sources, by source and result", self.items.clone());
+        registry.register("source_items", "Items received from sources, by source and result", self.items.clone());
         registry.register(
             "source_failing",
-            "Whether something keeps a source from working: 1 or 0",
+            "Whether a source is failing: 1 or 0",
             self.failing.clone(),
         );
-        registry.register("source_lag_records", "Records that are not taken yet, by source", self.lag.clone());
-        let help = "Records found gone before they were read within the last day, by source";
+        registry.register("source_lag_records", "Records not yet processed, by source", self.lag.clone());
+        let help = "Records that the broker removed before they were read, in the last day, by source";
         registry.register("source_lost_records", help, self.lost.clone());
     }
 }
