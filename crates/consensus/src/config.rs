@@ -138,7 +138,7 @@ impl Config {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     /// A setting is too small or too large.
-    #[error("raft.{field} is {value}: write a number from {least} to {most}")]
+    #[error("raft.{field} is {value}: expected a value from {least} to {most}")]
     OutOfRange {
         /// Its name.
         field: &'static str,
@@ -150,7 +150,7 @@ pub enum ConfigError {
         most: u64,
     },
     /// openraft has an objection of its own.
-    #[error("the settings of raft do not fit together: {reason}")]
+    #[error("the Raft settings are inconsistent: {reason}")]
     Refused {
         /// Which.
         reason: String,

@@ -178,7 +178,9 @@ impl Group {
         loop {
             match self.propose(&entry).await {
                 Ok(Applied::Activated(epoch)) => return Ok(epoch),
-                Ok(other) => return Err(ProposeError::Stopped { reason: format!("an activation came to {other:?}") }),
+                Ok(other) => {
+                    return Err(ProposeError::Stopped { reason: format!("unexpected activation result: {other:?}") });
+                }
                 Err(ProposeError::NotLeader { hint: None }) if self.leads() => {}
                 Err(error) => return Err(error),
             }

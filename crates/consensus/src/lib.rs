@@ -1,4 +1,11 @@
-//! Raft groups over openraft, wrapped so that nothing else knows it.
+//! Raft replication for the shards and the system group, built on openraft.
+//!
+//! [`Groups`](group::groups::Groups) runs all Raft groups of a node. A [`Group`](group::Group) proposes entries, serves
+//! reads and reports leadership. Replicas communicate through a [`Transport`](network::transport::Transport), and keep
+//! their log and records in `baton-storage`.
+//!
+//! No other crate may depend on openraft. This crate replicates rows without interpreting them, so it must not depend
+//! on journeys or customers.
 
 mod codec;
 pub mod config;

@@ -90,7 +90,7 @@ pub enum SnapshotError {
         source: ChunkError,
     },
     /// A chunk is missing or comes twice.
-    #[error("chunk {found} of a snapshot came where chunk {expected} belongs")]
+    #[error("received chunk {found} of a snapshot, but expected chunk {expected}")]
     OutOfOrder {
         /// The number that was due.
         expected: u32,

@@ -1,11 +1,16 @@
-//! The shard as pure state machines: what its log may hold, which entries are taken, and how a leader decides its way.
+//! The replication protocol of a shard, as pure state machines.
 //!
-//! Decide, then replicate: a [`Batch`](entry::Batch) carries the rows that a leader's decisions wrote, never the commands
-//! behind them, so followers store facts and two versions of Baton cannot diverge.
+//! The leader decides first and replicates the result. A [`Batch`](entry::Batch) contains the rows that its decisions
+//! wrote, never the commands that caused them. Followers only store those rows, so replicas that run different versions
+//! of Baton cannot diverge.
 //!
-//! Every replica has a [`gate`]. The one that leads also has a [`course`], from one epoch to the next, and a [`chain`] of
-//! batches in each. What became of its [`attempts`] outlives both. They are told what happens and say what to do; proposing, waiting and
-//! answering is for the caller.
+//! * The [`gate`] of every replica decides which log entries take effect.
+//! * The leader's [`course`] tracks its progress from one epoch to the next.
+//! * A [`chain`] orders the leader's batches within one epoch.
+//! * [`attempts`] keeps the outcomes of delivery attempts across epochs.
+//!
+//! Each state machine receives events and returns actions; the caller proposes entries, waits and responds. This crate
+//! must not perform I/O or read a clock, and depends on no Baton crate except `baton-model`.
 
 pub mod attempts;
 pub mod chain;

@@ -5,6 +5,7 @@
 //! A log may hold entries of every version since its last purge, so a version stays readable for ever.
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
+use baton_model::plural::counted;
 use baton_shard_protocol::entry::{Activate, Batch, Entry, RowWrite};
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -80,7 +81,7 @@ pub enum EntryError {
     #[error("a log entry is empty")]
     Empty,
     /// A later Baton wrote it.
-    #[error("a log entry has format {version}, this build reads format {VERSION}: run the newer version of Baton")]
+    #[error("a log entry has format {version}, but this build reads format {VERSION}: run a newer version of Baton")]
     UnknownVersion {
         /// Its first byte.
         version: u8,
@@ -89,13 +90,13 @@ pub enum EntryError {
     #[error("a log entry cannot be read")]
     Malformed(#[from] postcard::Error),
     /// More follows after the entry.
-    #[error("{count} bytes follow a log entry")]
+    #[error("a log entry is followed by {}", counted(.count, "extra byte"))]
     TrailingBytes {
         /// How many.
         count: usize,
     },
     /// Its instant is outside of what the calendar can express.
-    #[error("a log entry has the instant {at_ms} ms, which no calendar has")]
+    #[error("the timestamp of a log entry is out of range: {at_ms} ms")]
     InstantOutOfRange {
         /// The milliseconds since 1970 that it holds.
         at_ms: i64,

@@ -15,7 +15,7 @@ pub fn at_low_priority<T: Send>(run: impl FnOnce() -> T + Send) -> T {
         let behind = scope.spawn(|| {
             #[cfg(target_os = "linux")]
             if let Err(error) = rustix::process::nice(NICER) {
-                tracing::debug!(%error, "the priority cannot be lowered: all threads have the same");
+                tracing::debug!(%error, "cannot lower the thread priority; all threads run at the same priority");
             }
             run()
         });

@@ -11,19 +11,19 @@ fn settings_out_of_range_are_refused_by_name() {
         assert_eq!(config.raft().err().map(|error| error.to_string()).as_deref(), expected);
     }
     check(|_| {}, None);
-    check(|c| c.heartbeat_ms = 5, Some("raft.heartbeat_ms is 5: write a number from 10 to 10000"));
-    check(|c| c.heartbeat_ms = 300, Some("raft.election_timeout_min_ms is 450: write a number from 900 to 60000"));
+    check(|c| c.heartbeat_ms = 5, Some("raft.heartbeat_ms is 5: expected a value from 10 to 10000"));
+    check(|c| c.heartbeat_ms = 300, Some("raft.election_timeout_min_ms is 450: expected a value from 900 to 60000"));
     check(
         |c| c.election_timeout_max_ms = 450,
-        Some("raft.election_timeout_max_ms is 450: write a number from 451 to 120000"),
+        Some("raft.election_timeout_max_ms is 450: expected a value from 451 to 120000"),
     );
     check(
         |c| (c.heartbeat_ms, c.election_timeout_min_ms, c.election_timeout_max_ms) = (10, 30, READ_LEASE_MS - 1),
-        Some("raft.election_timeout_max_ms is 199: write a number from 200 to 120000"),
+        Some("raft.election_timeout_max_ms is 199: expected a value from 200 to 120000"),
     );
-    check(|c| c.apply_threads = 0, Some("raft.apply_threads is 0: write a number from 1 to 64"));
-    check(|c| c.read_threads = 65, Some("raft.read_threads is 65: write a number from 1 to 64"));
-    check(|c| c.checkpoint_interval_s = 0, Some("raft.checkpoint_interval_s is 0: write a number from 1 to 3600"));
+    check(|c| c.apply_threads = 0, Some("raft.apply_threads is 0: expected a value from 1 to 64"));
+    check(|c| c.read_threads = 65, Some("raft.read_threads is 65: expected a value from 1 to 64"));
+    check(|c| c.checkpoint_interval_s = 0, Some("raft.checkpoint_interval_s is 0: expected a value from 1 to 3600"));
 }
 
 /// The settings on which invariants rest.

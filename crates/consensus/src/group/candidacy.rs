@@ -138,7 +138,7 @@ impl Candidacy {
                 Ok(waits) => waits,
                 Err(reason) => {
                     // Founding is the one thing that fails, and another founder's group comes here all the same.
-                    tracing::debug!(replica = %self.replica, reason, "a replica did not found its group");
+                    tracing::debug!(replica = %self.replica, reason, "a replica did not initialise its group");
                     None
                 }
             };

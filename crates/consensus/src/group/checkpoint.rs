@@ -65,12 +65,12 @@ pub(super) async fn run(groups: Weak<Inner>, mut stop: watch::Receiver<bool>) {
             continue;
         }
         if is_full(&inner).await {
-            tracing::warn!("checkpoints wait for room on the disk: the log is kept");
+            tracing::warn!("checkpoints are postponed until there is enough disk space; keeping the log");
             continue;
         }
         since = Duration::ZERO;
         if let Err(error) = checkpoint(&inner).await {
-            tracing::error!(%error, "a checkpoint failed: the log is kept");
+            tracing::error!(%error, "a checkpoint failed; keeping the log");
         }
     }
 }
@@ -142,7 +142,7 @@ async fn log_needed_after(inner: &Inner, group: &Group, upto: Option<u64>) -> Op
         kept = keep_local_snapshot(group, local) => kept,
     };
     kept.unwrap_or_else(|error| {
-        tracing::error!(group = %group.id(), %error, "no local snapshot: the log is kept");
+        tracing::error!(group = %group.id(), %error, "cannot write a local snapshot; keeping the log");
         None
     })
 }
@@ -188,7 +188,7 @@ async fn purge(group: &Group, upto: u64) {
         wait().metrics(|m| covers(m.purged), "the purge of a checkpoint").await.map_err(|e| e.to_string())
     };
     if let Err::<_, String>(reason) = done.await {
-        tracing::warn!(group = %group.id(), upto, reason, "the log of a group is not purged");
+        tracing::warn!(group = %group.id(), upto, reason, "cannot purge the log of a group");
     }
 }
 

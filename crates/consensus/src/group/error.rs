@@ -27,7 +27,7 @@ pub enum OpenError {
 #[derive(Debug, thiserror::Error)]
 pub enum CreateError {
     /// It runs already.
-    #[error("group {group} runs on this node already")]
+    #[error("group {group} is already running on this node")]
     Exists {
         /// The group.
         group: GroupId,
@@ -43,8 +43,8 @@ pub enum CreateError {
     },
     /// Entries are missing between its records and its log.
     #[error(
-        "the records of group {group} end at {applied:?}, but its log begins only after {purged}: records were lost or put \
-         back from an old copy. Restore a newer copy of the records, or rebuild this node from its peers"
+        "the records of group {group} end at {applied:?}, but its log begins only after {purged}: records were lost or \
+         restored from an old copy. Restore a newer copy of the records, or rebuild this node from its peers"
     )]
     RecordsBehindLog {
         /// The group.
@@ -55,13 +55,16 @@ pub enum CreateError {
         purged: u64,
     },
     /// It has records, and its log is gone.
-    #[error("group {group} has records but no log: the log was lost, and with it the vote. Retire this replica")]
+    #[error(
+        "group {group} has records but no log: the Raft log was lost, including this replica's vote. Retire this \
+         replica"
+    )]
     LogLost {
         /// The group.
         group: GroupId,
     },
     /// openraft does not start.
-    #[error("group {group} does not start: {reason}")]
+    #[error("cannot start group {group}: {reason}")]
     Raft {
         /// The group.
         group: GroupId,
@@ -86,7 +89,7 @@ pub struct LeaderHint {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// This replica does not lead, or has no lease yet. The entry was never appended and certainly is not applied.
-    #[error("this replica does not lead the group")]
+    #[error("this replica is not the leader of the group")]
     NotLeader {
         /// Who does, if it is known.
         hint: Option<LeaderHint>,
@@ -102,7 +105,7 @@ pub enum ProposeError {
     },
     /// More entries wait for the group than its queue holds, far more than a shard has in flight. The entry was never
     /// appended and certainly is not applied.
-    #[error("too many entries wait for the group")]
+    #[error("too many entries are queued for the group")]
     Busy,
     /// The entry writes a row that is not the group's. It was never appended and certainly is not applied.
     #[error("the key {key:?} is empty or begins with a zero byte, which is reserved for consensus")]
@@ -127,7 +130,7 @@ impl ProposeError {
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// This replica does not lead, or cannot prove that it does.
-    #[error("this replica cannot prove that it leads the group")]
+    #[error("this replica cannot confirm that it is the leader of the group")]
     NotLeader {
         /// Who does, if it is known.
         hint: Option<LeaderHint>,

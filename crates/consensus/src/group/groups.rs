@@ -118,7 +118,7 @@ impl Groups {
     ) -> Result<Self, OpenError> {
         // What cannot be removed only takes space.
         if let Err(error) = incoming_snapshot::remove_left(&config.incoming_snapshots) {
-            tracing::warn!(%error, "what interrupted snapshots left stays on the disk");
+            tracing::warn!(%error, "cannot delete the files left by interrupted snapshots");
         }
         let raft_config = Arc::new(config.raft()?);
         let appliers = StorageThreads::start("apply", config.apply_threads).map_err(OpenError::Threads)?;
@@ -291,7 +291,7 @@ impl Groups {
                 let _ = scheduler.await;
             }
             if let Err(error) = self.checkpoint().await {
-                tracing::warn!(%error, "the last checkpoint failed: the next start applies more of the log again");
+                tracing::warn!(%error, "the final checkpoint failed; the next start will replay more of the log");
             }
             for group in inner.all() {
                 stop(&group).await;
@@ -326,7 +326,7 @@ async fn stop(group: &Group) {
         group.inner().walking.closed().await;
     };
     if tokio::time::timeout(RELEASE_WAIT_MAX, gone).await.is_err() {
-        tracing::warn!(group = %group.id(), "a stopped group still holds its records");
+        tracing::warn!(group = %group.id(), "a stopped group has not released its records");
     }
 }
 

@@ -41,10 +41,10 @@ pub struct Members {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// This replica does not lead.
-    #[error("this replica does not lead the group")]
+    #[error("this replica is not the leader of the group")]
     NotLeader,
     /// openraft refused, or it is not known what became of it.
-    #[error("the members were not changed: {reason}")]
+    #[error("the membership change failed: {reason}")]
     Refused {
         /// Why.
         reason: String,
@@ -55,7 +55,7 @@ pub enum ChangeError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransferError {
     /// This replica does not lead.
-    #[error("this replica does not lead the group")]
+    #[error("this replica is not the leader of the group")]
     NotLeader,
     /// The replica does not vote, or is behind.
     #[error("replica {to} cannot take over: {reason}")]
@@ -146,7 +146,7 @@ impl Group {
             }
             let not_ready = |reason| TransferError::NotReady { to, reason };
             if !self.members().voters.contains(&to) {
-                return Err(not_ready("it does not vote"));
+                return Err(not_ready("it is not a voter"));
             }
             if tokio::time::timeout(CATCH_UP_MAX, self.caught_up(to)).await.is_err() {
                 return Err(not_ready("its log is behind"));

@@ -60,7 +60,7 @@ impl Group {
         tokio::select! {
             walked = walked => Ok(walked?),
             _ = leadership.wait_for(|now| *now == Leadership::Stopped) => {
-                Err(ReadError::Stopped { reason: "its rows were being read".to_owned() })
+                Err(ReadError::Stopped { reason: "a read of its rows was interrupted".to_owned() })
             }
         }
     }

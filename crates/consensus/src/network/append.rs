@@ -109,8 +109,8 @@ impl<S: Stream<Item = Request> + Unpin> Session<'_, S> {
         self.in_flight.push_back(Box::pin(async move {
             let body = match tokio::time::timeout(ANSWER_MAX, answered).await {
                 Ok(Ok(answer)) => answer.map_err(CallError::from)?,
-                Ok(Err(_)) => return Err(CallError::other("the link has ended").into()),
-                Err(_) => return Err(CallError::Other(format!("no answer within {ANSWER_MAX:?}")).into()),
+                Ok(Err(_)) => return Err(CallError::other("the connection to the peer has closed").into()),
+                Err(_) => return Err(CallError::Other(format!("no response within {ANSWER_MAX:?}")).into()),
             };
             match body {
                 Body::Appended(bytes) => Ok(decode(&bytes)?),

@@ -125,7 +125,7 @@ impl Conversation {
             Some(Body::Append(bytes)) if head.lane > 0 => self.append_in_order(head, &group, decode(&bytes)?),
             Some(body) => {
                 if self.tasks.len() >= CALLS_MAX {
-                    return Err(refusal(Code::Busy, "too many requests of this node are in flight"));
+                    return Err(refusal(Code::Busy, "too many requests from this node are in flight"));
                 }
                 let (head, answers) = (head.clone(), self.answers.clone());
                 self.tasks.spawn(async move {
@@ -135,7 +135,7 @@ impl Conversation {
                 });
                 Ok(())
             }
-            None => Err(failed("the request is empty, or of a kind that this node does not know")),
+            None => Err(failed("the request is empty, or its type is unknown to this node")),
         }
     }
 
@@ -151,11 +151,11 @@ impl Conversation {
             self.lanes.insert(head.group, Lane { number: head.lane, requests });
         }
         let lane = self.lanes.get(&head.group).filter(|lane| lane.number == head.lane);
-        let lane = lane.ok_or_else(|| failed("a newer stream of this group has begun"))?;
+        let lane = lane.ok_or_else(|| failed("a newer stream has started for this group"))?;
         let sign = Sign::of(&request);
         lane.requests.try_send((head.id, sign, request)).map_err(|error| match error {
-            mpsc::error::TrySendError::Full(_) => refusal(Code::Busy, "too many appends of this group are in flight"),
-            mpsc::error::TrySendError::Closed(_) => failed("this stream of appends has ended with an error"),
+            mpsc::error::TrySendError::Full(_) => refusal(Code::Busy, "too many appends are in flight for this group"),
+            mpsc::error::TrySendError::Closed(_) => failed("this append stream has failed"),
         })
     }
 }
@@ -230,13 +230,13 @@ async fn serve(group: &Group, body: Body) -> Result<Body, Refusal> {
         Body::Transfer(bytes) => {
             let (from, to, last): Transfer = decode(&bytes)?;
             if to == group.replica_id().0 && !group.inner().may_lead() {
-                return Err(failed("this node may not lead now"));
+                return Err(failed("this node cannot become leader right now"));
             }
             let request = TransferLeaderRequest::new(from, to, last);
             let response = raft.handle_transfer_leader(request).await.map_err(|fatal| stopped(fatal.to_string()))?;
             Ok(Body::Transferred(encode(&response)?))
         }
-        _ => Err(failed("the request is of a kind that only answers have")),
+        _ => Err(failed("expected a request, but received a response")),
     }
 }
 
@@ -252,7 +252,10 @@ fn voted(group: &Group, response: &VoteResponse<TypeConfig>) -> Result<Body, Ref
 fn vote_request(group: &Group, bytes: &Bytes) -> Result<VoteRequest<TypeConfig>, Refusal> {
     let request: VoteRequest<TypeConfig> = decode(bytes)?;
     if !request.leadership_transfer && !group.inner().may_vote() {
-        return Err(refusal(Code::NotVotingYet, "this replica started less than a lease ago and does not vote yet"));
+        return Err(refusal(
+            Code::NotVotingYet,
+            "this replica started less than one lease period ago and cannot vote yet",
+        ));
     }
     Ok(request)
 }
@@ -326,15 +329,15 @@ fn collect(first: RaftMessage, waiting: &mut mpsc::Receiver<RaftMessage>) -> Raf
 }
 
 fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, Refusal> {
-    codec::decode(bytes).map_err(|error| failed(&format!("the request cannot be read: {error}")))
+    codec::decode(bytes).map_err(|error| failed(&format!("cannot decode the request: {error}")))
 }
 
 fn encode<T: serde::Serialize>(value: &T) -> Result<Bytes, Refusal> {
-    codec::encode(value).map_err(|error| failed(&format!("the answer cannot be written: {error}")))
+    codec::encode(value).map_err(|error| failed(&format!("cannot encode the response: {error}")))
 }
 
 fn unknown(group: u32, replica: u64) -> Refusal {
-    refusal(Code::UnknownReplica, &format!("this node holds no replica {replica} of group {group}"))
+    refusal(Code::UnknownReplica, &format!("this node does not have replica {replica} of group {group}"))
 }
 
 fn failed(detail: &str) -> Refusal {

@@ -84,7 +84,7 @@ impl IncomingSnapshot {
 impl Drop for IncomingSnapshot {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_file(&self.path) {
-            tracing::warn!(path = %self.path.display(), %error, "a received snapshot stays on the disk");
+            tracing::warn!(path = %self.path.display(), %error, "cannot delete a received snapshot");
         }
     }
 }

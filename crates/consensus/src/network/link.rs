@@ -119,7 +119,7 @@ async fn run(transport: Arc<dyn Transport>, member: Member, mut requests: Queue)
             Ok(frames) => {
                 tracing::debug!(node = %member.node, address = member.address, "connected to a peer");
                 let cut = converse(frames, first, &mut requests).await;
-                tracing::debug!(node = %member.node, reason = %cut, "the connection to a peer was cut");
+                tracing::debug!(node = %member.node, reason = %cut, "lost the connection to a peer");
             }
             Err(error) => {
                 let waiting = std::iter::once(first).chain(std::iter::from_fn(|| requests.try_next()));
@@ -139,11 +139,11 @@ async fn converse(frames: Frames, first: Request, requests: &mut Queue) -> Trans
         while let Some(request) = next {
             let frame = collect(request, requests, &unanswered);
             if outgoing.send(frame).await.is_err() {
-                return failed("the stream takes no more");
+                return failed("the stream is closed");
             }
             next = requests.next().await;
         }
-        failed("this node no longer asks")
+        failed("this node has stopped sending requests")
     };
     let hearing = async {
         while let Some(frame) = incoming.next().await {
@@ -152,7 +152,7 @@ async fn converse(frames: Frames, first: Request, requests: &mut Queue) -> Trans
                 Err(error) => return error,
             }
         }
-        failed("the peer ended the stream")
+        failed("the peer closed the stream")
     };
     let reason = tokio::select! {
         reason = asking => reason,
@@ -212,7 +212,7 @@ impl Unanswered {
         }
         if waiting.len() >= UNANSWERED_MAX {
             drop(waiting);
-            fail(answer, &failed("the peer takes requests and does not answer"));
+            fail(answer, &failed("the peer accepts requests but does not respond"));
             return false;
         }
         waiting.insert(id, answer);

@@ -77,8 +77,8 @@ impl Peer {
         let answered = async { self.link.send(self.message(0, body)).await.await };
         match tokio::time::timeout(option.soft_ttl(), answered).await {
             Ok(Ok(answer)) => Ok(answer?),
-            Ok(Err(_)) => Err(CallError::other("the link has ended")),
-            Err(_) => Err(CallError::other(&format!("no answer within {:?}", option.soft_ttl()))),
+            Ok(Err(_)) => Err(CallError::other("the connection to the peer has closed")),
+            Err(_) => Err(CallError::other(&format!("no response within {:?}", option.soft_ttl()))),
         }
     }
 }
@@ -205,14 +205,14 @@ impl From<CallError> for RPCError<TypeConfig> {
 pub(super) fn unexpected(answer: Body) -> CallError {
     match answer {
         Body::Refusal(Refusal { detail, .. }) => CallError::Refused { detail },
-        _ => CallError::other("the answer is of another kind than the question"),
+        _ => CallError::other("the response type does not match the request"),
     }
 }
 
 pub(super) fn encode<T: Serialize>(value: &T) -> Result<Bytes, CallError> {
-    codec::encode(value).map_err(|error| CallError::Other(format!("a request cannot be written: {error}")))
+    codec::encode(value).map_err(|error| CallError::Other(format!("cannot encode a request: {error}")))
 }
 
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CallError> {
-    codec::decode(bytes).map_err(|error| CallError::Other(format!("an answer cannot be read: {error}")))
+    codec::decode(bytes).map_err(|error| CallError::Other(format!("cannot decode a response: {error}")))
 }

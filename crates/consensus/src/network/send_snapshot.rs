@@ -71,7 +71,7 @@ pub(super) async fn send(
         // ones.
         drop(snapshot);
         peer.turn = Some(peer.link.turn().await);
-        return Err(CallError::other("other groups had to be sent before"));
+        return Err(CallError::other("the snapshot had to wait for those of other groups"));
     };
     let lent = snapshot.snapshot.lent.take();
     let (vote, meta) = (encode(&vote)?, encode(&snapshot.meta)?);
@@ -112,7 +112,7 @@ pub(super) async fn send(
         match answer {
             Answer::Installed(vote) => return Ok(SnapshotResponse::new(decode::<Vote>(&vote)?)),
             Answer::Next(next) if next > number => due = next,
-            Answer::Next(_) => return Err(CallError::other("the member has begun anew")),
+            Answer::Next(_) => return Err(CallError::other("the receiving replica restarted the snapshot transfer")),
             Answer::Refusal(refusal) => return Err(CallError::Refused { detail: refusal.detail }),
         }
         tokio::time::sleep(pause).await;
@@ -125,9 +125,9 @@ async fn put(peer: &Peer, part: SnapshotPart, time_max: Duration) -> Result<Answ
         let sending = peer.peers.links.transport().put_snapshot(&peer.member, part.clone());
         let failure = match tokio::time::timeout(time_max, sending).await {
             Ok(Ok(SnapshotAnswer { result: Some(answer) })) => return Ok(answer),
-            Ok(Ok(SnapshotAnswer { result: None })) => CallError::other("the answer is empty"),
+            Ok(Ok(SnapshotAnswer { result: None })) => CallError::other("the response is empty"),
             Ok(Err(error)) => error.into(),
-            Err(_) => CallError::Other(format!("no answer within {time_max:?}")),
+            Err(_) => CallError::Other(format!("no response within {time_max:?}")),
         };
         tries += 1;
         if tries == TRIES_MAX {

@@ -52,7 +52,7 @@ pub struct Alone;
 impl Alone {
     fn refuse(member: &Member) -> TransportError {
         let Member { node, address, .. } = member;
-        TransportError { reason: format!("this node is by itself and does not reach node {node} at {address}") }
+        TransportError { reason: format!("this node is standalone and cannot connect to node {node} at {address}") }
     }
 }
 

@@ -120,7 +120,7 @@ impl Chunk {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChunkError {
     /// A later Baton wrote it.
-    #[error("it has format {version}, this build reads up to format {PACKED}")]
+    #[error("it has format {version}, but this build reads formats up to {PACKED}")]
     UnknownVersion {
         /// Its first byte.
         version: u8,
@@ -129,7 +129,7 @@ pub enum ChunkError {
     #[error("its checksum is wrong")]
     Checksum,
     /// Its lengths do not add up.
-    #[error("its lengths do not add up")]
+    #[error("its length fields are inconsistent")]
     Malformed,
 }
 

@@ -75,8 +75,8 @@ fn an_incomplete_snapshot_is_refused() {
     }
     check(|chunks| drop(chunks.pop()), "a snapshot ends before chunk 4");
     check(Vec::clear, "a snapshot ends before chunk 0");
-    check(|chunks| drop(chunks.remove(2)), "chunk 3 of a snapshot came where chunk 2 belongs");
-    check(|chunks| chunks.swap(0, 1), "chunk 1 of a snapshot came where chunk 0 belongs");
+    check(|chunks| drop(chunks.remove(2)), "received chunk 3 of a snapshot, but expected chunk 2");
+    check(|chunks| chunks.swap(0, 1), "received chunk 1 of a snapshot, but expected chunk 0");
 }
 
 #[test]

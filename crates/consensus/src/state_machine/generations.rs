@@ -141,7 +141,7 @@ pub enum GenerationError {
     #[error(transparent)]
     Records(#[from] RecordError),
     /// The group's rows are another replica's.
-    #[error("the records of group {group} belong to replica {found}, not to {asked}: a replica id is never used again")]
+    #[error("the records of group {group} belong to replica {found}, not to {asked}: replica ids are never reused")]
     OtherReplica {
         /// The group.
         group: GroupId,

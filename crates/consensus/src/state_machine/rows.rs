@@ -73,7 +73,7 @@ pub enum RowError {
     #[error(transparent)]
     Records(#[from] RecordError),
     /// A later Baton wrote it.
-    #[error("the {row} row has format {version}, this build reads format {VERSION}: run the newer version of Baton")]
+    #[error("the {row} row has format {version}, but this build reads format {VERSION}: run a newer version of Baton")]
     UnknownVersion {
         /// Which row.
         row: &'static str,

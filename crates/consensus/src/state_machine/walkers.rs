@@ -70,7 +70,7 @@ impl Pace {
         let mut turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         drop(turn.take());
         if self.waiting.strong_count() == 0 {
-            return Err(RecordError::Io { action: "read on", source: "nobody waits for it any more".into() });
+            return Err(RecordError::Io { action: "continue a scan", source: "the caller has cancelled it".into() });
         }
         *turn = Some(Arc::clone(&self.turns).blocking_lock_owned());
         Ok(())

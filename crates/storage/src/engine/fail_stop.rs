@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 /// Records cannot be changed any more.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("records cannot be written any more: {reason}")]
+#[error("records can no longer be written: {reason}")]
 pub struct RecordsFailed {
     /// What failed first.
     pub reason: Arc<str>,
@@ -63,7 +63,7 @@ impl Failure {
         self.told.send_if_modified(|told| {
             let is_first = told.is_none();
             if is_first {
-                tracing::error!(reason = %failed.reason, "records cannot be written any more");
+                tracing::error!(reason = %failed.reason, "records can no longer be written");
                 *told = Some(failed);
             }
             is_first

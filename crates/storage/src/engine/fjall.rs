@@ -58,7 +58,7 @@ struct Upkeep {
 impl FjallStore {
     /// Opens the store in `folder`, and creates it if there is none.
     pub fn open(folder: &Path, cache_bytes: u64) -> Result<Self, RecordError> {
-        half_created::clear_fjall(folder).map_err(|e| failed("make the record store", e.into()))?;
+        half_created::clear_fjall(folder).map_err(|e| failed("create the record store", e.into()))?;
         let open = || {
             let database =
                 Database::builder(folder).cache_size(cache_bytes).max_cached_files(Some(open_files::tables()));
@@ -67,7 +67,10 @@ impl FjallStore {
         };
         let database = match open() {
             Err(::fjall::Error::JournalRecovery(reason)) if journals::end_at_gap(folder).is_ok_and(|ended| ended) => {
-                tracing::warn!(%reason, "the disk lost a part of the newest journal: what follows it is applied again");
+                tracing::warn!(
+                    %reason,
+                    "part of the newest journal was lost on disk; later changes will be applied again"
+                );
                 open()
             }
             opened => opened,

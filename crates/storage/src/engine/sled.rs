@@ -43,7 +43,7 @@ impl SledStore {
     /// Opens the store in `folder`, and creates it if there is none.
     pub fn open(folder: &Path, cache_bytes: u64) -> Result<Self, RecordError> {
         wait_until_let_go(folder);
-        half_created::clear_sled(folder).map_err(|e| failed("make the record store", e.into()))?;
+        half_created::clear_sled(folder).map_err(|e| failed("create the record store", e.into()))?;
         let database = ::sled::Config::new()
             .path(folder)
             .cache_capacity(cache_bytes)

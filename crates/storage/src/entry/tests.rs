@@ -57,13 +57,13 @@ fn what_is_no_entry_is_refused() {
         assert_eq!(error.to_string(), expected);
     }
     check(&[], "a log entry is empty");
-    check(&[2, 0], "a log entry has format 2, this build reads format 1: run the newer version of Baton");
+    check(&[2, 0], "a log entry has format 2, but this build reads format 1: run a newer version of Baton");
     check(&[1], "a log entry cannot be read");
     check(&[1, 9], "a log entry cannot be read");
-    check(&[1, 0, 1, 0, 5, 5], "2 bytes follow a log entry");
+    check(&[1, 0, 1, 0, 5, 5], "a log entry is followed by 2 extra bytes");
     let mut far = vec![1, 0, 1];
     far.extend([0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01]);
-    check(&far, "a log entry has the instant 9223372036854775807 ms, which no calendar has");
+    check(&far, "the timestamp of a log entry is out of range: 9223372036854775807 ms");
 }
 
 #[test]

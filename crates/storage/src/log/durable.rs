@@ -38,7 +38,7 @@ impl DurableWatch {
         if !stopped {
             return Ok(());
         }
-        let unknown = || LogFailed { reason: "its thread has ended".into() };
+        let unknown = || LogFailed { reason: "its writer thread has exited".into() };
         Err(self.failed.borrow().clone().unwrap_or_else(unknown))
     }
 }

@@ -18,8 +18,8 @@ pub enum OpenLogError {
     },
     /// Bytes that were durable have changed.
     #[error(
-        "the Raft log is damaged: {folder}/{file} at offset {offset}: {reason}. This node must not start on it: stop it, \
-         move its data folder away, and rebuild it from its peers as a new node"
+        "the Raft log is damaged: {folder}/{file} at offset {offset}: {reason}. This node must not start with this \
+         log: stop it, move its data directory aside, and rebuild it from its peers as a new node"
     )]
     Damaged {
         /// The folder of the log.
@@ -33,8 +33,8 @@ pub enum OpenLogError {
     },
     /// Segment files that the log needs are gone.
     #[error(
-        "the Raft log in {folder} is incomplete: {reason}. This node must not start on it: put the missing files back, or \
-         move its data folder away and rebuild it from its peers as a new node"
+        "the Raft log in {folder} is incomplete: {reason}. This node must not start with this log: restore the missing \
+         files, or move its data directory aside and rebuild it from its peers as a new node"
     )]
     Incomplete {
         /// The folder of the log.
@@ -60,7 +60,7 @@ impl From<LogFailed> for io::Error {
 
 /// Entries that would leave a hole behind the last one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("group {group}: entry {found} does not follow the log, whose next index is {expected}")]
+#[error("group {group}: cannot append entry {found} because the next index of the log is {expected}")]
 pub struct IndexGap {
     /// The group.
     pub group: u32,

@@ -216,7 +216,7 @@ impl RaftLog {
 
 impl Inner {
     fn stopped(&self) -> LogFailed {
-        let unknown = || LogFailed { reason: "its thread has ended".into() };
+        let unknown = || LogFailed { reason: "its writer thread has exited".into() };
         self.shared.check().err().unwrap_or_else(unknown)
     }
 }

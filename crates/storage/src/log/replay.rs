@@ -77,7 +77,7 @@ impl<'a> Replay<'a> {
         }
         for (id, group) in &mut self.done.groups {
             if let Some(index) = group.first_missing() {
-                let reason = format!("entry {index} of group {id} lies in a segment that is missing");
+                let reason = format!("entry {index} of group {id} is in a log segment that is missing");
                 return Err(OpenLogError::Incomplete { folder: self.disk.describe(), reason });
             }
             group.show_durable();
@@ -114,7 +114,7 @@ impl<'a> Replay<'a> {
         let lonely = self.done.end.is_none() && number > 1;
         if noted || written || lonely {
             let offset = FILE_HEADER_LEN as u64;
-            return Err(self.damaged(number, offset, "its first batch, the table of groups, is not well formed"));
+            return Err(self.damaged(number, offset, "its first batch, the table of groups, is malformed"));
         }
         self.done.leftovers.push(segment::name(number));
         Ok(())
@@ -122,16 +122,22 @@ impl<'a> Replay<'a> {
 
     fn table(&mut self, number: u64, table: &[u8]) -> Result<(), OpenLogError> {
         let place = FILE_HEADER_LEN as u64;
-        let records = decode_all(table).ok_or_else(|| self.damaged(number, place, "a record is not well formed"))?;
+        let records = decode_all(table).ok_or_else(|| self.damaged(number, place, "a record is malformed"))?;
         let Some((_, Record { kind: Kind::Opened, number: previous_end, .. })) = records.first() else {
-            return Err(self.damaged(number, place, "the table does not say where the segment before it ends"));
+            return Err(self.damaged(
+                number,
+                place,
+                "the table of groups does not record where the previous segment ends",
+            ));
         };
         if let Some(end) = self.done.end {
             if end.segment + 1 != number {
                 return Err(self.incomplete(format!("{} is missing", segment::name(number - 1))));
             }
             if end.offset != *previous_end {
-                let reason = format!("the batch is not well formed, and the segment goes on to offset {previous_end}");
+                let reason = format!(
+                    "the batch is malformed, but the segment should continue to offset {previous_end}"
+                );
                 return Err(self.damaged(end.segment, end.offset, reason));
             }
         }
@@ -150,7 +156,7 @@ impl<'a> Replay<'a> {
             if oldest {
                 group.begin_at(record.number, end);
             } else if (group.durable_first(), group.durable_end()) != (record.number, end) {
-                return Err(format!("the entries of group {} are not those that the table names", record.group));
+                return Err(format!("the entries of group {} do not match the table of groups", record.group));
             }
             return Ok(());
         }
@@ -159,7 +165,7 @@ impl<'a> Replay<'a> {
 
     fn frame(&mut self, number: u64, offset: usize, payload: &[u8]) -> Result<(), OpenLogError> {
         let place = offset as u64;
-        let records = decode_all(payload).ok_or_else(|| self.damaged(number, place, "a record is not well formed"))?;
+        let records = decode_all(payload).ok_or_else(|| self.damaged(number, place, "a record is malformed"))?;
         for (at, record) in records {
             let start = offset + FRAME_HEADER_LEN + at;
             let location = u32::try_from(start).ok().zip(u32::try_from(RECORD_HEADER_LEN + record.bytes.len()).ok());
@@ -175,13 +181,16 @@ impl<'a> Replay<'a> {
     /// Tells a torn tail of the last segment from damage.
     fn check_tail(&self, end: Position) -> Result<(), OpenLogError> {
         if let Some(noted) = self.done.noted.filter(|noted| *noted > end) {
-            let reason = format!("the batch is not well formed, and a checkpoint found it durable to {}", noted.offset);
+            let reason = format!(
+                "the batch is malformed, but a checkpoint recorded the log as durable up to offset {}",
+                noted.offset
+            );
             return Err(self.damaged(end.segment, end.offset, reason));
         }
         let from = usize::try_from(end.offset).expect("the offset lies in the bytes just read");
         match frame::any_frame_from(&self.newest, end.segment, from) {
             Some(later) => {
-                let reason = format!("the batch is not well formed, but a later one at offset {later} is");
+                let reason = format!("the batch is malformed, but a later batch at offset {later} is intact");
                 Err(self.damaged(end.segment, end.offset, reason))
             }
             None => Ok(()),

@@ -58,11 +58,11 @@ pub(super) fn opening<'a>(segment: u64, previous_end: u64, groups: impl Iterator
 pub(super) fn header_problem(bytes: &[u8]) -> Option<String> {
     let (magic, rest) = bytes.split_at_checked(MAGIC.len())?;
     if magic != MAGIC {
-        return Some("the file does not begin like a segment of the log".to_owned());
+        return Some("the file does not start with a log segment header".to_owned());
     }
     let version = rest.first_chunk().map(|bytes| u32::from_le_bytes(*bytes));
     (version != Some(FORMAT_VERSION))
-        .then(|| format!("its format version is {version:?}, this program reads {FORMAT_VERSION}"))
+        .then(|| format!("its format version is {version:?}, but this build reads version {FORMAT_VERSION}"))
 }
 
 fn encode_group(id: u32, group: &Group, table: &mut Vec<u8>) {

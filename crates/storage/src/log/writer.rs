@@ -77,7 +77,7 @@ impl Writer {
         }
         // After an orderly end nothing of the log can be a torn tail.
         if let Err(error) = synced::write(self.disk.as_ref(), self.position) {
-            tracing::warn!(%error, "the end of the Raft log was not noted");
+            tracing::warn!(%error, "cannot record the end position of the Raft log");
         }
     }
 
@@ -230,7 +230,7 @@ impl Writer {
         match synced::write(self.disk.as_ref(), self.position) {
             // The disk was not touched.
             Err(error) if open_files::are_used_up(&error) => {
-                tracing::warn!(%error, "a checkpoint is put off: the log is kept");
+                tracing::warn!(%error, "postponed a checkpoint; keeping the log");
                 return Ok(Checkpointed { segments_removed: 0, pinning_groups: Vec::new() });
             }
             noted => noted?,

@@ -169,5 +169,5 @@ fn journal(records: &dyn Records, mut last: u64, bytes_max: usize) -> Result<(Jo
 }
 
 fn read<T: Layout>(key: &[u8], value: &[u8]) -> Result<T, ReadError> {
-    read_row(VERSION, value).map_err(|cause| ReadError::row("figures", key, cause))
+    read_row(VERSION, value).map_err(|cause| ReadError::row("statistics", key, cause))
 }

@@ -37,7 +37,7 @@ pub fn send_of(
         if let Some(value) = records.get(&key)? {
             return layout::read_row(VERSION, &value)
                 .map(Some)
-                .map_err(|cause| ReadError::row("provider's id", &key, cause));
+                .map_err(|cause| ReadError::row("provider id", &key, cause));
         }
     }
     Ok(None)

@@ -117,7 +117,7 @@ fn owner(row: &Row) -> Result<Owner, ReadError> {
         outbox::read(value).map_err(|cause| ReadError::row("outbox", key, cause))?.0
     } else if is(row, Kind::ProviderId) {
         let send = read_row::<(CustomerId, SendId)>(cluster::VERSION, value);
-        send.map_err(|cause| ReadError::row("provider's id", key, cause))?.0
+        send.map_err(|cause| ReadError::row("provider id", key, cause))?.0
     } else if is(row, Kind::Progress) {
         return Ok(Owner::Partition(partition(rest).ok_or_else(malformed)?));
     } else if is_any(&[Kind::Tally, Kind::Figures]) {

@@ -104,7 +104,7 @@ async fn groups_of_a_node_do_not_see_each_other() {
     assert_eq!((rows(&one.group).await, rows(&two.group).await), ("a=1".to_owned(), "a=2".to_owned()));
     assert_eq!(node.groups.all().iter().map(|group| group.id().0).collect::<Vec<_>>(), [1, 2]);
     let again = node.try_group(1).await.err().unwrap();
-    assert_eq!(again.to_string(), "group 1 runs on this node already");
+    assert_eq!(again.to_string(), "group 1 is already running on this node");
     node.shutdown().await;
 }
 

@@ -89,7 +89,7 @@ async fn a_walk_ends_when_nobody_waits_for_it_or_its_group_stops() {
     };
     assert!(timeout(Duration::from_millis(50), endless(ended.clone())).await.is_err());
     let why = timeout(SOON, ends.recv()).await.expect("it reads no further").unwrap();
-    assert!(why.contains("nobody waits"), "{why}");
+    assert!(why.contains("the caller has cancelled it"), "{why}");
     let (walked, ()) = tokio::join!(endless(ended), async {
         tokio::time::sleep(Duration::from_millis(50)).await;
         timeout(SOON, node.shutdown()).await.expect("a stopping node does not wait for a walk");

@@ -28,7 +28,8 @@ fn format_1_is_written_and_read() {
 
 #[test]
 fn another_format_is_refused() {
-    for (bytes, expected) in [(&[][..], "an empty record"), (&[9, 1, 2], "format 9: this program reads 1")] {
+    let unsupported = "unsupported format 9: this build reads format 1";
+    for (bytes, expected) in [(&[][..], "the record is empty"), (&[9, 1, 2], unsupported)] {
         let refused = decode::<Vote>(bytes).unwrap_err();
         assert_eq!(refused.to_string(), expected);
     }

@@ -33,13 +33,13 @@ pub enum ReplicaError {
         source: EntryError,
     },
     /// An entry writes rows that are not the group's.
-    #[error("the log entry at index {index} writes a row of consensus itself")]
+    #[error("the log entry at index {index} writes a row that is reserved for consensus")]
     ReservedKey {
         /// Its index.
         index: u64,
     },
     /// A snapshot holds something else than it was announced to.
-    #[error("a snapshot was announced at {announced:?} and holds the records at {found:?}")]
+    #[error("a snapshot was announced at {announced:?} but contains the records at {found:?}")]
     OtherSnapshot {
         /// What its sender said.
         announced: Option<LogId>,

@@ -65,7 +65,7 @@ impl Replica {
                     return Ok(true);
                 }
                 Err(error) => {
-                    tracing::error!(%group, last = %found.last_log_id, %error, "a local snapshot is of no use");
+                    tracing::error!(%group, last = %found.last_log_id, %error, "cannot restore from a local snapshot");
                 }
             }
         }

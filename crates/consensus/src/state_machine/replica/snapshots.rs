@@ -68,7 +68,7 @@ impl Replica {
         self.applied_index.send_replace(index);
         // The snapshot counts: should this fail, the old rows go when the store is next opened.
         if let Err(error) = keyspaces.drop_keyspace(&old.keyspace()) {
-            tracing::warn!(%error, "the records that a snapshot replaced are still on the disk");
+            tracing::warn!(%error, "cannot delete the records that a snapshot replaced");
         }
         Ok(())
     }

@@ -143,7 +143,7 @@ fn an_entry_that_cannot_be_applied_leaves_nothing_of_its_batch() {
     }
     let unknown = EntryPayload::Normal(Payload(Bytes::from_static(&[99])));
     check(entry(3, unknown), "the log entry at index 3 cannot be applied");
-    check(put(3, 1, 2, b"\0\x01", b"x"), "the log entry at index 3 writes a row of consensus itself");
+    check(put(3, 1, 2, b"\0\x01", b"x"), "the log entry at index 3 writes a row that is reserved for consensus");
 }
 
 /// The chunks of a replica with these rows.
@@ -285,7 +285,7 @@ fn a_replica_id_is_not_used_again() {
     let refused = Replica::open(replicas.clone(), GROUP, ReplicaId(6)).err().unwrap();
     assert_eq!(
         refused.to_string(),
-        "the records of group 1 belong to replica 5, not to 6: a replica id is never used again"
+        "the records of group 1 belong to replica 5, not to 6: replica ids are never reused"
     );
     replicas.remove(GROUP).unwrap();
     assert_eq!(applied(&Replica::open(replicas, GROUP, ReplicaId(6)).unwrap()), None);

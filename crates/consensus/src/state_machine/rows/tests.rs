@@ -63,7 +63,7 @@ fn a_row_of_another_format_is_refused() {
         keyspace.write(&[row]).unwrap();
         assert_eq!(AppliedState::read(&*keyspace).unwrap_err().to_string(), expected);
     }
-    let newer = "the gate row has format 2, this build reads format 1: run the newer version of Baton";
+    let newer = "the gate row has format 2, but this build reads format 1: run a newer version of Baton";
     check(GATE, &[2, 0], newer);
     let damaged = |row| format!("the {row} row cannot be read: rebuild this replica from its peers or a snapshot");
     check(GATE, &[], &damaged("gate"));

@@ -140,7 +140,11 @@ fn compact_each(
                 }
                 Ok(false) => break,
                 Err(error) => {
-                    tracing::error!(%error, keyspace = %candidate.tree.name(), "a compaction failed, and is tried again when there is more");
+                    tracing::error!(
+                        %error,
+                        keyspace = %candidate.tree.name(),
+                        "a compaction failed and will be retried after further writes"
+                    );
                     break;
                 }
             }

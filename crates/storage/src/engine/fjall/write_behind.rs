@@ -58,6 +58,6 @@ fn sync(folder: &Path) {
     let synced =
         journals::newest(folder).and_then(|journal| journal.map_or(Ok(()), |path| File::open(path)?.sync_data()));
     if let Err(error) = synced {
-        tracing::debug!(%error, "a journal was not synced ahead of time");
+        tracing::debug!(%error, "cannot sync a journal in the background");
     }
 }

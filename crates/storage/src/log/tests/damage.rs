@@ -147,7 +147,7 @@ async fn a_damaged_note_is_refused() {
 
 #[tokio::test]
 async fn a_segment_of_another_format_is_refused() {
-    for (place, expected) in [(0, "does not begin like a segment"), (8, "format version")] {
+    for (place, expected) in [(0, "does not start with a log segment header"), (8, "format version")] {
         let disk = written().await;
         disk.flip(&segment_names(&disk)[0], place);
         let refusal = refusal(&disk).to_string();
@@ -163,9 +163,9 @@ async fn a_refusal_says_what_to_do() {
     let text = refusal(&disk).to_string();
     assert_eq!(
         text,
-        "the Raft log is damaged: memory/0000000000000001.log at offset 16: its first batch, the table of groups, is not \
-         well formed. This node must not start on it: stop it, move its data folder away, and rebuild it from its peers \
-         as a new node"
+        "the Raft log is damaged: memory/0000000000000001.log at offset 16: its first batch, the table of groups, is \
+         malformed. This node must not start with this log: stop it, move its data directory aside, and rebuild it \
+         from its peers as a new node"
     );
 }
 

@@ -44,7 +44,7 @@ pub(super) fn is_entry(key: &[u8]) -> bool {
 
 pub(super) fn read_entry(key: &[u8]) -> Result<u64, MalformedKey> {
     let number = key.get(part(JOURNAL).len()..).and_then(|number| number.try_into().ok());
-    number.map(u64::from_be_bytes).ok_or_else(|| MalformedKey::new("figures", key))
+    number.map(u64::from_be_bytes).ok_or_else(|| MalformedKey::new("statistics", key))
 }
 
 pub(super) fn page(page: &Page) -> Bytes {
@@ -91,7 +91,7 @@ pub(super) fn read_page(key: &[u8]) -> Result<Page, MalformedKey> {
             subject: Subject { journey, version: DefinitionsVersion(u64::from_be_bytes(*version)) },
         })
     };
-    read().ok_or_else(|| MalformedKey::new("figures", key))
+    read().ok_or_else(|| MalformedKey::new("statistics", key))
 }
 
 fn date(time: i64) -> Option<Date> {
