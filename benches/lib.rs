@@ -1,6 +1,9 @@
-//! Measurements, one program per question: `decision` and `rules` time the pure core, `log` the Raft log, `failover` what
-//! losing a node costs, `sources` what reading from a broker does. What a whole cluster takes is for `baton bench`.
+//! Benchmarks of individual components, with one program per measurement.
 //!
-//! They are run by hand and never fail on a number; `docs/benchmarks.md` has the commands.
+//! `decision` and `rules` time the pure core, `log` times the Raft log, `failover` measures the cost of losing a node,
+//! and `sources` measures reading from a broker. Use `baton bench` to measure a whole cluster.
+//!
+//! The benchmarks are run by hand and never fail because of a result. `docs/reference/benchmarks.md` lists the
+//! commands.
 
 pub mod process;

@@ -1,8 +1,12 @@
-//! Black-box tests, one binary per cost class: `journeys` plays scenario files against the pure core, `api` asks one real
-//! node through its public API and kills it at random moments, `cluster` does worse to three of them, `compatibility` reads
-//! the bytes of every released format, `external` needs more of the machine than that, and says what it skipped.
+//! Helpers shared by the black-box tests: the input that they send, and checks of the results.
 //!
-//! Here is what several of them share: what they send, and what must have become of it.
+//! The tests are grouped into binaries by cost:
+//!
+//! * `journeys` runs scenario files against the pure core.
+//! * `api` tests one real node through its public API, and kills it at random moments.
+//! * `cluster` injects process and network faults into a three-node cluster.
+//! * `compatibility` reads the stored bytes of every released data format.
+//! * `external` needs additional software on the machine, and reports the tests that it skipped.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 

@@ -26,7 +26,7 @@ pub(crate) struct Birth {
 pub(crate) async fn init(config: &Config, first: &Node) -> Result<Birth, String> {
     // Asked once: a second call after one whose answer was lost would find a cluster and know no token.
     let wait = tokio::time::timeout(config.start_max, until_it_listens(first.grpc()));
-    wait.await.map_err(|_| format!("was not tried: nobody listens at {}", first.grpc()))?;
+    wait.await.map_err(|_| format!("was not run: nothing is listening on {}", first.grpc()))?;
     let (endpoint, nodes) =
         (if config.closed { first.socket() } else { first.endpoint() }, (config.nodes - config.later).to_string());
     let mut words = vec!["cluster", "init", "--by", "baton-local-cluster", "--output", "json"];
@@ -34,7 +34,7 @@ pub(crate) async fn init(config: &Config, first: &Node) -> Result<Birth, String>
     words.extend(config.cluster_id.iter().flat_map(|id| ["--cluster-id", id]));
     serde_json::from_str(&baton(config, &words).await?).map_err(|error| {
         // Not what it printed: that may hold the token.
-        format!("printed something else than cluster_id and join_token: {error}")
+        format!("did not print the expected cluster_id and join_token: {error}")
     })
 }
 
@@ -51,7 +51,7 @@ pub(crate) async fn baton(config: &Config, words: &[&str]) -> Result<String, Str
     let answer = answer.unwrap_or_else(|_| Err(no_answer(config.start_max)));
     let answer = answer.map_err(|error| format!("cannot be run: {error}"))?;
     if !answer.status.success() {
-        return Err(format!("ended with {}: {}", answer.status, String::from_utf8_lossy(&answer.stderr).trim()));
+        return Err(format!("failed with {}: {}", answer.status, String::from_utf8_lossy(&answer.stderr).trim()));
     }
     Ok(String::from_utf8_lossy(&answer.stdout).into_owned())
 }
@@ -63,5 +63,5 @@ async fn until_it_listens(address: SocketAddr) {
 }
 
 fn no_answer(waited: Duration) -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, format!("no answer after {} s", waited.as_secs()))
+    io::Error::new(io::ErrorKind::TimedOut, format!("timed out after {} s", waited.as_secs()))
 }

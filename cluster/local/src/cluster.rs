@@ -238,7 +238,11 @@ impl LocalCluster {
     }
 
     fn index(&self, number: usize) -> usize {
-        assert!((1..=self.nodes.len()).contains(&number), "no node {number}: they are 1 to {}", self.nodes.len());
+        assert!(
+            (1..=self.nodes.len()).contains(&number),
+            "node {number} does not exist: expected 1 to {}",
+            self.nodes.len()
+        );
         number - 1
     }
 }

@@ -12,10 +12,14 @@ use crate::port::NoPort;
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// Certificates or the first key cannot be made.
-    #[error("the command that makes certificates or the first key {0}")]
+    #[error("the command that creates the certificates or the first API key {0}")]
     Closing(String),
     /// The number of nodes is out of range.
-    #[error("{nodes} nodes, of which {later} start later: write 1 to {max}, of which one starts at once", max = crate::cluster::NODES_MAX)]
+    #[error(
+        "invalid node count {nodes}, with {later} starting later: expected 1 to {max}, with at least one starting \
+         immediately",
+        max = crate::cluster::NODES_MAX
+    )]
     Nodes {
         /// All of them.
         nodes: usize,
@@ -34,10 +38,10 @@ pub enum StartError {
     #[error(transparent)]
     Port(#[from] NoPort),
     /// The shell that ends the nodes when this process cannot.
-    #[error("no shell to guard the nodes: {0}")]
+    #[error("cannot start the shell that cleans up the node processes: {0}")]
     Guardian(#[source] io::Error),
     /// A relay cannot listen.
-    #[error("no relay at {address}: {source}")]
+    #[error("cannot start a relay on {address}: {source}")]
     Relay {
         /// Its address.
         address: SocketAddr,
@@ -48,7 +52,10 @@ pub enum StartError {
     #[error(transparent)]
     Node(#[from] NodeError),
     /// `baton cluster init` failed or its answer is unknown.
-    #[error("the cluster was not born: `baton cluster init` {said}\nthe folder is kept: {}", folder.display())]
+    #[error(
+        "cannot initialise the cluster: `baton cluster init` {said}\nthe cluster directory was kept: {}",
+        folder.display()
+    )]
     Birth {
         /// What it said.
         said: String,
@@ -77,7 +84,7 @@ pub enum NodeError {
         source: io::Error,
     },
     /// It ended while it was waited for.
-    #[error("node {number} ended with {status}; its log {} ends\n{tail}", log.display())]
+    #[error("node {number} exited with {status}; last lines of {}:\n{tail}", log.display())]
     Ended {
         /// Which one.
         number: usize,
@@ -89,7 +96,11 @@ pub enum NodeError {
         tail: String,
     },
     /// It runs, but is not what was waited for.
-    #[error("node {number} is not {awaited} after {} s: {said}; its log {} ends\n{tail}", waited.as_secs(), log.display())]
+    #[error(
+        "node {number} is not {awaited} after {} s: {said}; last lines of {}:\n{tail}",
+        waited.as_secs(),
+        log.display()
+    )]
     Waited {
         /// Which one.
         number: usize,

@@ -23,7 +23,10 @@ impl Folder {
         std::fs::create_dir_all(given)?;
         let folder = Self { path: given.canonicalize()?, temporary: None };
         if folder.settings(1).exists() {
-            return Err(io::Error::new(io::ErrorKind::AlreadyExists, "it holds a cluster: name another folder"));
+            return Err(io::Error::new(
+                io::ErrorKind::AlreadyExists,
+                "the directory already contains a cluster: choose another one",
+            ));
         }
         Ok(folder)
     }
@@ -60,7 +63,7 @@ impl Drop for Folder {
         if std::thread::panicking() {
             self.keep();
             // Nobody is left to be told if this fails.
-            let _ = writeln!(io::stderr(), "the folder of the cluster is kept: {}", self.path.display());
+            let _ = writeln!(io::stderr(), "the cluster directory was kept: {}", self.path.display());
         }
     }
 }

@@ -1,5 +1,7 @@
-//! Real nodes on this machine: N `baton` processes with folders, ports and logs of their own, for tests, demos, benches and
-//! people. Each can be killed, paused and restarted; a relay on every link between two of them can break the network.
+//! Runs a cluster of real `baton` processes on this machine, for tests, demos, benchmarks and experiments.
+//!
+//! Each node has its own directory, ports and log, and can be killed, paused and restarted. A relay on each link
+//! between two nodes can inject network faults.
 //!
 //! ```text
 //!  LocalCluster ─┬─ Node 1 ── process, node-1.toml, node-1.log, node-1/data
@@ -7,10 +9,11 @@
 //!                └─ Links ─── Relay 1→2, Relay 1→3, Relay 2→1 … ◀┘ `node.dial`
 //! ```
 //!
-//! Nothing stays behind: the processes end with the [`LocalCluster`], also when it unwinds, and by the guardian when this
-//! process is killed. The folder goes too, unless something failed or it is asked for.
+//! The processes stop when the [`LocalCluster`] is dropped, including during a panic. If this process is killed, a
+//! guardian process kills them. The directory is deleted too, unless something failed or the caller chose to keep it.
 //!
-//! The launcher knows a node only as its users do: the command line, the configuration file, HTTP, signals.
+//! This crate depends on no other Baton crate. It controls a node as a user does: through the command line, the
+//! configuration file, HTTP and signals.
 
 mod birth;
 mod closed;

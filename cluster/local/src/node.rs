@@ -203,7 +203,7 @@ impl Node {
     pub(crate) async fn wait_until_stopped(&mut self) -> Result<ExitStatus, NodeError> {
         let process = self.process.as_mut().ok_or(NodeError::NotRunning { number: self.number })?;
         let Ok(ended) = tokio::time::timeout(STOP_MAX, process.wait()).await else {
-            return Err(self.waited("stopped", STOP_MAX, "it got SIGTERM and still runs".to_owned()));
+            return Err(self.waited("stopped", STOP_MAX, "it is still running after SIGTERM".to_owned()));
         };
         let status = ended.map_err(|source| self.refused("stopped", source))?;
         self.process = None;
@@ -216,7 +216,7 @@ impl Node {
     }
 
     async fn wait_for(&mut self, path: &str, awaited: &'static str, max: Duration) -> Result<(), NodeError> {
-        let mut said = "nobody answers".to_owned();
+        let mut said = "no response".to_owned();
         let asked = tokio::time::timeout(max, self.ask_until(path, &mut said)).await;
         asked.unwrap_or_else(|_| Err(self.waited(awaited, max, said)))
     }
@@ -231,7 +231,7 @@ impl Node {
             }
             match probe::get_soon(self.http(), path).await {
                 Ok(answer) if answer.status == 200 => return Ok(()),
-                Ok(answer) => *said = format!("{path} says {} {}", answer.status, answer.body),
+                Ok(answer) => *said = format!("{path} returned {} {}", answer.status, answer.body),
                 Err(error) => *said = format!("{path}: {error}"),
             }
             tokio::time::sleep(probe::ASK_EVERY).await;

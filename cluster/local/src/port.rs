@@ -24,7 +24,7 @@ pub struct Port {
 
 /// All ports are taken.
 #[derive(Debug, thiserror::Error)]
-#[error("no free port among {FIRST} to {} of 127.0.0.1: end the clusters that are still running", FIRST + COUNT - 1)]
+#[error("no free port from {FIRST} to {} on 127.0.0.1: stop the clusters that are still running", FIRST + COUNT - 1)]
 pub struct NoPort;
 
 impl Port {

@@ -37,7 +37,7 @@ pub async fn get(address: SocketAddr, path: &str) -> io::Result<Answer> {
     stream.write_all(request.as_bytes()).await?;
     let mut text = String::new();
     stream.take(ANSWER_BYTES_MAX).read_to_string(&mut text).await?;
-    parse(&text).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, format!("not an answer of HTTP: {text:?}")))
+    parse(&text).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, format!("not an HTTP response: {text:?}")))
 }
 
 fn parse(text: &str) -> Option<Answer> {

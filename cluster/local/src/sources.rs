@@ -12,10 +12,10 @@ pub enum NoBinary {
     #[error("{0} is missing: run `cargo build -p baton`, in the same profile")]
     Missing(PathBuf),
     /// Cargo said no.
-    #[error("`cargo build -p baton` failed: repair what it said")]
+    #[error("`cargo build -p baton` failed: fix the errors that it reported")]
     Build,
     /// This program or cargo cannot be reached.
-    #[error("the folder of this program cannot be told")]
+    #[error("cannot determine the directory of this program")]
     Io(#[from] io::Error),
 }
 

@@ -156,7 +156,7 @@ async fn a_node_that_refuses_to_start_says_why_and_keeps_its_log() {
     config.every_node.settings = toml::from_str("cluster.fallback_zone = 'Mars/Base'").unwrap();
     let Err(StartError::Node(error)) = LocalCluster::start(config).await else { panic!("it started") };
     let NodeError::Ended { log, tail, .. } = &error else { panic!("{error}") };
-    assert!(tail.contains("cluster.fallback_zone"), "{error}");
+    assert!(tail.contains("cluster.fallback_time_zone"), "{error}");
     assert!(log.is_file());
     std::fs::remove_dir_all(log.parent().unwrap()).unwrap();
 }

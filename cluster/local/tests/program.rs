@@ -92,9 +92,9 @@ fn it_obeys_what_is_typed() {
         ("resume 1", true, "done"),
         ("kill 1", true, "done"),
         ("kill 1", false, "node 1 is not running: restart it first"),
-        ("kill 2", false, "there is no node 2: they are 1 to 1"),
-        ("cut 1 1", false, "a node has no link to itself: name two nodes"),
-        ("dance", false, "`dance` is no command: `help` shows them"),
+        ("kill 2", false, "node 2 does not exist: expected 1 to 1"),
+        ("cut 1 1", false, "a node has no link to itself: specify two different nodes"),
+        ("dance", false, "unknown command `dance`: type `help` for a list"),
     ];
     for (line, is_done, said) in table {
         let answer = program.ask(line);

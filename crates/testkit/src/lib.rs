@@ -1,5 +1,8 @@
-//! For developers of Baton: journey scenarios as text, run against the pure core with a simulated shard; and shards in a
-//! simulated world, with everything that can befall them.
+//! Test support for developers of Baton. It is never part of the released binary.
+//!
+//! * [`scenario`] runs journey scenarios, written as text, against the pure core with a simulated shard.
+//! * [`random_scenario`] generates random scenarios.
+//! * [`simulation`] runs shards in a simulated environment that injects faults.
 
 pub mod random_scenario;
 pub mod scenario;

@@ -26,28 +26,28 @@ const RESULTS: &str = "target/peers/results.md";
 /// How much is measured.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// How often everybody has a turn
+    /// Number of times that each system is measured
     #[arg(long, default_value_t = 3)]
     rounds: u32,
-    /// Length of each phase of the load with events
+    /// Duration of each phase of the ingest workload
     #[arg(long, value_name = "SECONDS", default_value_t = 10)]
     seconds: u32,
-    /// Events in one call
+    /// Number of events per call
     #[arg(long, value_name = "N", default_value_t = 50)]
     batch: u32,
-    /// Timers of distinct customers
+    /// Number of timers, each for a different customer
     #[arg(long, value_name = "N", default_value_t = 20_000)]
     timers: u32,
-    /// How many of them are due in a second
+    /// Number of timers that become due per second
     #[arg(long, value_name = "N", default_value_t = 1_000)]
     due_rate: u32,
-    /// Only these, by the beginning of their names
+    /// Systems to measure, by name prefix (default: all)
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     only: Vec<String>,
-    /// Only these loads
+    /// Workloads to run (default: all)
     #[arg(long, value_name = "LOAD", value_delimiter = ',')]
     loads: Vec<Workload>,
-    /// A released binary of Baton; by default this checkout is built
+    /// Path to a release build of Baton (default: build this checkout)
     #[arg(long, value_name = "FILE")]
     baton: Option<PathBuf>,
 }

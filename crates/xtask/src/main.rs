@@ -1,7 +1,9 @@
-//! `cargo xtask`: the checks and chores of this repository, as one program that needs nothing but the Rust toolchain.
+//! `cargo xtask`: development tasks for this repository. It needs only the Rust toolchain and depends on no Baton
+//! crate.
 //!
-//! `verify` and `tidy` only read, `fix` only writes. What `tidy` enforces is listed in `tidy.rs`, what `bench-quick` counts in
-//! `bench_quick.rs`, whom `bench-peers` measures in `bench_peers.rs`.
+//! `verify` and `tidy` check the sources without changing them, and `fix` rewrites them. See `tidy.rs` for the rules
+//! that `tidy` enforces, `bench_quick.rs` for what `bench-quick` counts, and `bench_peers.rs` for the systems that
+//! `bench-peers` compares.
 
 #![expect(clippy::print_stdout, reason = "the output of this program is its report")]
 
@@ -18,7 +20,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 
 #[derive(Parser)]
-#[command(name = "cargo xtask", bin_name = "cargo xtask", about = "Checks and chores of the Baton repository")]
+#[command(name = "cargo xtask", bin_name = "cargo xtask", about = "Run development tasks for the Baton repository")]
 struct Cli {
     #[command(subcommand)]
     task: Task,
@@ -26,19 +28,21 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run every check and every test; reads only
+    /// Run all checks and tests without changing any file
     Verify,
-    /// Format the sources and apply the lints' own suggestions; writes
+    /// Format the sources and apply the fixes that lints suggest
     Fix,
-    /// Check the house rules that the compiler cannot; reads only
+    /// Check the project rules that the compiler cannot enforce
     Tidy,
-    /// Count the instructions of the core and compare them with the committed baseline
+    /// Compare the core's instruction counts with the committed baseline
     BenchQuick {
-        /// Make what is counted the new baseline; writes
+        /// Save the counts as the new baseline
         #[arg(long)]
         update: bool,
     },
-    /// Load Baton and what people use today in turn, and write a table with ratios below `target`
+    /// Benchmark Baton against other systems
+    ///
+    /// Runs the same workloads on each system in turn, and writes a table of ratios to the `target` directory.
     BenchPeers(bench_peers::Options),
 }
 

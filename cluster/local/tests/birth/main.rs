@@ -87,6 +87,6 @@ async fn a_node_that_never_gets_ready_is_told() {
     config.one_node.entry(3).or_default().settings = toml::from_str(&format!("{MUTE} = true")).unwrap();
     let error = LocalCluster::start(config).await.unwrap_err();
     let StartError::Node(NodeError::Waited { number: 3, said, log, .. }) = &error else { panic!("{error}") };
-    assert!(said.contains("/readyz says 503"), "{error}");
+    assert!(said.contains("/readyz returned 503"), "{error}");
     std::fs::remove_dir_all(log.parent().unwrap()).unwrap();
 }

@@ -6,38 +6,38 @@ use std::path::PathBuf;
 use baton_local_cluster::{Config, binary_beside};
 use clap::{Parser, ValueEnum};
 
-/// Real Baton nodes on this machine, to play with: they can be killed, paused and cut off from each other
+/// Run a local Baton cluster whose nodes you can kill, pause and partition
 #[derive(Debug, Parser)]
 #[command(name = "baton-local-cluster", version, after_help = crate::command::HELP)]
 pub(crate) struct Arguments {
-    /// How many nodes
+    /// Number of nodes
     #[arg(long, default_value_t = 3)]
     nodes: usize,
-    /// Keep everything in this folder; without it, a temporary one goes with the cluster
+    /// Directory in which to keep the cluster's files (default: a temporary directory, deleted on exit)
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
-    /// The program to run; the one beside this one if left out
+    /// Path to the `baton` binary (default: the one next to this program)
     #[arg(long, value_name = "FILE")]
     baton: Option<PathBuf>,
-    /// How many shards
+    /// Number of shards
     #[arg(long, default_value_t = 12)]
     shards: u32,
-    /// 32 hexadecimal digits; drawn if left out
+    /// Cluster id, as 32 hexadecimal digits (default: random)
     #[arg(long, value_name = "ID")]
     cluster_id: Option<String>,
-    /// A TOML file whose keys all nodes get on top, such as providers and channels
+    /// TOML file with extra configuration for every node, such as providers and channels
     #[arg(long, value_name = "FILE")]
     settings: Option<PathBuf>,
-    /// How answers are shown
+    /// Output format
     #[arg(short, long, value_enum, default_value_t = Output::Table)]
     pub(crate) output: Output,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Output {
-    /// For people
+    /// Human-readable table
     Table,
-    /// One JSON object a line
+    /// One JSON object per line
     Json,
 }
 

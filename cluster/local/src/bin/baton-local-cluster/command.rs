@@ -4,18 +4,18 @@ use std::str::FromStr;
 
 /// Shown by `help` and by `--help`.
 pub(crate) const HELP: &str = "\
-Commands, one a line, while the cluster runs:
-  status                 the nodes, and what the relays between them did
-  kill N                 end node N as a crash would
-  stop N                 end node N in order
-  restart N              start node N again, killing it if it runs
-  pause N | resume N     stop the time of node N, and resume it
-  cut A B                A and B refuse each other
-  isolate N              node N and all others refuse each other
-  silence A B            what A says to B is lost; what B says to A arrives
-  slow A B MS            what A says to B, and B to A, takes so many milliseconds
-  heal                   end all cuts, silences and delays
-  quit                   end all nodes in order";
+Commands to type while the cluster runs, one per line:
+  status                 show the nodes and the traffic between them
+  kill N                 kill node N, as in a crash
+  stop N                 shut node N down gracefully
+  restart N              restart node N, killing it first if it is running
+  pause N | resume N     suspend or resume the process of node N
+  cut A B                refuse connections between A and B
+  isolate N              refuse connections between node N and all other nodes
+  silence A B            drop traffic from A to B, but not from B to A
+  slow A B MS            delay traffic between A and B by MS milliseconds in each direction
+  heal                   remove all cuts, silences and delays
+  quit                   shut all nodes down gracefully";
 
 /// Nodes are numbered from 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl FromStr for Command {
 
     fn from_str(line: &str) -> Result<Self, String> {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let number = |word: &str| word.parse().map_err(|_| format!("`{word}` is no number of a node"));
+        let number = |word: &str| word.parse().map_err(|_| format!("`{word}` is not a node number"));
         Ok(match *words.as_slice() {
             ["status"] => Self::Status,
             ["kill", node] => Self::Kill(number(node)?),
@@ -70,12 +70,14 @@ impl FromStr for Command {
             ["slow", one, other, milliseconds] => Self::Slow {
                 one: number(one)?,
                 other: number(other)?,
-                milliseconds: milliseconds.parse().map_err(|_| format!("`{milliseconds}` are no milliseconds"))?,
+                milliseconds: milliseconds.parse().map_err(|_| format!(
+                    "`{milliseconds}` is not a number of milliseconds"
+                ))?,
             },
             ["heal"] => Self::Heal,
             ["help"] => Self::Help,
             ["quit" | "exit"] => Self::Quit,
-            _ => return Err(format!("`{}` is no command: `help` shows them", line.trim())),
+            _ => return Err(format!("unknown command `{}`: type `help` for a list", line.trim())),
         })
     }
 }

@@ -25,15 +25,15 @@ pub(crate) struct Console {
 /// Why a command was not obeyed.
 #[derive(Debug, thiserror::Error)]
 enum Refusal {
-    #[error("there is no node {number}: they are 1 to {nodes}")]
+    #[error("node {number} does not exist: expected 1 to {nodes}")]
     NoNode { number: usize, nodes: usize },
-    #[error("a node has no link to itself: name two nodes")]
+    #[error("a node has no link to itself: specify two different nodes")]
     NoLink,
     #[error(transparent)]
     Node(#[from] NodeError),
-    #[error("a link cannot be healed: {0}")]
+    #[error("cannot heal a link: {0}")]
     Heal(#[source] io::Error),
-    #[error("nobody reads: {0}")]
+    #[error("cannot write the output: {0}")]
     Output(#[source] io::Error),
 }
 

@@ -1,5 +1,7 @@
-//! `baton-local-cluster`: some nodes on this machine to play with. It starts them, shows where they are, and does what is
-//! typed until Ctrl-C or `quit`; then the nodes end in order, and at once on another Ctrl-C.
+//! `baton-local-cluster`: runs a cluster on this machine for experiments.
+//!
+//! It starts the nodes, prints their addresses, and executes commands from standard input. Ctrl-C or `quit` shuts the
+//! nodes down gracefully; a second Ctrl-C kills them.
 
 mod arguments;
 mod command;

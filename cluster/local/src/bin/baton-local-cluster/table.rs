@@ -67,8 +67,8 @@ pub(crate) async fn show(cluster: &mut LocalCluster, output: Output) -> io::Resu
 }
 
 fn for_people(view: &View<'_>) -> String {
-    let mut lines = vec![format!("folder  {}", view.folder)];
-    lines.extend(view.cluster_id.map(|id| format!("cluster {id}")));
+    let mut lines = vec![format!("directory {}", view.folder)];
+    lines.extend(view.cluster_id.map(|id| format!("cluster   {id}")));
     lines.push(format!("\n{:<5} {:<9} {:<6} {:<23} {:<23} PEERS", "NODE", "PROCESS", "READY", "GRPC", "HTTP"));
     for NodeView { node, process, is_ready, grpc, http, peer, .. } in &view.nodes {
         let process = process.map_or_else(|| "down".to_owned(), |id| id.to_string());

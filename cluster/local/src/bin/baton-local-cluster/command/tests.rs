@@ -10,10 +10,10 @@ fn lines_are_understood_or_explained() {
         ("cut 1 2", Ok(Command::Cut(1, 2))),
         ("slow 1 3 250", Ok(Command::Slow { one: 1, other: 3, milliseconds: 250 })),
         ("quit", Ok(Command::Quit)),
-        ("kill two", Err("`two` is no number of a node")),
-        ("slow 1 3 x", Err("`x` are no milliseconds")),
-        ("kill", Err("`kill` is no command: `help` shows them")),
-        ("cut 1 2 3", Err("`cut 1 2 3` is no command: `help` shows them")),
+        ("kill two", Err("`two` is not a node number")),
+        ("slow 1 3 x", Err("`x` is not a number of milliseconds")),
+        ("kill", Err("unknown command `kill`: type `help` for a list")),
+        ("cut 1 2 3", Err("unknown command `cut 1 2 3`: type `help` for a list")),
     ];
     for (line, expected) in table {
         assert_eq!(line.parse::<Command>(), expected.map_err(str::to_owned), "{line}");
