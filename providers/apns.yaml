@@ -1,6 +1,8 @@
-# Apple Push Notification service: https://developer.apple.com/documentation/usernotifications/sending-notification-requests-to-apns
-# Write `key_file` with the path of the `.p8` file; `topic` is the app's bundle id.
-# For builds of development, write `endpoint = "https://api.sandbox.push.apple.com"`.
+# Apple Push Notification service:
+# https://developer.apple.com/documentation/usernotifications/sending-notification-requests-to-apns
+#
+# Set `key_file` to the path of the `.p8` file, and `topic` to the app's bundle id.
+# For development builds, set `endpoint = "https://api.sandbox.push.apple.com"`.
 channel: push
 platforms: [ios, ipados]
 needs: [key, key_id, team_id, topic]
@@ -13,7 +15,8 @@ request:
     data: "{{ data }}"
 answers:
   - {when: status == 200, accepted: "headers['apns-id']"}
-  # The app may have registered again since. `BadDeviceToken` is also what the wrong environment says: it ends no token.
+  # A 410 invalidates the token only if the app has not registered it again since. `BadDeviceToken` never invalidates
+  # it, because APNs also returns that error when the wrong environment is used.
   - {when: status == 410 && body.timestamp > device.seen_ms, address_is_bad: body.reason}
   - {when: "status == 403 || body.reason in ['BadTopic', 'MissingTopic', 'TopicDisallowed']", our_fault: body.reason}
   - {when: "body.reason == 'TooManyRequests'", postponed: body.reason}

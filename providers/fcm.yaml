@@ -1,5 +1,7 @@
 # Firebase Cloud Messaging, HTTP v1: https://firebase.google.com/docs/cloud-messaging/send/v1-api
-# Write `service_account_file` with the path of the key's JSON. If your iOS app has tokens of Firebase, add `ios` to `platforms`.
+#
+# Set `service_account_file` to the path of the service account's JSON key file. If your iOS app uses Firebase tokens,
+# add `ios` to `platforms`.
 channel: push
 platforms: [android]
 needs: [project, service_account]
@@ -14,13 +16,15 @@ request:
       data: "{{ data_texts }}"
 answers:
   - {when: status == 200, accepted: body.name}
-  # `INVALID_ARGUMENT` may mean the message, and a bare 404 the project: neither ends a token.
+  # Only `UNREGISTERED` invalidates a token: `INVALID_ARGUMENT` may refer to the message, and a plain 404 to the
+  # project.
   - {when: "body.error.details.exists(one, has(one.errorCode) && one.errorCode == 'UNREGISTERED')", address_is_bad: body.error.message}
   - when: body.error.details.exists(one, has(one.errorCode) && one.errorCode in ['SENDER_ID_MISMATCH', 'THIRD_PARTY_AUTH_ERROR'])
     refused: body.error.message
   - {when: status == 400 && has(body.error), refused: body.error.message}
   - {when: "status in [401, 403, 404]", our_fault: body.error.message}
-  # The project's quota is named in the message. `QUOTA_EXCEEDED` alone may be the rate of one device.
+  # The error message mentions a quota metric when the project's quota is exhausted. `QUOTA_EXCEEDED` without it may be
+  # the rate limit of a single device.
   - {when: "status == 429 && body.error.message.contains('quota metric')", throttled: true, after: 60}
   - {when: "body.error.details.exists(one, has(one.errorCode) && one.errorCode == 'QUOTA_EXCEEDED')", postponed: body.error.message}
   - {when: status == 429, throttled: true, after: 60}

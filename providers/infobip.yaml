@@ -1,6 +1,7 @@
 # Infobip SMS, version 3: https://www.infobip.com/docs/api/channels/sms
-# Write your account's base URL as `endpoint`. Reports need no setting; for replies, forward the number to the address of this
-# provider with `?password=` and `webhook_password` at its end.
+#
+# Set `endpoint` to your account's base URL. Delivery reports need no setup. To receive replies, forward the number to
+# this provider's webhook URL, followed by `?password=` and the value of `webhook_password`.
 channel: sms
 needs: [api_key, from]
 needs_country_code: true
@@ -34,7 +35,8 @@ outcomes:
   events:
     - {when: item.status.id == 5, is: delivered}
     - {when: "item.status.groupId in [1, 3]", is: accepted}
-    # `error.permanent` is true of spam and of wrong senders, too. Error 11 is a suspended line, which may be restored.
+    # `error.permanent` is not used, because it is also true for spam and for invalid senders. Error 11 is not a bounce,
+    # because a suspended line may be restored.
     - {when: "item.error.id in [1, 352, 568, 629, 3041]", is: bounced}
     - {when: "item.status.groupId in [2, 4, 5]", is: undelivered}
   replies: {each: body.results, when: has(item.receivedAt), from: item.from, id: item.messageId, text: item.text, at: item.receivedAt}

@@ -1,6 +1,7 @@
 # Mailgun: https://documentation.mailgun.com/docs/mailgun/api-reference/send/mailgun/messages
-# In Europe, write `endpoint = "https://api.eu.mailgun.net"`. Give its webhooks, and a route that forwards replies, the address of this
-# provider; `webhook_secret` is the webhook signing key.
+#
+# For the EU region, set `endpoint = "https://api.eu.mailgun.net"`. Point Mailgun's webhooks, and a route that forwards
+# replies, at this provider's webhook URL. Set `webhook_secret` to the webhook signing key.
 channel: email
 needs: [domain, api_key, from]
 optional: {user: api}
@@ -25,7 +26,8 @@ answers:
   - when: status == 400 && body.message.contains('is not a valid address') && (body.message.startsWith('to ') || body.message.startsWith("'to' "))
     address_is_bad: body.message
   - {when: status == 413 || status == 400 && has(body.message), refused: body.message}
-  - {when: "body.message.contains('authorized recipients')", refused: body.message}      # a sandbox or a free account
+  # Sandbox domains and free accounts can only send to authorised recipients.
+  - {when: "body.message.contains('authorized recipients')", refused: body.message}
   - {when: "status in [401, 402, 403, 404]", our_fault: body.message}
   - {when: status == 429, throttled: true}
   - {when: status >= 500, unknown: true}
@@ -38,7 +40,8 @@ outcomes:
   events:
     - {when: "item.event == 'accepted' || item.severity == 'temporary'", is: accepted}
     - {when: "item.event == 'delivered'", is: delivered}
-    # `permanent` is also what it says when it has tried for long enough, or a filter has refused.
+    # Mailgun also reports a failure as `permanent` when it stops retrying or a filter refuses the email, so the
+    # severity alone does not mean that the address is invalid.
     - when: item.event == 'failed' && item['delivery-status']['enhanced-code'].matches('^(4[.]|5[.]2[.][23]$|5[.][367][.])')
       is: undelivered
     - {when: "item.event == 'failed' && item.reason in ['bounce', 'suppress-bounce']", is: bounced}

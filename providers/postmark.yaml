@@ -1,5 +1,7 @@
 # Postmark: https://postmarkapp.com/developer/api/email-api
-# Give its webhooks, the inbound one too, the address of this provider with `webhook_password`: `https://baton:PASSWORD@…`.
+#
+# Point Postmark's webhooks, including the inbound webhook, at this provider's webhook URL, with `webhook_password` as
+# the password: `https://baton:PASSWORD@…`.
 channel: email
 needs: [token, from]
 optional: {stream: outbound, marketing_stream: broadcast}
@@ -30,9 +32,10 @@ request:
 answers:
   - {when: status == 200, accepted: body.MessageID}
   - {when: "body.ErrorCode == 300 && body.Message.contains(\"'To'\")", address_is_bad: body.Message}
-  # Inactive: it bounced, complained, or unsubscribed from this stream alone.
+  # 406 is an inactive recipient, who has bounced, complained, or unsubscribed from this stream only.
   - {when: body.ErrorCode == 406, opted_out: body.Message}
-  # 1235 and 1236: the stream is missing or cannot send. 412, an account that may only write to its own domain, depends on the recipient.
+  # 1235 and 1236 mean that the stream does not exist or cannot send. 412 (the account may only send to its own domain)
+  # is not listed, because it depends on the recipient.
   - {when: "status == 401 || body.ErrorCode in [10, 405, 413, 1235, 1236]", our_fault: body.Message}
   - when: from_is_default && (body.ErrorCode in [400, 401] || body.ErrorCode == 300 && body.Message.contains('sender signature'))
     our_fault: body.Message

@@ -1,5 +1,7 @@
 # Resend: https://resend.com/docs/api-reference/emails/send-email
-# Give a webhook the address of this provider; `webhook_secret` is its signing secret. A reply comes without its text and headers.
+#
+# Create a webhook that points at this provider's webhook URL, and set `webhook_secret` to its signing secret. Resend
+# reports replies without their body and headers.
 channel: email
 needs: [api_key, from]
 idempotent: 24h
@@ -24,7 +26,7 @@ request:
       - {$when: size(ref_parts) > 4, name: baton5, value: "{{ ref_parts[4] }}"}
 answers:
   - {when: status == 200, accepted: body.id}
-  # An earlier attempt was taken, and the profile has changed since.
+  # An earlier attempt with this idempotency key was accepted, and the customer's profile has changed since.
   - {when: "body.name == 'invalid_idempotent_request'", accepted: true}
   - {when: "body.name == 'concurrent_idempotent_requests'", unknown: body.message}
   - {when: "body.message.startsWith('Invalid `to` field')", address_is_bad: body.message}

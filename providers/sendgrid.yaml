@@ -1,6 +1,7 @@
 # SendGrid: https://www.twilio.com/docs/sendgrid/api-reference/mail-send/mail-send
-# Give the signed event webhook the address of this provider; `webhook_secret` is its verification key.
-# For replies, give Inbound Parse the same address with `?password=` and `webhook_password` at its end.
+#
+# Point the signed Event Webhook at this provider's webhook URL, and set `webhook_secret` to its verification key. To
+# receive replies, point Inbound Parse at the same URL, followed by `?password=` and the value of `webhook_password`.
 channel: email
 needs: [api_key, from]
 request:
@@ -23,7 +24,8 @@ request:
 answers:
   - {when: status == 202, accepted: "headers['x-message-id']"}
   - {when: "status == 400 && body.errors[0].field == 'personalizations.0.to.0.email'", address_is_bad: "body.errors[0].message"}
-  # A sender that is not verified: the account's own pauses the provider, a template's fails that message.
+  # An unverified sender fails only this message if it comes from the template. If it is the account's default sender,
+  # the provider is paused.
   - when: status == 403 && !from_is_default && (body.errors[0].field == 'from' || body.errors[0].message.contains('Sender Identity'))
     refused: body.errors[0].message
   - {when: "status in [400, 413] && has(body.errors)", refused: "body.errors[0].message"}
@@ -38,7 +40,8 @@ outcomes:
   events:
     - {when: "item.event in ['processed', 'deferred']", is: accepted}
     - {when: "item.event == 'delivered'", is: delivered}
-    # A temporary failure, a full mailbox, or a refusal of this mail says nothing about the address.
+    # A temporary failure, a full mailbox or a refusal of this particular email does not mean that the address is
+    # invalid.
     - {when: "item.event == 'bounce' && item.status.matches('^(4[.]|5[.]2[.][23]$|5[.][367][.])')", is: undelivered}
     - {when: "item.event == 'bounce' && item.type == 'bounce'", is: bounced}
     - {when: "item.event == 'dropped' && item.reason in ['Bounced Address', 'Invalid']", is: bounced}

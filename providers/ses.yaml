@@ -1,6 +1,8 @@
 # Amazon SES, API v2: https://docs.aws.amazon.com/ses/latest/APIReference-V2/API_SendEmail.html
-# For reports, let a `configuration_set` publish to an SNS topic, and subscribe the address of this provider to it, with `webhook_password`
-# as its password: `https://baton:PASSWORD@…`. The node logs the link that confirms the subscription. Leave raw delivery off.
+#
+# To receive delivery reports, use a `configuration_set` that publishes to an SNS topic. Subscribe this provider's
+# webhook URL to that topic, with `webhook_password` as the password: `https://baton:PASSWORD@…`. The node logs the link
+# that confirms the subscription. Leave raw message delivery disabled.
 channel: email
 needs: [region, access_key_id, secret_access_key, from]
 optional: {session_token: null, configuration_set: null}
@@ -28,10 +30,12 @@ request:
       - {$when: size(ref_parts) > 4, Name: baton5, Value: "{{ ref_parts[4] }}"}
     ConfigurationSetName: "{{ configuration_set }}"
     ConfigurationOverrides: {Tracking: {OpenTrackingEnabled: DISABLED, ClickTrackingEnabled: DISABLED}}
-answers:                                  # "Illegal address" does not say whose: it ends none
+# No response marks an address as invalid, because the error "Illegal address" does not say which address it means.
+answers:
   - {when: status == 200, accepted: body.MessageId}
   - {when: "body.message.contains('quota exceeded')", our_fault: body.message}
-  # SES lists the identities that are not verified or not allowed. They may be a template's sender or, in the sandbox, the recipient.
+  # SES lists the identities that are not verified or not allowed. They may be a template's sender or, in the sandbox,
+  # the recipient.
   - when: >-
       from_is_default && body.message.contains('is not verified') &&
       (body.message.contains(' ' + from_address) || body.message.contains('<' + from_address) || !body.message.contains('@'))

@@ -1,5 +1,6 @@
 # Slack: https://docs.slack.dev/reference/methods/chat.postMessage
-# `token` is a bot's, with the scope `chat:write`. The address is the id of a user or of a channel.
+#
+# Set `token` to a bot token with the scope `chat:write`. A customer's address is a Slack user id or channel id.
 channel: chat
 needs: [token]
 request:
@@ -7,7 +8,8 @@ request:
   auth: {bearer: token}
   headers: {Content-Type: application/json; charset=utf-8}
   json: {channel: "{{ to }}", text: "{{ body_escaped }}", mrkdwn: false, unfurl_links: false, unfurl_media: false}
-answers:                                  # no error ends an address: `channel_not_found` also means that the bot was not invited
+# No response marks an address as invalid, because `channel_not_found` can also mean that the bot was not invited.
+answers:
   - {when: body.ok, accepted: body.ts}
   - {when: "status == 429 || body.error in ['ratelimited', 'rate_limited']", throttled: true}
   - when: >-

@@ -1,7 +1,10 @@
 # Twilio Programmable Messaging: https://www.twilio.com/docs/messaging/api/message-resource
-# `token` is the account's auth token. Reports need no setting; for replies, give the number the webhook of this provider.
+#
+# Set `token` to the account's auth token. Delivery reports need no setup. To receive replies, set the phone number's
+# webhook to this provider's webhook URL.
 channel: sms
-needs: [account, token, from]             # `from`: a number, a name, or the id of a messaging service
+# `from` is a phone number, an alphanumeric sender name, or the id of a messaging service.
+needs: [account, token, from]
 request:
   post: "https://api.twilio.com/2010-04-01/Accounts/{{ account }}/Messages.json"
   auth: {basic: [account, token]}
@@ -13,11 +16,12 @@ request:
     StatusCallback: "{{ callback }}"
 answers:
   - {when: "status in [200, 201]", accepted: body.sid}
-  # A number without `+` may only lack its country code.
+  # A number without `+` is not marked as invalid, because it may only be missing its country code.
   - {when: "body.code in [21211, 21614] && to.startsWith('+')", address_is_bad: body.message}
   - {when: body.code == 21610, opted_out: body.message}
   - {when: "status in [401, 403, 404] || body.code in [20005, 21212, 21603, 21609, 21660, 21661, 21701]", our_fault: body.message}
-  # For a short code or a name, this may depend on the recipient's country. 21606 does for any sender, so it is only a refusal.
+  # For a short code or a sender name, 21659 may depend on the recipient's country. 21606 may depend on it for any
+  # sender, so that error fails only the message.
   - {when: "body.code == 21659 && from.matches('^[+]|^[0-9]{10}')", our_fault: body.message}
   - {when: status == 429 || body.code == 21611, throttled: true}
   - {when: status == 400 && has(body.code), refused: body.message}
@@ -29,7 +33,7 @@ outcomes:
     - {when: "body.MessageStatus in ['accepted', 'queued', 'sending', 'sent']", is: accepted}
     - {when: "body.MessageStatus == 'delivered'", is: delivered}
     - {when: "body.MessageStatus == 'read'", is: opened}
-    # 30005, an unknown handset, is also a phone without signal.
+    # 30005 (unknown handset) is not a bounce, because Twilio also returns it for a phone without signal.
     - {when: "body.ErrorCode in ['21211', '21614']", is: bounced}
     - {when: "body.MessageStatus in ['undelivered', 'failed', 'canceled']", is: undelivered}
   replies:
@@ -38,6 +42,6 @@ outcomes:
     id: body.MessageSid
     text: body.Body
     keyword: body.OptOutType
-    # Twilio answers its own English words, except at short codes.
+    # Twilio replies to its standard English keywords itself, except on short codes.
     confirmed: has(body.OptOutType) || size(body.To) > 6 && word in ['stop', 'stopall', 'unsubscribe', 'end', 'quit', 'revoke', 'optout', 'cancel', 'start', 'unstop', 'help', 'info']
   answer: {content_type: text/xml, body: <Response/>}

@@ -1,6 +1,7 @@
 # Vonage SMS API: https://developer.vonage.com/en/api/sms
-# In the API settings, choose "SMS API" and give both webhooks the address of this provider: signed by HMAC-SHA256
-# (`webhook_secret`), or with `?password=` and `webhook_password` at its end.
+#
+# In the API settings, choose "SMS API" and point both webhooks at this provider's webhook URL. Either sign them with
+# HMAC-SHA256 and set `webhook_secret`, or append `?password=` and the value of `webhook_password` to the URL.
 channel: sms
 needs: [api_key, api_secret, from]
 needs_country_code: true
@@ -13,13 +14,14 @@ request:
     text: "{{ body }}"
     type: "{{ is_gsm ? 'text' : 'unicode' }}"
     client-ref: "{{ size(ref) <= 100 ? ref : null }}"
-answers:                                  # one entry for each part of the text, and 200 whatever they say
+# The response has one entry for each part of the SMS, and the HTTP status is 200 even if they failed.
+answers:
   - {when: "body.messages.all(part, part.status == '0')", accepted: "body.messages[0]['message-id']"}
   - {when: "body.messages.exists(part, part.status in ['0', '5'])", unknown: true}
   - {when: "body.messages[0].status in ['1', '10']", throttled: true}
   - {when: "body.messages[0].status == '33'", address_is_bad: "body.messages[0]['error-text']"}
   - {when: "body.messages[0].status in ['4', '8', '9', '11', '14', '32']", our_fault: "body.messages[0]['error-text']"}
-  # 15, a sender that is not allowed, depends on the recipient's country.
+  # Status 15 (sender not allowed) fails only the message, because it depends on the recipient's country.
   - {when: "body.messages[0].status in ['2', '3', '6', '7', '12', '15', '22', '23', '29']", refused: "body.messages[0]['error-text']"}
   - {when: "status in [401, 403]", our_fault: true}
   - {when: status == 429, throttled: true}

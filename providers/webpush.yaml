@@ -1,5 +1,7 @@
-# Web Push (RFC 8030, 8291, 8292). The keys are in base64url, as `npx web-push generate-vapid-keys` prints them;
-# `contact` is `mailto:` and your address. The service worker gets the JSON below.
+# Web Push (RFC 8030, 8291, 8292).
+#
+# Set `public_key` and `private_key` to your VAPID keys in base64url, as printed by `npx web-push generate-vapid-keys`.
+# Set `contact` to `mailto:` followed by your email address. Your service worker receives the `json` object below.
 channel: push
 platforms: [web]
 hosts: [fcm.googleapis.com, jmt17.google.com, updates.push.services.mozilla.com, "*.push.apple.com", "*.notify.windows.com"]
@@ -13,7 +15,9 @@ request:
 answers:
   - {when: "status in [201, 202]", accepted: true}
   - {when: "status in [404, 410]", address_is_bad: true}
-  # Each browser has its own service, and each subscription its own key: what one says pauses nobody else.
+  # Each browser has its own push service, and each subscription has its own encryption key, so an error for one
+  # subscription never pauses the whole provider.
   - {when: "status in [400, 401, 403, 413]", refused: true}
-  - {when: "status in [406, 429, 503]", postponed: true}      # Microsoft's service throttles with 406
+  # Microsoft's push service uses 406 for throttling.
+  - {when: "status in [406, 429, 503]", postponed: true}
   - {when: status >= 500, unknown: true}

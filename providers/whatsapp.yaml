@@ -1,6 +1,10 @@
 # WhatsApp Cloud API: https://developers.facebook.com/documentation/business-messaging/whatsapp
-# Subscribe the webhook of this provider to `messages`: `webhook_password` is its verify token, `webhook_secret` the app's secret.
-# A text arrives only within 24 hours of the customer's last message. Else the template has to name one that Meta holds (`held`).
+#
+# Subscribe this provider's webhook URL to `messages`. Set `webhook_password` to the webhook's verify token, and
+# `webhook_secret` to the app secret.
+#
+# Free-form text is delivered only within 24 hours of the customer's last message. After that, the template must use its
+# `held` field to name a provider template that Meta has approved.
 channel: whatsapp
 needs: [phone_number_id, token]
 optional: {version: v23.0}
@@ -22,7 +26,9 @@ request:
         - $when: size(held.parameters) > 0
           type: body
           parameters: "{{ held.parameters.map(text, {'type': 'text', 'text': text}) }}"
-answers:                                  # by code: Meta promises no status, and no code says that a number is bad for good
+# Errors are matched by code, because Meta does not guarantee the HTTP status. No code means that a number is
+# permanently invalid.
+answers:
   - {when: status == 200, accepted: "body.messages[0].id"}
   - {when: body.error.code == 131047, refused: "'more than 24 hours since the customer wrote: give the template `held`'"}
   - {when: body.error.code == 131050, opted_out: body.error.message}
@@ -49,7 +55,8 @@ outcomes:
     - {when: "item.status == 'failed'", is: undelivered}
   replies:
     each: body.entry.changes.value.messages
-    # Meta may leave out the number of a user who has a username. If `contacts` lacks it too, the node logs a warning.
+    # Meta may omit the phone number of a user who has a username. If `contacts` does not have it either, the node logs
+    # a warning.
     from: >-
       has(item.from) ? item.from :
       body.entry[0].changes[0].value.contacts.filter(contact, contact.user_id == item.from_user_id)[0].wa_id

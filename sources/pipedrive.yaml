@@ -1,5 +1,6 @@
-# Pipedrive, webhooks v2, for persons and deals. It does not sign: give the webhook a key with the role `ingest` as its HTTP user.
-# A deal names its person by Pipedrive's id alone, so customers are named by it.
+# Pipedrive webhooks v2, for persons and deals. Pipedrive does not sign its requests, so set the webhook's HTTP user to
+# an API key with the `ingest` role.
+# A deal refers to its person only by Pipedrive's id, so customer ids are derived from that id.
 kind: Source
 id: pipedrive
 webhook: {}

@@ -1,29 +1,34 @@
-# Shopify: subscribe to `customers/create`, `customers/update`, `checkouts/create`, `checkouts/update`, `orders/create`,
-# `orders/fulfilled`, `customers_email_marketing_consent/update` and, for SMS, `customers_marketing_consent/update`.
-# The secret is the app's client secret, or the one below the shop's webhooks. Shopify signs the body and not its topic.
-# Consent is recorded for the purposes `personalised_marketing` (email) and `sms_marketing`: write the ids of yours.
-# It comes from Shopify's record of the customer alone. The checkbox of a checkout grants nothing: it can still be unticked.
+# Shopify: subscribe the webhook to `customers/create`, `customers/update`, `checkouts/create`, `checkouts/update`,
+# `orders/create`, `orders/fulfilled`, `customers_email_marketing_consent/update` and, for SMS,
+# `customers_marketing_consent/update`. The signing secret is the app's client secret, or the secret shown below the
+# shop's list of webhooks. Shopify's signature covers the body but not the topic.
 #
-# Limits: Baton does not merge customers, and it finds a former guest by email address only.
-# * If Shopify names the buyer at the same moment as a guest checkout, or first with another address, the guest remains as a
-#   second customer, whose checkout stays open. Orders and opt-ins go to `shopify-ID`, and opt-outs to all who have the address.
-# * A former guest who changes the address at Shopify becomes a new customer. The old one keeps the old address and its consent,
-#   which later opt-outs do not reach: suppress that address.
+# Consent is recorded for the purposes `personalised_marketing` (email) and `sms_marketing`; replace these with the ids
+# of your own purposes. It is read only from Shopify's customer record. The checkbox in a checkout does not grant
+# consent, because the buyer can still untick it.
+#
+# Limitations: Baton does not merge customers, and it recognises a former guest only by email address.
+# * If Shopify identifies the buyer at the same moment as a guest checkout, or first identifies them with a different
+#   address, the guest remains as a second customer whose checkout stays open. Orders and opt-ins go to `shopify-ID`,
+#   and opt-outs go to every customer who has the address.
+# * A former guest who changes their address in Shopify becomes a new customer. The old customer keeps the old address
+#   and its consent, and later opt-outs do not reach it, so add that address to the suppression list.
 kind: Source
 id: shopify
 webhook: {verify: shopify, secret: shopify}
 events:
   - when: headers['x-shopify-topic'] in ['customers/create', 'customers/update']
-    # The customer who has the address, or else a new one.
+    # Use the customer who has this email address, or else create a new one.
     customer: [{trait: email, is: item.email}, "'shopify-' + string(item.id)"]
     timestamp: item.updated_at
     traits: {email: item.email, phone: item.phone, first_name: item.first_name, last_name: item.last_name}
 
-  # A checkout starts once, with the first request that names the buyer. That is often an update.
+  # A checkout starts once, with the first request that identifies the buyer. That request is often an update.
   - when: >-
       headers['x-shopify-topic'] in ['checkouts/create', 'checkouts/update'] &&
       (size(item.email) > 0 || has(item.customer.id)) && (!has(item.completed_at) || item.completed_at == null)
-    # A guest has no `customer`, and is named after the checkout. Later requests find the guest by address.
+    # A guest has no `customer`, so the customer id is derived from the checkout. Later requests find the guest by email
+    # address.
     customer: &shopper
       - {trait: email, is: item.customer.email}
       - {trait: email, is: item.email}
@@ -48,7 +53,7 @@ events:
     timestamp: item.updated_at
     traits: *address
     properties:
-      # As a string: it has more digits than JavaScript keeps.
+      # Stored as a string, because the id has more digits than a JavaScript number can represent.
       order_id: string(item.id)
       checkout_id: item.checkout_token
       total: double(item.total_price)
@@ -61,9 +66,9 @@ events:
     timestamp: item.updated_at
     traits: *address
 
-  # Older API versions also have the consent in `customers/create` and `customers/update`.
-  # `not_subscribed` means that the customer never subscribed at Shopify, so it does not withdraw a consent from elsewhere.
-  # A subscription without a time is ignored, because it would override any later opt-out.
+  # Older API versions also include consent in `customers/create` and `customers/update`.
+  # `not_subscribed` means that the customer never subscribed in Shopify, so it does not withdraw consent that was given
+  # elsewhere. A subscription without a timestamp is ignored, because it would override any later opt-out.
   - when: >-
       item.email_marketing_consent.state in ['unsubscribed', 'pending', 'redacted'] ||
       item.email_marketing_consent.state == 'subscribed' && size(item.email_marketing_consent.consent_updated_at) > 0

@@ -1,6 +1,7 @@
-# Stripe: select the four events below. The secret is the endpoint's signing secret, `whsec_...`.
-# Write your customer's id as `client_reference_id` of a checkout and as `metadata.user_id` of a subscription.
-# Amounts stay in the currency's smallest unit.
+# Stripe: subscribe the webhook endpoint to the four event types below. The signing secret is the endpoint's `whsec_...`
+# value.
+# Put your customer id in `client_reference_id` of each checkout session and in `metadata.user_id` of each subscription.
+# Amounts are in the currency's smallest unit, as Stripe sends them.
 kind: Source
 id: stripe
 webhook: {verify: stripe, secret: stripe}

@@ -1,9 +1,10 @@
-# Zendesk: the secret is the webhook's signing secret.
+# Zendesk: the source's secret is the webhook's signing secret.
 kind: Source
 id: zendesk
 webhook: {verify: zendesk, secret: zendesk}
 events:
-  # A webhook that is subscribed to ticket events. They name the requester by Zendesk's id alone, so this suits customers with such ids.
+  # For a webhook that is subscribed to ticket events. These events identify the requester only by Zendesk's id, so use
+  # them if your customer ids are derived from that id.
   - when: item.type == 'zen:event-type:ticket.created'
     customer: "'zendesk-' + item.detail.requester_id"
     event: Ticket Opened
@@ -11,7 +12,7 @@ events:
     timestamp: item.time
     properties: {ticket_id: item.detail.id, severity: item.detail.priority}
 
-  # Zendesk closes a solved ticket some days later, which must not resolve it again.
+  # Zendesk closes a solved ticket after a few days, which must not resolve the ticket a second time.
   - when: >-
       item.type == 'zen:event-type:ticket.status_changed' &&
       item.event.current in ['SOLVED', 'CLOSED'] && !(item.event.previous in ['SOLVED', 'CLOSED'])
@@ -30,10 +31,13 @@ events:
     timestamp: item.time
     properties: {ticket_id: item.detail.id, severity: item.detail.priority}
 
-  # A webhook of a trigger can name the requester as you know them. It does not have the previous status, so `Closed`, which follows
-  # `Solved`, is left out, and a ticket that is closed without being solved stays open in Baton. Give the trigger the
-  # condition `Status changed`, or each later comment resolves the ticket again, and this body:
-  #   {"ticket_id": "{{ticket.id}}", "status": "{{ticket.status}}", "updated_at": "{{ticket.updated_at_with_timestamp}}",
+  # For a webhook that is called by a trigger, which can identify the requester by your own customer id. The request
+  # does not include the previous status, so `Closed`, which normally follows `Solved`, is ignored. As a result, a
+  # ticket that is closed without being solved stays open in Baton.
+  #
+  # Give the trigger the condition `Status changed`, or every later comment resolves the ticket again. Use this body:
+  #   {"ticket_id": "{{ticket.id}}", "status": "{{ticket.status}}",
+  #    "updated_at": "{{ticket.updated_at_with_timestamp}}",
   #    "user_id": "{{ticket.requester.external_id}}", "email": "{{ticket.requester.email}}"}
   - when: has(item.ticket_id) && item.status != 'Closed'
     customer: [item.user_id, {trait: email, is: item.email}]
