@@ -1,4 +1,5 @@
-# Three nodes on one machine, for trying Baton: without TLS or keys, and with Mailpit in place of a mail provider. In this directory:
+# A three-node cluster on one machine, for evaluating Baton. It is unsecured (no TLS or API keys), and uses Mailpit
+# instead of an email provider. Run these commands in this directory:
 #
 #     docker compose up --build --detach node-1
 #     docker compose exec node-1 baton cluster init --nodes 3
@@ -6,9 +7,12 @@
 #     docker compose up --detach --wait
 #     docker compose exec node-1 baton cluster status
 #
-# On 127.0.0.1, port 7400 is the API, 7402 the console and metrics, 7403 the public listener, and 8025 shows the emails that were sent.
-# Keep `.env`: a node whose volume is lost needs the token in it to replace its predecessor. If all volumes are lost, as after
-# `docker compose down --volumes`, delete `.env` before you repeat these steps, or node-1 keeps trying to join the old cluster.
+# On 127.0.0.1, port 7400 serves the API, 7402 the console and metrics, and 7403 the public listener. Port 8025 shows
+# the emails that were sent.
+#
+# Keep `.env`: a node that loses its volume needs the join token in that file to rejoin the cluster. If all volumes are
+# lost, for example after `docker compose down --volumes`, delete `.env` before you repeat these steps. Otherwise node-1
+# keeps trying to join the old cluster.
 
 x-node: &node
   image: baton
@@ -16,29 +20,33 @@ x-node: &node
     context: ../..
     dockerfile: cluster/compose/Dockerfile
   restart: unless-stopped
-  # A node hands its leads over before it goes.
+  # Allow time for a graceful shutdown, in which the node transfers leadership of its shards.
   stop_grace_period: 60s
   healthcheck:
     test: ["CMD", "baton", "cluster", "settings"]
     interval: 10s
     timeout: 5s
-    # It ends with the first success. Until then a node that reads its log after a crash, or waits for its cluster, is not called unhealthy.
+    # The start period ends with the first successful check. Until then, a node that is replaying its log after a crash
+    # or waiting for its cluster is not marked unhealthy.
     start_period: 1h
 
 x-settings: &settings
   BATON__STORAGE__DIR: "/var/lib/baton"
-  # For commands in a container. Only the socket issues the first key, which the Segment API needs: `baton key create shop --role ingest`.
+  # Endpoint for `baton` commands inside a container. The Segment API needs an API key, and the first one can be created
+  # only over this socket: `baton key create shop --role ingest`.
   BATON_ENDPOINT: "unix:/var/lib/baton/admin.sock"
   BATON__NODE__GRPC: "0.0.0.0:7400"
   BATON__NODE__PEER: "0.0.0.0:7401"
   BATON__NODE__HTTP: "0.0.0.0:7402"
-  # Nobody else is in the network of these containers; the ports below are those of this machine alone.
+  # Plaintext is acceptable here: the containers have a private network, and their ports are published only on
+  # 127.0.0.1.
   BATON__NODE__INSECURE_PLAINTEXT: "true"
   BATON__CLUSTER__SEEDS: "[\"node-1:7401\", \"node-2:7401\", \"node-3:7401\"]"
-  # From `.env`, and empty until the cluster is initialised. A file with the names BATON_CLUSTER_ID and BATON_JOIN_TOKEN works too.
+  # These come from `.env`, and are empty until the cluster is initialised. The file may also use the names
+  # BATON_CLUSTER_ID and BATON_JOIN_TOKEN.
   BATON__CLUSTER__ID: "${BATON__CLUSTER__ID:-${BATON_CLUSTER_ID:-}}"
   BATON__CLUSTER__JOIN_TOKEN: "${BATON__CLUSTER__JOIN_TOKEN:-${BATON_JOIN_TOKEN:-}}"
-  # Unsubscribe pages, the Segment API and webhooks.
+  # The public listener serves unsubscribe pages, the Segment API and webhooks.
   BATON__PUBLIC__LISTEN: "0.0.0.0:7403"
   BATON__PUBLIC__URL: "http://127.0.0.1:7403"
   BATON__DELIVERY__PROVIDERS__RELAY__TYPE: "smtp"

@@ -1,7 +1,9 @@
-# A backup of the cluster in baton.yaml, each night. A secret has an admin's key, and those of the bucket unless the service account has a role:
+# Nightly backup of the cluster in baton.yaml. The secret `baton-backup` contains an API key with the `admin` role, and
+# the credentials for the bucket unless the service account has an IAM role:
 #
-#     kubectl create secret generic baton-backup --from-literal AWS_ACCESS_KEY_ID=… --from-literal AWS_SECRET_ACCESS_KEY=… \
-#         --from-literal AWS_REGION=… --from-literal BATON_KEY=… --from-literal BATON_BACKUP_RECIPIENT=age1…
+#     kubectl create secret generic baton-backup --from-literal AWS_ACCESS_KEY_ID=… \
+#         --from-literal AWS_SECRET_ACCESS_KEY=… --from-literal AWS_REGION=… \
+#         --from-literal BATON_KEY=… --from-literal BATON_BACKUP_RECIPIENT=age1…
 #     kubectl apply -f backup.yaml
 #     kubectl create job --from=cronjob/baton-backup baton-backup-now
 

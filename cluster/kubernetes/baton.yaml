@@ -1,22 +1,27 @@
-# A secured cluster of three nodes, each with its own volume. Build cluster/compose/Dockerfile, push it to your registry and set `image`
-# below. Set your public URL and mail relay in the ConfigMap. Then:
+# A secured cluster of three nodes, each with its own volume. Build cluster/compose/Dockerfile, push the image to your
+# registry and set `image` below. Set your public URL and SMTP relay in the ConfigMap. Then run:
 #
-#     baton cert authority && baton cert node baton baton-public baton-0.baton-nodes baton-1.baton-nodes baton-2.baton-nodes
-#     kubectl create secret generic baton-tls --from-file tls.crt=certs/baton.pem --from-file tls.key=certs/baton.key --from-file ca.crt=certs/ca.pem
+#     baton cert ca
+#     baton cert node baton baton-public baton-0.baton-nodes baton-1.baton-nodes baton-2.baton-nodes
+#     kubectl create secret generic baton-tls --from-file tls.crt=certs/baton.pem \
+#         --from-file tls.key=certs/baton.key --from-file ca.crt=certs/ca.pem
 #     kubectl create secret generic baton-providers --from-literal BATON__DELIVERY__PROVIDERS__RELAY__USER=… \
 #         --from-literal BATON__DELIVERY__PROVIDERS__RELAY__PASSWORD=…
 #     kubectl apply -f baton.yaml
 #     kubectl wait --for=jsonpath='{.status.phase}'=Running --timeout=5m pod/baton-0
 #     kubectl exec baton-0 -- baton cluster init --nodes 3
-#     kubectl exec baton-0 -- baton cluster token --env | kubectl create secret generic baton-join --from-env-file /dev/stdin
-#     kubectl delete pod baton-1 baton-2        # they read the new secret when they start again
+#     kubectl exec baton-0 -- baton cluster token --env \
+#         | kubectl create secret generic baton-join --from-env-file /dev/stdin
+#     kubectl delete pod baton-1 baton-2        # they read the new secret when they restart
 #     (umask 077; kubectl exec baton-0 -- baton key create ada --role admin > ada.key)
 #
-# Keep the secret baton-join: with it, a pod that gets an empty volume replaces its predecessor by itself. If all volumes are lost, delete
-# the secret and the pods before you repeat these steps, or baton-0 keeps trying to join the old cluster.
+# Keep the secret `baton-join`: it lets a pod with an empty volume replace its predecessor automatically. If all volumes
+# are lost, delete the secret and the pods before you repeat these steps. Otherwise baton-0 keeps trying to join the old
+# cluster.
 #
-# The pods share one certificate, which cert-manager can issue as well. Further pods join once it names them, and get replicas after five
-# minutes. Before scaling down, run `baton cluster decommission` and `remove` for the last ones.
+# The pods share one certificate, which you can also issue with cert-manager. Additional pods join once the certificate
+# includes their names, and receive replicas after five minutes. Before scaling down, run `baton cluster decommission`
+# and `baton cluster remove` for the nodes of the highest-numbered pods.
 
 apiVersion: v1
 kind: Service
@@ -25,7 +30,7 @@ metadata:
   labels: { app: baton }
 spec:
   clusterIP: None
-  # Nodes find each other before they are ready: without the others none becomes ready.
+  # Nodes must be able to find each other before they are ready, because a node cannot become ready without its peers.
   publishNotReadyAddresses: true
   selector: { app: baton }
   ports:
@@ -42,8 +47,8 @@ spec:
     - { name: grpc, port: 7400 }
     - { name: http, port: 7402 }
 ---
-# Unsubscribe pages, tracked links, the Segment API and webhooks: the only service for your ingress. Calls with a key need TLS, so have the
-# ingress connect to it by HTTPS.
+# The public listener: unsubscribe pages, tracked links, the Segment API and webhooks. Expose only this service through
+# your ingress. Calls with an API key require TLS, so configure the ingress to connect to it over HTTPS.
 apiVersion: v1
 kind: Service
 metadata:
@@ -65,14 +70,14 @@ data:
   BATON__NODE__HTTP: "0.0.0.0:7402"
   BATON__TLS__CERTIFICATE: "/etc/baton/tls/tls.crt"
   BATON__TLS__KEY: "/etc/baton/tls/tls.key"
-  BATON__TLS__AUTHORITY: "/etc/baton/tls/ca.crt"
-  # For commands in a pod.
+  BATON__TLS__CA: "/etc/baton/tls/ca.crt"
+  # Endpoint for `baton` commands inside a pod.
   BATON_ENDPOINT: "unix:/var/lib/baton/admin.sock"
   BATON__CLUSTER__SEEDS: "[\"baton-0.baton-nodes:7401\", \"baton-1.baton-nodes:7401\", \"baton-2.baton-nodes:7401\"]"
   BATON__PUBLIC__LISTEN: "0.0.0.0:7403"
-  # Where customers reach the ingress: links in messages begin with it.
+  # Public URL of the ingress, used as the base of links in messages.
   BATON__PUBLIC__URL: "https://news.example.com"
-  # The relay's user and password are in the secret baton-providers.
+  # The SMTP relay's user and password are in the secret `baton-providers`.
   BATON__DELIVERY__PROVIDERS__RELAY__TYPE: "smtp"
   BATON__DELIVERY__PROVIDERS__RELAY__HOST: "smtp.example.com"
   BATON__DELIVERY__PROVIDERS__RELAY__PORT: "587"
@@ -86,7 +91,7 @@ kind: PodDisruptionBudget
 metadata:
   name: baton
 spec:
-  # Of three replicas two must agree.
+  # A quorum needs two of the three replicas.
   maxUnavailable: 1
   selector:
     matchLabels: { app: baton }
@@ -98,7 +103,7 @@ metadata:
 spec:
   serviceName: baton-nodes
   replicas: 3
-  # Pods start at once: the first is not ready before the others have joined.
+  # Start all pods together, because the first one is not ready until the others have joined.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: baton }
@@ -106,7 +111,7 @@ spec:
     metadata:
       labels: { app: baton }
     spec:
-      # A node hands its leads over before it goes.
+      # Allow time for a graceful shutdown, in which the node transfers leadership of its shards.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
@@ -133,14 +138,14 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # The failure domain: replicas of a shard go to different hosts.
+            # Use the host as the failure zone, so that the replicas of a shard are placed on different hosts.
             - name: BATON__NODE__ZONE
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
             - name: BATON__NODE__ADVERTISE_PEER
               value: "$(POD_NAME).baton-nodes:7401"
             - name: BATON__NODE__ADVERTISE_GRPC
               value: "$(POD_NAME).baton-nodes:7400"
-            # A secret baton-join with the keys `id` and `token` works too.
+            # The secret `baton-join` may instead contain the entries `id` and `token`.
             - name: BATON__CLUSTER__ID
               valueFrom: { secretKeyRef: { name: baton-join, key: id, optional: true } }
             - name: BATON__CLUSTER__JOIN_TOKEN
@@ -150,8 +155,8 @@ spec:
             - { name: peer, containerPort: 7401 }
             - { name: http, containerPort: 7402 }
             - { name: public, containerPort: 7403 }
-          # A node that reads its log after a crash, waits for its cluster, or has much to catch up, is alive all the same, and says so from
-          # its first second. So no startup probe has to guess how long that takes.
+          # No startup probe is needed. /livez succeeds as soon as the process starts, even while the node is replaying
+          # its log after a crash, waiting for its cluster or catching up.
           livenessProbe:
             httpGet: { path: /livez, port: http }
             periodSeconds: 10

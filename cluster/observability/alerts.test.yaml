@@ -1,9 +1,10 @@
-# What makes each alert fire, and what none: promtool test rules alerts.test.yaml
+# Tests that each alert fires when it should, and that none fires on a healthy cluster.
+# Run them with `promtool test rules alerts.test.yaml`.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 
 tests:
-  - name: a healthy cluster, one node of which was restarted
+  - name: a healthy cluster in which one node was restarted
     interval: 1m
     input_series:
       - {series: 'up{job="baton", instance="a"}', values: "1 0 1x200"}
@@ -38,7 +39,7 @@ tests:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 3m, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 3h, exp_samples: []}
 
-  - name: two of three nodes are gone
+  - name: two of three nodes are down
     interval: 1m
     input_series:
       - {series: 'up{job="baton", instance="a"}', values: "1x30"}
@@ -61,7 +62,7 @@ tests:
           - {labels: '{alertname="BatonClusterWithoutQuorum"}', value: 1}
           - {labels: '{alertname="BatonNodeUnreachable"}', value: 2}
 
-  - name: a machine runs out of everything
+  - name: a machine runs out of disk space, memory and file descriptors, and its clock is wrong
     interval: 1m
     input_series:
       - {series: 'baton_disk_free_bytes{instance="a"}', values: "9x120"}
@@ -84,7 +85,7 @@ tests:
           - {labels: '{alertname="BatonFilesExhausted"}', value: 1}
           - {labels: '{alertname="BatonClockOff"}', value: 1}
 
-  - name: more work than the cluster can do, and a relay that refuses
+  - name: an overloaded cluster and a failing SMTP relay
     interval: 1m
     input_series:
       - {series: 'baton_calls_total{instance="a", code="ok"}', values: "0+600x120"}
@@ -125,7 +126,7 @@ tests:
         eval_time: 7h
         exp_samples: [{labels: '{alertname="BatonReleasesDiffer"}', value: 1}]
 
-  - name: a certificate of 15 days, and a node without one
+  - name: a certificate that expires in 15 days, and a node without one
     interval: 5m
     input_series:
       - {series: 'baton_certificate_expiry_timestamp_seconds{instance="a"}', values: "1296000x310"}
@@ -136,7 +137,7 @@ tests:
         eval_time: 25h
         exp_samples: [{labels: '{alertname="BatonCertificateEnds"}', value: 1}]
 
-  - name: an account without credit, answers that nobody reads, and a channel that bounces
+  - name: an account without credit, unrecognised provider responses, and a channel with too many bounces
     interval: 1m
     input_series:
       - {series: 'baton_provider_paused{instance="a", provider="twilio"}', values: "1x10"}
@@ -151,7 +152,7 @@ tests:
           - {labels: '{alertname="BatonProviderAnswersUnread", provider="resend"}', value: 1}
           - {labels: '{alertname="BatonChannelPaused"}', value: 1}
 
-  - name: late queues, a campaign that only takes its time, refusals, and a node whose suppression list is not current
+  - name: late queues, a slow but healthy campaign, repeated refusals, and an outdated suppression list
     interval: 1m
     input_series:
       - {series: 'baton_provider_oldest_transactional_seconds{instance="a", provider="relay"}', values: "0+60x10"}
@@ -168,7 +169,7 @@ tests:
           - {labels: '{alertname="BatonProviderRefusesEverything", provider="fcm"}', value: 1}
           - {labels: '{alertname="BatonSuppressionListNotCurrent"}', value: 1}
 
-  - name: a source that fails for long, one that does for a moment, and one that has lost records
+  - name: a source that keeps failing, one that fails briefly, and one that has lost records
     interval: 1m
     input_series:
       - {series: 'baton_source_failing{instance="a", source="orders"}', values: "1x10"}

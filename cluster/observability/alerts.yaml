@@ -1,7 +1,7 @@
-# Alert rules for Prometheus. `promtool test rules alerts.test.yaml` tries each of them.
+# Prometheus alert rules for Baton. Test them with `promtool test rules alerts.test.yaml`.
 #
-# Nodes are scraped as the job `baton`. Whoever has several clusters gives each a label `cluster`. `read` names what to do about it, in
-# docs/operations.md.
+# The rules expect the nodes to be scraped as the job `baton`. If you run several clusters, give each its own `cluster`
+# label. The `read` annotation of each alert points to its runbook, usually in docs/operations.md.
 groups:
   - name: baton-cluster
     rules:
@@ -10,55 +10,55 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is down or unreachable"
           read: "docs/operations.md#a-node-is-worked-on"
       - alert: BatonNodeNotReady
         expr: baton_obstacles == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is not ready: {{ $labels.reason }}. Its /readyz says more"
+          summary: "{{ $labels.instance }} is not ready: {{ $labels.reason }}. See its /readyz for details"
           read: "docs/operations.md"
       - alert: BatonShardWithoutLeader
         expr: sum by (job, cluster, shard) (baton_shard_leader) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Nobody leads shard {{ $labels.shard }}: its customers wait"
+          summary: "Shard {{ $labels.shard }} has no leader, so its customers are not being processed"
           read: "docs/operations.md"
       - alert: BatonShardWithoutQuorum
         expr: max by (job, cluster, shard) (baton_shard_quorum) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Most replicas of shard {{ $labels.shard }} are gone: start their nodes"
+          summary: "Shard {{ $labels.shard }} has lost its quorum: start the nodes that host its replicas"
           read: "docs/backup.md#two-of-three-nodes-are-gone"
       - alert: BatonClusterWithoutQuorum
         expr: max by (job, cluster) (baton_system_quorum) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Most nodes are gone: nothing can be published or moved"
+          summary: "The cluster has lost its quorum: documents cannot be published and replicas cannot be moved"
           read: "docs/backup.md#two-of-three-nodes-are-gone"
       - alert: BatonNodeUnreachable
         expr: min by (job, cluster, peer) (baton_peer_reachable) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.peer }} does not answer another node"
+          summary: "Node {{ $labels.peer }} is unreachable from at least one other node"
           read: "docs/operations.md#a-node-is-worked-on"
       - alert: BatonNodeBehind
         expr: sum by (job, cluster, peer) (baton_peer_lag_entries) > 10000
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.peer }} lacks {{ $value }} log entries: it is away, or slower than the others"
+          summary: "Node {{ $labels.peer }} is {{ $value }} log entries behind: it is down, or slower than the others"
           read: "docs/operations.md#a-node-is-worked-on"
       - alert: BatonMoveStuck
         expr: max by (job, cluster) (baton_move_age_seconds) > 3600
         labels: {severity: warning}
         annotations:
-          summary: "A replica on its way has made no step for an hour: `baton cluster operations` says what it waits for"
+          summary: "A replica move has been stuck for an hour: run `baton cluster operations` to see why"
           read: "docs/operations.md#the-cluster-needs-more-room"
       - alert: BatonClockOff
         expr: abs(baton_peer_clock_offset_seconds) > 0.25
@@ -72,7 +72,7 @@ groups:
         for: 6h
         labels: {severity: warning}
         annotations:
-          summary: "Nodes have been running {{ $value }} releases for hours: finish the upgrade"
+          summary: "The nodes have been running {{ $value }} different releases for six hours: finish the upgrade"
           read: "docs/operations.md#upgrades"
 
   - name: baton-machine
@@ -82,7 +82,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left, and refuses writes"
+          summary: "{{ $labels.instance }} has only {{ $value | humanize1024 }}B of free disk space and is refusing writes"
           read: "docs/operations.md#a-disk-is-full"
       - alert: BatonDiskFillsUp
         expr: >
@@ -91,21 +91,21 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full within a day; {{ $value | humanize1024 }}B are free"
+          summary: "The disk of {{ $labels.instance }} may be full within a day: {{ $value | humanize1024 }}B is free"
           read: "docs/operations.md#a-disk-is-full"
       - alert: BatonMemoryHigh
         expr: process_resident_memory_bytes{job="baton"} > 0.9 * process_memory_limit_bytes
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} takes {{ $value | humanize1024 }}B of memory, and is soon killed: lower actors.memory_mib"
+          summary: "{{ $labels.instance }} is using {{ $value | humanize1024 }}B of memory and may be killed soon: lower actors.memory_mib"
           read: "docs/configuration.md#actors"
       - alert: BatonFilesExhausted
         expr: process_open_fds{job="baton"} > 0.8 * process_max_fds
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} files and connections open: raise its limit (LimitNOFILE)"
+          summary: "{{ $labels.instance }} has {{ $value }} open files and connections: raise its limit (LimitNOFILE)"
           read: "docs/deployment.md"
 
   - name: baton-work
@@ -117,7 +117,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "More than one call in a hundred fails"
+          summary: "More than 1% of API calls are failing"
           read: "docs/operations.md"
       - alert: BatonCallsSlow
         expr: >
@@ -126,93 +126,93 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One {{ $labels.method }} in a hundred takes longer than {{ $value }} s"
+          summary: "The p99 latency of {{ $labels.method }} is {{ $value }} s"
           read: "docs/performance.md"
       - alert: BatonWorkRefused
         expr: sum by (job, cluster, bound) (rate(baton_refusals_total[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Work is refused because a bound is full: {{ $labels.bound }}"
+          summary: "Work is being refused because a limit has been reached: {{ $labels.bound }}"
           read: "docs/configuration.md#actors"
       - alert: BatonProviderFails
         expr: max by (job, cluster, provider) (baton_provider_failing_seconds) > 300
         labels: {severity: critical}
         annotations:
-          summary: "The provider {{ $labels.provider }} takes no messages: `baton cluster health` says why"
+          summary: "Provider {{ $labels.provider }} is not accepting messages: run `baton cluster health` to see why"
           read: "docs/operations.md#a-provider-fails"
       - alert: BatonProviderPaused
         expr: max by (job, cluster, provider) (baton_provider_paused) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The provider {{ $labels.provider }} refuses the account: `baton cluster health` has its answer"
+          summary: "Provider {{ $labels.provider }} is paused because of an account error: run `baton cluster health` to see its response"
           read: "docs/operations.md#a-provider-fails"
       - alert: BatonProviderAnswersUnread
         expr: sum by (job, cluster, provider) (increase(baton_provider_unread_answers_total[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The provider {{ $labels.provider }} gives answers that no line of its recipe takes"
+          summary: "Provider {{ $labels.provider }} is returning responses that its recipe does not recognise"
           read: "docs/operations.md#a-provider-fails"
       - alert: BatonTransactionalMessagesLate
         expr: max by (job, cluster, provider) (baton_provider_oldest_transactional_seconds) > 60
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A transactional message has waited {{ $value | humanizeDuration }} for the provider {{ $labels.provider }}"
+          summary: "A transactional message has waited {{ $value | humanizeDuration }} for provider {{ $labels.provider }}"
           read: "docs/operations.md#messages-wait"
       - alert: BatonProviderQueueLate
         expr: max by (job, cluster, provider) (baton_provider_oldest_send_seconds) > 3600
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A message has waited {{ $value | humanizeDuration }} for the provider {{ $labels.provider }}"
+          summary: "A message has waited {{ $value | humanizeDuration }} for provider {{ $labels.provider }}"
           read: "docs/operations.md#messages-wait"
       - alert: BatonProviderRefusesEverything
         expr: max by (job, cluster, provider) (baton_provider_refusals_in_a_row) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The provider {{ $labels.provider }} refuses one message after another: `baton cluster health` has its answer"
+          summary: "Provider {{ $labels.provider }} is refusing every message: run `baton cluster health` to see its response"
           read: "docs/operations.md#a-provider-fails"
       - alert: BatonSuppressionListNotCurrent
         expr: baton_suppression_list_age_seconds > 10
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} holds messages back, because it cannot confirm its suppression list"
+          summary: "{{ $labels.instance }} is delaying messages because it cannot confirm that its suppression list is up to date"
           read: "docs/operations.md#messages-wait"
       - alert: BatonChannelPaused
         expr: max by (job, cluster, channel) (baton_channel_paused) > 0
         labels: {severity: critical}
         annotations:
-          summary: "The channel {{ $labels.channel }} is held for its bounces or complaints: `baton cluster kill-switch` says which"
+          summary: "Channel {{ $labels.channel }} is paused because of bounces or complaints: run `baton cluster kill-switch` for details"
           read: "docs/operations.md#a-channel-has-paused"
       - alert: BatonRuleFails
         expr: max by (job, cluster, document) (baton_rule_failing) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A rule of {{ $labels.document }} is too expensive, so messages that depend on it are withheld"
+          summary: "A rule in {{ $labels.document }} is too expensive, so messages that depend on it are not sent"
           read: "docs/operations.md#a-rule-is-too-expensive"
       - alert: BatonSourceFails
         expr: max by (job, cluster, source) (baton_source_failing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The source {{ $labels.source }} takes nothing: `baton source show` says why"
+          summary: "Source {{ $labels.source }} is failing: run `baton source show` to see why"
           read: "docs/operations.md#a-source-fails"
       - alert: BatonSourceLostRecords
         expr: sum by (job, cluster, source) (baton_source_lost_records) > 0
         labels: {severity: critical}
         annotations:
-          summary: "The broker has removed records before the source {{ $labels.source }} read them"
+          summary: "The broker deleted records before source {{ $labels.source }} had read them"
           read: "docs/operations.md#a-source-fails"
       - alert: BatonMessagesWait
         expr: max by (job, cluster) (baton_outbox_oldest_age_seconds) > 3600
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A message has been waiting for its delivery for more than an hour"
+          summary: "A message has been waiting for delivery for more than an hour"
           read: "docs/operations.md#a-message-did-not-arrive"
       - alert: BatonTimersLate
         expr: >
@@ -220,17 +220,17 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Timers fire more than a second late: the cluster has too much to do"
+          summary: "More than 5% of timers are firing over a second late: the cluster is overloaded"
           read: "docs/operations.md#the-cluster-needs-more-room"
       - alert: BatonEnrolmentsAsleep
         expr: increase(baton_wake_source_violations_total[1d]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Enrolments were found that nothing will ever wake: please report it"
+          summary: "Some enrolments are stuck with nothing to wake them: please report this as a bug"
           read: "docs/operations.md#metrics"
       - alert: BatonCertificateEnds
         expr: (baton_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of a node ends within 14 days"
+          summary: "A node's TLS certificate expires within 14 days"
           read: "docs/operations.md#the-cluster"
