@@ -2,20 +2,25 @@
 
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 /// Longer than anything takes on a busy machine. What has not happened by then will not.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Between two looks.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// The pause after a look is three times as long as the look, within these bounds. A look that starts a process would otherwise keep a
+/// core busy for the whole wait.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// Looks until there is something to see.
 pub async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
     let looking = async {
         loop {
+            let began = Instant::now();
             if let Some(seen) = look().await {
                 return seen;
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep((3 * began.elapsed()).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         }
     };
     let seen = tokio::time::timeout(WAIT_MAX, looking).await;
