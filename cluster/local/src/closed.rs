@@ -20,7 +20,8 @@ pub(crate) async fn certify(config: &mut Config, folder: &Path) -> Result<(), St
         let section =
             baton(config, &["cert", "node", &format!("node-{number}"), "localhost,127.0.0.1", "--dir", &folder])
                 .await?;
-        let section: Table = section.parse().map_err(|error| format!("did not print a valid `tls` section: {error}"))?;
+        let section: Table =
+            section.parse().map_err(|error| format!("did not print a valid `tls` section: {error}"))?;
         config.one_node.entry(number).or_default().settings.extend(section);
     }
     Ok(())

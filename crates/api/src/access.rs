@@ -100,11 +100,10 @@ fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, Req
         (false, _, 0) => Ok(None),
         (false, ..) => Err(wrong("origins", "only browser keys have origins: set `browser`, or omit `origins`")),
         (true, false, _) => Err(wrong("roles", "a browser key is public and cannot have roles: omit `roles`")),
-        (true, true, count) if count > ORIGINS_MAX => {
-            Err(wrong("origins", format!(
-                "too many origins ({count}): expected at most {ORIGINS_MAX}, such as `https://*.shop.example`"
-            )))
-        }
+        (true, true, count) if count > ORIGINS_MAX => Err(wrong(
+            "origins",
+            format!("too many origins ({count}): expected at most {ORIGINS_MAX}, such as `https://*.shop.example`"),
+        )),
         (true, true, _) => {
             let origins = request.origins.iter().map(|origin| origin.parse().map_err(|error| wrong("origins", error)));
             origins.collect::<Result<_, _>>().map(Some)
@@ -115,10 +114,7 @@ fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, Req
 /// Without spaces and brackets, so that it cannot pass for another one where it stands beside a person's name.
 fn name(text: &str) -> Result<KeyName, RequestError> {
     if !text.chars().all(|sign| sign.is_alphanumeric() || "._-@".contains(sign)) {
-        return Err(wrong(
-            "name",
-            "may contain only letters, digits and `. _ - @`, as in `shop-backend`",
-        ));
+        return Err(wrong("name", "may contain only letters, digits and `. _ - @`, as in `shop-backend`"));
     }
     KeyName::new(text).map_err(|error| wrong("name", error))
 }

@@ -131,10 +131,10 @@ impl BackupService {
         let Part::Shard(shard) = part else { return Ok(self.forwarder.routing.system()) };
         let shards = self.forwarder.routing.shards();
         if !shards.is_empty() && !shards.contains(&shard) {
-            return Err(wrong("shard", format!(
-                "{shard} does not exist; the cluster has shards 0 to {}",
-                shards.len() - 1
-            )));
+            return Err(wrong(
+                "shard",
+                format!("{shard} does not exist; the cluster has shards 0 to {}", shards.len() - 1),
+            ));
         }
         Ok(self.forwarder.once_led(self.forwarder.routing.shard(shard), shard, deadline).await)
     }

@@ -53,12 +53,14 @@ impl CatalogService {
         let pb::UploadItemsRequest { workspace, catalog, items, replace_fields, removed } = request;
         let catalog = self.catalog(workspace, &catalog)?;
         if items.len() + removed.len() > PAGE_SIZE_MAX {
-            return Err(
-                wrong("items", format!(
+            return Err(wrong(
+                "items",
+                format!(
                     "too many entries: `items` and `removed` may have at most {PAGE_SIZE_MAX} together; split them \
                      across several requests"
-                )).into()
-            );
+                ),
+            )
+            .into());
         }
         let (mut changes, mut places, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
         for (index, item) in (0..).zip(&items) {

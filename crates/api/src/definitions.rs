@@ -184,10 +184,12 @@ fn parse_apply(request: pb::ApplyRequest) -> Result<ApplyRequest, RequestError> 
 
 /// Whether the enrolments of deleted journeys exit.
 fn exits(running: i32) -> Result<bool, RequestError> {
-    let unknown =
-        |_| wrong("running", format!(
-            "{running} is not a value that this release supports: use RUNNING_PIN, or omit the field"
-        ));
+    let unknown = |_| {
+        wrong(
+            "running",
+            format!("{running} is not a value that this release supports: use RUNNING_PIN, or omit the field"),
+        )
+    };
     Ok(pb::Running::try_from(running).map_err(unknown)? == pb::Running::Exit)
 }
 

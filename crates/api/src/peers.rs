@@ -122,7 +122,8 @@ impl pb::peer_service_server::PeerService for PeerService {
                 return Ok(pb::HeldAttemptsResponse::default());
             };
             let held = deadline.bound(served.handle.held_attempts(Epoch(epoch))).await?;
-            let held = held.ok_or_else(|| ClusterError::unavailable(format!("shard {shard} is too busy to respond")))?;
+            let held =
+                held.ok_or_else(|| ClusterError::unavailable(format!("shard {shard} is too busy to respond")))?;
             Ok(pb::HeldAttemptsResponse { attempts: held.into_iter().map(attempts::to_pb).collect() })
         })
         .await

@@ -124,9 +124,11 @@ impl SuppressionService {
         let pb::ImportSuppressionsRequest { workspace, suppressions, by, name } = request;
         check_workspace(workspace)?;
         if name.is_empty() || name.len() > TEXT_BYTES_MAX {
-            return Err(
-                wrong("name", format!("must be 1 to {TEXT_BYTES_MAX} bytes long: specify the name of the file")).into()
-            );
+            return Err(wrong(
+                "name",
+                format!("must be 1 to {TEXT_BYTES_MAX} bytes long: specify the name of the file"),
+            )
+            .into());
         }
         let (mut entries, mut places, mut response) =
             (Vec::new(), Vec::new(), pb::ImportSuppressionsResponse::default());

@@ -128,7 +128,8 @@ impl Nodes {
         let most = view.nodes.iter().max_by_key(|node| leads(node)).context("the cluster has no nodes")?;
         let mut cluster = cluster.lock().await;
         let number = cluster.nodes().iter().find(|node| node.grpc().to_string() == most.address);
-        let number = number.map(baton_local_cluster::Node::number).context("the leader is not one of the local nodes")?;
+        let number =
+            number.map(baton_local_cluster::Node::number).context("the leader is not one of the local nodes")?;
         let node = cluster.node_mut(number);
         node.kill().await?;
         node.start()?;

@@ -26,10 +26,9 @@ pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
         // Clients that are told nothing call this one, whatever else the name means on a machine.
         return Ok(([127, 0, 0, 1], port).into());
     }
-    let found =
-        (host, port).to_socket_addrs().map_err(|error| format!(
-            "must have a host name that resolves (found `{text}`): {error}"
-        ))?;
+    let found = (host, port)
+        .to_socket_addrs()
+        .map_err(|error| format!("must have a host name that resolves (found `{text}`): {error}"))?;
     let mut found: Vec<SocketAddr> = found.collect();
     found.sort_by_key(SocketAddr::is_ipv6);
     found

@@ -18,9 +18,8 @@ pub(super) fn read(path: &Path) -> Result<Written, ConfigError> {
         ErrorKind::NotFound => refused("does not exist: check the path of the configuration file".to_owned()),
         _ => refused(format!("cannot be read: {error}")),
     })?;
-    let text = String::from_utf8(bytes).map_err(|_| refused(
-        "is not valid UTF-8: save it with that encoding".to_owned(),
-    ))?;
+    let text =
+        String::from_utf8(bytes).map_err(|_| refused("is not valid UTF-8: save it with that encoding".to_owned()))?;
     let file = File { path: Arc::from(path), text: &text };
     let table = DeTable::parse(&text).map_err(|error| {
         // Not the error as a whole: that shows the line, which may hold a secret.

@@ -20,9 +20,9 @@ pub(super) fn of(config: &Config, written: &Written) -> Vec<ConfigError> {
     let advertised = ("node.advertise_peer".to_owned(), &config.node.advertise_peer);
     for (key, address) in others.chain([advertised]).filter(|(_, address)| !address.is_empty()) {
         let wrong = address::host_and_port(address).err();
-        warnings.extend(wrong.map(|what| ConfigError::new(key, format!(
-            "{what}; other nodes cannot connect to it as written"
-        ))));
+        warnings.extend(
+            wrong.map(|what| ConfigError::new(key, format!("{what}; other nodes cannot connect to it as written"))),
+        );
     }
     if config.public.listen.is_some() && config.public.url.is_none() {
         let message = "is set without `public.url`: events are accepted there, but messages will not link to it";
@@ -44,11 +44,10 @@ fn unknown_keys(key: &str, provider: &ProviderConfig, table: &Written) -> Vec<Co
     let unknown = table.names().filter(|name| !known.contains(&name.as_str()));
     unknown
         .map(|name| {
-            let message =
-                format!(
-                    "has no effect because this type of provider has no such key: expected {}",
-                    meant(name, &known)
-                );
+            let message = format!(
+                "has no effect because this type of provider has no such key: expected {}",
+                meant(name, &known)
+            );
             ConfigError::new(format!("{key}.{name}"), message)
         })
         .collect()

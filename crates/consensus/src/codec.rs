@@ -20,9 +20,9 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, io::Error> 
     let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
     match bytes {
         [FORMAT_VERSION, value @ ..] => postcard::from_bytes(value).map_err(|e| invalid(e.to_string())),
-        [version, ..] => Err(invalid(format!(
-            "unsupported format {version}: this build reads format {FORMAT_VERSION}"
-        ))),
+        [version, ..] => {
+            Err(invalid(format!("unsupported format {version}: this build reads format {FORMAT_VERSION}")))
+        }
         [] => Err(invalid("the record is empty".to_owned())),
     }
 }

@@ -33,10 +33,8 @@ impl SourceCredentials {
         for (name, configured) in &config.sources.connections {
             let unusable = |reason| ConnectionError { name: name.clone(), reason };
             for (key, file) in configured.files() {
-                File::open(file).map_err(|error| unusable(format!(
-                    "`{key}`: cannot open {}: {error}",
-                    file.display()
-                )))?;
+                File::open(file)
+                    .map_err(|error| unusable(format!("`{key}`: cannot open {}: {error}", file.display())))?;
             }
             let broker = match configured.r#type {
                 BrokerKind::Kafka => {

@@ -63,9 +63,7 @@ impl From<Status> for Failure {
 /// What a code means for the exit of the command, and what to try.
 fn meaning(code: Code) -> (Exit, &'static str) {
     match code {
-        Code::InvalidArgument | Code::OutOfRange => {
-            (Exit::Refused, "fix the problem above and run the command again")
-        }
+        Code::InvalidArgument | Code::OutOfRange => (Exit::Refused, "fix the problem above and run the command again"),
         Code::FailedPrecondition | Code::AlreadyExists => {
             (Exit::Refused, "see `baton cluster status` and `baton cluster settings`")
         }
@@ -76,10 +74,9 @@ fn meaning(code: Code) -> (Exit, &'static str) {
         Code::NotFound => {
             (Exit::NotFound, "check the spelling; `baton list` and `baton message list` show what exists")
         }
-        Code::Unavailable | Code::ResourceExhausted | Code::Aborted | Code::DeadlineExceeded | Code::Cancelled => (
-            Exit::Unavailable,
-            "run the command again in a moment; `baton cluster status` shows what is unavailable",
-        ),
+        Code::Unavailable | Code::ResourceExhausted | Code::Aborted | Code::DeadlineExceeded | Code::Cancelled => {
+            (Exit::Unavailable, "run the command again in a moment; `baton cluster status` shows what is unavailable")
+        }
         Code::Unimplemented => (Exit::Failed, "the node runs another version: compare `baton --version` on both sides"),
         Code::Ok | Code::Unknown | Code::Internal | Code::DataLoss => (Exit::Failed, "see the node's log"),
     }

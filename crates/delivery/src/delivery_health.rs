@@ -125,10 +125,8 @@ mod tests {
         assert_eq!(late(&[waiting(Category::Transactional, 5, 59), waiting(Category::Marketing, 900, 3_000)]), [""; 0]);
         assert_eq!(
             late(&[waiting(Category::Transactional, 5, 61), waiting(Category::Transactional, 7, 125)]),
-            [
-                "the queue of provider relay is falling behind: 12 messages waiting, the oldest for 2m 5s; \
-                 every slot is taken"
-            ]
+            ["the queue of provider relay is falling behind: 12 messages waiting, the oldest for 2m 5s; \
+                 every slot is taken"]
         );
         assert_eq!(late(&[waiting(Category::Marketing, 900, 3_601)]).len(), 1);
     }

@@ -263,35 +263,29 @@ fn wrong(name: &str, key: &str, reason: impl Into<String>) -> ProviderError {
 fn wrong_webhook(name: &str, error: WebhookConfigError) -> ProviderError {
     match error {
         // A URL with a login in it is a secret.
-        WebhookConfigError::Url { url } if url.contains('@') => wrong(
-            name,
-            "url",
-            "is not a valid URL: expected `https://…`",
-        ),
+        WebhookConfigError::Url { url } if url.contains('@') => {
+            wrong(name, "url", "is not a valid URL: expected `https://…`")
+        }
         WebhookConfigError::Url { url } if url.contains("://") => {
             wrong(name, "url", format!("is `{url}`: expected a URL that begins with `https://` or `http://`"))
         }
         WebhookConfigError::Url { url } => {
             wrong(name, "url", format!("is `{url}`: add a scheme, as in `https://{url}` or `http://{url}`"))
         }
-        WebhookConfigError::Secret => wrong(
-            name,
-            "secret",
-            "is not a valid signing secret: expected `whsec_` followed by base64",
-        ),
+        WebhookConfigError::Secret => {
+            wrong(name, "secret", "is not a valid signing secret: expected `whsec_` followed by base64")
+        }
         WebhookConfigError::Client(source) => ProviderError::Machine { name: name.to_owned(), source: source.into() },
     }
 }
 
 fn wrong_call(name: &str, error: CallConfigError) -> ProviderError {
     match error {
-        CallConfigError::Authorization => {
-            wrong(
-                name,
-                "authorization",
-                "contains characters that are not allowed in an HTTP header, such as a line break: remove them",
-            )
-        }
+        CallConfigError::Authorization => wrong(
+            name,
+            "authorization",
+            "contains characters that are not allowed in an HTTP header, such as a line break: remove them",
+        ),
         CallConfigError::Client(source) => ProviderError::Machine { name: name.to_owned(), source: source.into() },
     }
 }

@@ -63,8 +63,7 @@ impl Intake for LibraryIntake {
         // Libraries put their key into some paths.
         let parts: Vec<&str> =
             path.split('/').map(|part| if part.contains(KEY_PREFIX) { "KEY" } else { part }).collect();
-        let message =
-            format!("a request to `{}` returned 404: check the URL that the sender uses", parts.join("/"));
+        let message = format!("a request to `{}` returned 404: check the URL that the sender uses", parts.join("/"));
         self.warnings.note(&EventWarning::new("unknown_path", "path", message), None);
     }
 }

@@ -219,8 +219,7 @@ pub(crate) fn explain(error: &Error) -> String {
     match error {
         Error::InconsistentKeys(_) => "the certificate does not match the private key".to_owned(),
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            "the certificate is not signed by a trusted CA (tls.ca for a node, --ca for a command)"
-                .to_owned()
+            "the certificate is not signed by a trusted CA (tls.ca for a node, --ca for a command)".to_owned()
         }
         Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) => {
             format!("the certificate expired at {}: renew it", instant(*not_after).unwrap_or_default())

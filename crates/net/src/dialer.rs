@@ -103,11 +103,9 @@ impl PeerTls {
             Ok(connection) => Ok(connection.reviewed(while_trusted(certificates))),
             Err(error) if error.kind() == io::ErrorKind::Unsupported && !is_required() => {
                 let plain = Connection::new(tcp(address).await?, Origin::by(Transport::Plain));
-                Ok(plain.reviewed(
-                    move |_| if is_required() { Review::End(
-                        "the cluster is secured and requires TLS",
-                    ) } else { Review::Again },
-                ))
+                Ok(plain.reviewed(move |_| {
+                    if is_required() { Review::End("the cluster is secured and requires TLS") } else { Review::Again }
+                }))
             }
             Err(error) => Err(error),
         }
@@ -145,12 +143,10 @@ async fn handshake(stream: TcpStream, config: Arc<ClientConfig>, address: &str) 
     let name = ServerName::try_from(host_of(address).to_owned()).map_err(io::Error::other)?;
     let stream = TlsConnector::from(config).connect(name, stream).await.map_err(|error| {
         match error.get_ref().and_then(|cause| cause.downcast_ref()) {
-            None | Some(rustls::Error::InvalidMessage(_)) => {
-                io::Error::new(
-                    io::ErrorKind::Unsupported,
-                    "the server did not respond with TLS: check that its configuration has a `tls` section",
-                )
-            }
+            None | Some(rustls::Error::InvalidMessage(_)) => io::Error::new(
+                io::ErrorKind::Unsupported,
+                "the server did not respond with TLS: check that its configuration has a `tls` section",
+            ),
             Some(cause) => io::Error::other(explain(cause)),
         }
     })?;

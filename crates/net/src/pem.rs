@@ -34,10 +34,9 @@ impl Pem {
     /// At least one.
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let all = CertificateDer::pem_slice_iter(self.text.as_bytes()).collect::<Result<Vec<_>, _>>().ok();
-        all.filter(|all| !all.is_empty())
-            .ok_or_else(|| self.wrong(
-                "contains no complete certificate: expected PEM that starts with `-----BEGIN CERTIFICATE-----`",
-            ))
+        all.filter(|all| !all.is_empty()).ok_or_else(|| {
+            self.wrong("contains no complete certificate: expected PEM that starts with `-----BEGIN CERTIFICATE-----`")
+        })
     }
 
     pub(crate) fn authorities(&self) -> Result<RootCertStore, TlsError> {

@@ -159,9 +159,11 @@ impl Compiler<'_> {
         let (hidden, shown) = document.request.auth.as_ref().map(crate::Auth::keys).unwrap_or_default();
         let of_auth = hidden.iter().chain(&shown).map(|name| ("request.auth", *name));
         for (field, name) in of_auth.chain(document.secrets.iter().map(|name| ("secrets", name))) {
-            self.require(keys.contains_key(name), field, &format!(
-                "the key `{name}` is not declared: add it to `needs`"
-            ));
+            self.require(
+                keys.contains_key(name),
+                field,
+                &format!("the key `{name}` is not declared: add it to `needs`"),
+            );
         }
         (keys, hidden.into_iter().chain(&document.secrets).cloned().collect())
     }

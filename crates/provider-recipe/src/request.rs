@@ -53,7 +53,8 @@ impl RequestShape {
         let mut headers: Vec<_> = self.headers.iter().filter_map(header).collect();
         let mut body = String::new();
         if let Some((encoding, shape)) = &self.body {
-            let value = shape.value(values).ok_or("the request body is empty because none of its fields has a value")?;
+            let value =
+                shape.value(values).ok_or("the request body is empty because none of its fields has a value")?;
             let media_type;
             (media_type, body) = match encoding {
                 Encoding::Json => ("application/json", value.to_string()),

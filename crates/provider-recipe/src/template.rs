@@ -25,9 +25,8 @@ impl Text {
     pub(crate) fn compile(source: &str, variables: &[&str]) -> Result<Self, String> {
         let (mut pieces, mut rest) = (Vec::new(), source);
         while let Some((before, opened)) = rest.split_once("{{") {
-            let end = closing(opened).ok_or(
-                "has a `{{` without a closing `}}`: expected a placeholder such as `{{ to }}`",
-            )?;
+            let end = closing(opened)
+                .ok_or("has a `{{` without a closing `}}`: expected a placeholder such as `{{ to }}`")?;
             pieces.extend((!before.is_empty()).then(|| Piece::Written(before.to_owned())));
             pieces.push(Piece::Computed(Expression::compile(&opened[..end], variables)?));
             rest = &opened[end + 2..];

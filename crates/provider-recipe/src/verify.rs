@@ -128,12 +128,8 @@ impl Proof {
                 let given = [webhook.password.map(str::to_owned), webhook.parameter("password")];
                 unless(given.iter().flatten().any(|given| is_same(given, secret)), "the password")
             }
-            Self::Callback => {
-                unless(
-                    webhook.reference.is_some(),
-                    "the token at the end of the callback URL",
-                ).map(|_| Trust::OneMessage)
-            }
+            Self::Callback => unless(webhook.reference.is_some(), "the token at the end of the callback URL")
+                .map(|_| Trust::OneMessage),
         }
     }
 }
@@ -166,12 +162,10 @@ impl Account {
     pub(crate) fn check_proofs(&self) -> Result<(), AccountError> {
         let Some(secret) = self.value(SECRET) else { return Ok(()) };
         self.proofs().try_for_each(|proof| match proof {
-            Proof::Sendgrid if public_point(secret).is_none() => {
-                Err(AccountError::new(
-                    SECRET,
-                    "is not a public key: expected the verification key of the signed webhook",
-                ))
-            }
+            Proof::Sendgrid if public_point(secret).is_none() => Err(AccountError::new(
+                SECRET,
+                "is not a public key: expected the verification key of the signed webhook",
+            )),
             Proof::Signature(scheme) if scheme.is_ed25519() && !scheme.takes(secret) => {
                 Err(AccountError::new(SECRET, "is not an Ed25519 public key: expected 32 bytes in base64 or hex"))
             }

@@ -89,10 +89,8 @@ impl CallProvider {
         headers.extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
         for (name, value) in &request.headers {
             let name = HeaderName::try_from(name).map_err(|_| format!("`{name}` is not a valid header name"))?;
-            let value =
-                HeaderValue::try_from(value).map_err(|_| format!(
-                    "`{name}` contains characters that are not allowed in an HTTP header"
-                ))?;
+            let value = HeaderValue::try_from(value)
+                .map_err(|_| format!("`{name}` contains characters that are not allowed in an HTTP header"))?;
             headers.insert(name, value);
         }
         let key = HeaderValue::try_from(delivery.send_id.to_string()).map_err(|error| error.to_string())?;

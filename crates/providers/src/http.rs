@@ -199,7 +199,8 @@ impl HttpProvider {
 
     /// The request, if it may be made.
     fn request(&self, written: HttpRequest) -> Result<Request, String> {
-        let mut url = Url::parse(&written.url).map_err(|error| format!("the recipe produced an invalid URL: {error}"))?;
+        let mut url =
+            Url::parse(&written.url).map_err(|error| format!("the recipe produced an invalid URL: {error}"))?;
         if let Some(hosts) = &self.hosts {
             let host = destination::host(&url);
             if !url.username().is_empty() || !hosts.iter().any(|allowed| is_allowed(&host, allowed)) {

@@ -169,10 +169,8 @@ impl SmtpProvider {
                     return Err(Outcome::FailedForGood { reason: reason.to_owned() });
                 }
                 Err(Refusal::Silent) => {
-                    let reason = format!(
-                        "the SMTP relay did not accept the envelope within {:?}",
-                        self.command_timeout
-                    );
+                    let reason =
+                        format!("the SMTP relay did not accept the envelope within {:?}", self.command_timeout);
                     return Err(Outcome::RetryLater { reason, after: None });
                 }
             }

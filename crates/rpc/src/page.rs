@@ -14,9 +14,12 @@ pub fn size(asked: i32) -> Result<usize, RequestError> {
     match usize::try_from(asked) {
         Ok(0) => Ok(PAGE_SIZE_DEFAULT),
         Ok(size) if size <= PAGE_SIZE_MAX => Ok(size),
-        _ => Err(wrong("page_size", format!(
-            "{asked} is out of range: expected 1 to {PAGE_SIZE_MAX}, or 0 for the default of {PAGE_SIZE_DEFAULT}"
-        ))),
+        _ => Err(wrong(
+            "page_size",
+            format!(
+                "{asked} is out of range: expected 1 to {PAGE_SIZE_MAX}, or 0 for the default of {PAGE_SIZE_DEFAULT}"
+            ),
+        )),
     }
 }
 

@@ -47,9 +47,10 @@ pub fn wrong(field: &'static str, message: impl fmt::Display) -> RequestError {
 pub fn check_workspace(workspace: u32) -> Result<(), RequestError> {
     match workspace {
         0 => Ok(()),
-        other => Err(wrong("workspace", format!(
-            "{other} does not exist; this cluster has only workspace 0, so omit the field"
-        ))),
+        other => Err(wrong(
+            "workspace",
+            format!("{other} does not exist; this cluster has only workspace 0, so omit the field"),
+        )),
     }
 }
 

@@ -150,9 +150,7 @@ fn kind(number: i32) -> Result<EventKind, EventError> {
         Ok(pb::EventType::Unspecified) => {
             Err(EventError::new("type", "missing value: expected an event type such as EVENT_TYPE_TRACK"))
         }
-        Err(_) => {
-            Err(EventError::new("type", format!("unknown event type {number}: expected 1 (TRACK) to 6 (ALIAS)")))
-        }
+        Err(_) => Err(EventError::new("type", format!("unknown event type {number}: expected 1 (TRACK) to 6 (ALIAS)"))),
     }
 }
 

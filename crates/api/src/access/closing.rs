@@ -42,7 +42,8 @@ impl KeyStore {
         if !request.force && last_call.is_some_and(|last| now.duration_since(last) < STILL_CALLS) {
             found.push(
                 "a client called without an API key or without TLS in the last minute: configure it with both, or use \
-                 --force to lock it out".to_owned(),
+                 --force to lock it out"
+                    .to_owned(),
             );
         }
         if request.dry_run || !found.is_empty() {
@@ -94,9 +95,9 @@ fn obstacles(topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<Stri
     for node in topology.nodes.keys() {
         match reports.get(node) {
             Some(Ok(report)) => found.extend(report.obstacles.iter().cloned()),
-            Some(Err(reason)) => found.push(format!(
-                "node {node} did not report whether it is ready to be secured: {reason}"
-            )),
+            Some(Err(reason)) => {
+                found.push(format!("node {node} did not report whether it is ready to be secured: {reason}"));
+            }
             None => found.push(format!("node {node} has just joined: try again")),
         }
     }

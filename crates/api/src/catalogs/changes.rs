@@ -59,12 +59,13 @@ pub(super) fn merge(
                 .rejected
                 .push((place, format!("the item would be {weight} bytes, but the limit is {ITEM_WEIGHT_MAX}")));
         } else if count > ITEMS_MAX {
-            uploaded
-                .rejected
-                .push((place, format!(
+            uploaded.rejected.push((
+                place,
+                format!(
                     "the catalog has reached its limit of {ITEMS_MAX} items: remove some, or fetch items from a \
                      service instead"
-                )));
+                ),
+            ));
         } else if count > uploaded.count && in_others + count > ALL_ITEMS_MAX {
             let reason = format!(
                 "the catalogs have reached their combined limit of {ALL_ITEMS_MAX} items: remove some, or fetch items \

@@ -46,9 +46,10 @@ pub(super) fn because(reason: String, duration_ms: i64) -> Result<(String, Signe
         return Err(wrong("reason", "is required: explain why you are making this change"));
     }
     if !(1..=PAUSE_MAX_MS).contains(&duration_ms) {
-        return Err(wrong("duration_ms", format!(
-            "{duration_ms} is out of range: expected 1 to {PAUSE_MAX_MS} (30 days)"
-        )));
+        return Err(wrong(
+            "duration_ms",
+            format!("{duration_ms} is out of range: expected 1 to {PAUSE_MAX_MS} (30 days)"),
+        ));
     }
     Ok((reason, SignedDuration::from_millis(duration_ms)))
 }

@@ -38,8 +38,7 @@ impl ClusterService {
     /// What finishing now would do in the shards that this node leads.
     async fn preview_led(&self, drop_before: Option<Timestamp>) -> Result<pb::CatchUpPreview, Failure> {
         let Some(catch_up) = self.system.topology().catch_up() else {
-            let reason =
-                "the cluster is not catching up: a catch-up begins only with a restore that turns on the kill switch \
+            let reason = "the cluster is not catching up: a catch-up begins only with a restore that turns on the kill switch \
                  for everything";
             return Err(ClusterError::refused(reason).into());
         };

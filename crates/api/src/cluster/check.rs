@@ -151,11 +151,10 @@ impl Walk<'_> {
         self.found.report.customers += 1;
         self.found.report.enrolments += u64::try_from(sections.enrolments.live.len()).unwrap_or(u64::MAX);
         for violation in violations {
-            self.unwoken(id, format!(
-                "nothing is scheduled to resume enrolment {}: {}",
-                violation.enrolment,
-                violation.detail
-            ));
+            self.unwoken(
+                id,
+                format!("nothing is scheduled to resume enrolment {}: {}", violation.enrolment, violation.detail),
+            );
         }
         for (timer, due) in &sections.timers.armed {
             if has_timer(self.records, &(*due, id.clone(), *timer))? {
@@ -218,11 +217,10 @@ impl Walk<'_> {
             lacking(self.records, std::mem::take(&mut self.gauges))?.unwrap_or_default().0
         {
             let violation = |(figure, amount): (Figure, Amount)| {
-                let what =
-                    format!(
-                        "the statistics of {journey:?} at version {version} are off by {} for {figure:?}",
-                        amount.count
-                    );
+                let what = format!(
+                    "the statistics of {journey:?} at version {version} are off by {} for {figure:?}",
+                    amount.count
+                );
                 pb::Violation { shard: self.shard.0, customer_id: String::new(), what }
             };
             self.found.report.violations.extend(counts.into_iter().map(violation));

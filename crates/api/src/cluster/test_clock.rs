@@ -82,8 +82,7 @@ impl ClusterService {
     }
 
     fn test_clock(&self) -> Result<&TestClock, ClusterError> {
-        let reason =
-            "this cluster has no test clock: start it with `clock.test_start` (for development only)";
+        let reason = "this cluster has no test clock: start it with `clock.test_start` (for development only)";
         self.test_clock.as_deref().ok_or_else(|| ClusterError::Refused { reason: reason.to_owned() })
     }
 }

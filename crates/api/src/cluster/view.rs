@@ -104,11 +104,9 @@ impl ClusterService {
     fn known_node(&self, record: &NodeRecord, lags: &BTreeMap<NodeId, u64>) -> pb::Node {
         let NodeRecord { node, grpc_address, zone, capacity, .. } = record;
         let obstacle = match self.system.topology().replacement_of(record) {
-            Some(new) => format!(
-                "being replaced by node {}, which now has its peer address {}",
-                new.node,
-                new.peer_address
-            ),
+            Some(new) => {
+                format!("being replaced by node {}, which now has its peer address {}", new.node, new.peer_address)
+            }
             None => "unreachable".to_owned(),
         };
         pb::Node {

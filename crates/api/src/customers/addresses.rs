@@ -109,9 +109,14 @@ fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<Address>, RequestErro
             Written::Email(text) => Address::new(AddressKind::Email, text),
             Written::Phone(text) => Address::new(AddressKind::Phone, text),
         });
-        read.ok_or_else(|| wrong("addresses", format!(
-            "entry [{place}] is not a valid address: expected an `email`, or a `phone` that contains digits"
-        )))
+        read.ok_or_else(|| {
+            wrong(
+                "addresses",
+                format!(
+                    "entry [{place}] is not a valid address: expected an `email`, or a `phone` that contains digits"
+                ),
+            )
+        })
     };
     request.addresses.iter().enumerate().map(address).collect()
 }

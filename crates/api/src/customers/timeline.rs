@@ -74,9 +74,7 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
         Input::Resent { send, again, by, .. } if again == send.retry() => {
             other(format!("{by} retried {send} as {again}"))
         }
-        Input::Resent { send, again, by, reason, .. } => {
-            other(format!("{by} resent {send} as {again}: {reason}"))
-        }
+        Input::Resent { send, again, by, reason, .. } => other(format!("{by} resent {send} as {again}: {reason}")),
         Input::JourneyEnded { journey, key, by, reason } => {
             let key = key.map(|key| format!(" with correlation key {key}")).unwrap_or_default();
             other(format!("{by} ended journey {journey}{key}: {reason}"))

@@ -34,10 +34,8 @@ impl DefinitionService {
     ) -> Result<pb::SendTestResponse, Failure> {
         let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
         let pb::SendTestRequest { template, to, with_holes, by } = request.into_inner();
-        let of = template.ok_or_else(|| wrong(
-            "template",
-            "is required: specify the template and the customer to render it for",
-        ))?;
+        let of = template
+            .ok_or_else(|| wrong("template", "is required: specify the template and the customer to render it for"))?;
         let to = to.trim().to_owned();
         if to.is_empty() {
             return Err(wrong("to", "is required: specify one recipient address").into());
@@ -65,7 +63,8 @@ impl DefinitionService {
             return Err(wrong(
                 "channel",
                 "no document specifies a channel: publish a channel, or specify one in the request",
-            ).into());
+            )
+            .into());
         };
         let known = self.definitions.newest().current().taxonomy.channels.get(&channel).cloned();
         if known.as_ref().is_some_and(|known| known.kind == ChannelKind::Inbox) {

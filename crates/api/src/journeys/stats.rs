@@ -120,18 +120,19 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
     let variant = match (optional("split", &request.split, StepId::new)?, request.variant.clone()) {
         (None, id) if id.is_empty() => None,
         (Some(split), id) if !id.is_empty() => Some(Variant { split, id }),
-        _ => return Err(wrong(
-            "variant",
-            "must be used together with `split`: specify both the step and its variant, or neither",
-        )),
+        _ => {
+            return Err(wrong(
+                "variant",
+                "must be used together with `split`: specify both the step and its variant, or neither",
+            ));
+        }
     };
     if journey.is_none() && (version.is_some() || variant.is_some()) {
         return Err(wrong("journey", "is required when a version or a variant is specified"));
     }
-    let no_day = |_| wrong("last_day", format!(
-        "`{}` is not a valid date: expected a date such as 2024-03-31",
-        request.last_day
-    ));
+    let no_day = |_| {
+        wrong("last_day", format!("`{}` is not a valid date: expected a date such as 2024-03-31", request.last_day))
+    };
     let last_day =
         Some(&request.last_day).filter(|day| !day.is_empty()).map(|day| day.parse().map_err(no_day)).transpose()?;
     let mut by = By::default();
@@ -142,10 +143,12 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
             Ok(pb::Dimension::Variant) => by.variant = true,
             Ok(pb::Dimension::Day) if by.time != Some(Grain::Hour) => by.time = Some(Grain::Day),
             Ok(pb::Dimension::Hour) if by.time != Some(Grain::Day) => by.time = Some(Grain::Hour),
-            _ => return Err(wrong(
-                "by",
-                "is invalid: expected any of version, step and variant, and at most one of day and hour",
-            )),
+            _ => {
+                return Err(wrong(
+                    "by",
+                    "is invalid: expected any of version, step and variant, and at most one of day and hour",
+                ));
+            }
         }
     }
     Ok(Query { journey, version, variant, days: NonZeroU32::new(request.days), last_day, by })

@@ -47,10 +47,9 @@ impl MessageService {
         let since = self.clock.now().saturating_sub(self.customers.settings().history_retention);
         let is_recent = record.as_ref().is_some_and(|record| since.is_ok_and(|since| record.decided_at >= since));
         let invalid = |message: String| AskError::Invalid { field: FIELD, message };
-        let not_attempted = |state: SendState| invalid(format!(
-            "the message is in state {}, and delivery was never attempted",
-            state.name()
-        ));
+        let not_attempted = |state: SendState| {
+            invalid(format!("the message is in state {}, and delivery was never attempted", state.name()))
+        };
         match (self.permit_then(&mut known, send).await?, record.map(|record| record.state)) {
             (PermitThen::Given { permitted, documents }, _) => {
                 let (kind, at) = (channel_kind(&documents, &permitted), permitted.at);
@@ -63,7 +62,8 @@ impl MessageService {
             (PermitThen::Forgotten, Some(state)) if is_recent && !is_attempted => Err(not_attempted(state)),
             (PermitThen::Forgotten, Some(_)) => Err(invalid(
                 "the message is too old: the data that it was rendered from is no longer retained \
-                 (cluster.history_days)".to_owned(),
+                 (cluster.history_days)"
+                    .to_owned(),
             )),
             (PermitThen::NotAttempted, Some(state)) => Err(not_attempted(state)),
         }

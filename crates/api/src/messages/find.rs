@@ -25,7 +25,8 @@ impl MessageService {
             return Err(wrong(
                 "provider",
                 "is missing or invalid: expected the name of a provider in the configuration",
-            ).into());
+            )
+            .into());
         }
         let merge = |parts: Vec<pb::FindMessagesResponse>| {
             let mut all = pb::FindMessagesResponse::default();

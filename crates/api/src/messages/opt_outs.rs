@@ -132,14 +132,11 @@ impl MessageService {
 fn number(workspace: u32, channel_type: &str, phone: &str) -> Result<Number, RequestError> {
     check_workspace(workspace)?;
     let kind = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == channel_type);
-    let kind = kind.ok_or_else(|| wrong(
-        "channel_type",
-        "must be a channel type that uses phone numbers: expected `sms` or `whatsapp`",
-    ))?;
-    Number::new(kind, phone).ok_or_else(|| wrong(
-        "phone",
-        "contains no digits: expected a phone number such as `+4915112345678`",
-    ))
+    let kind = kind.ok_or_else(|| {
+        wrong("channel_type", "must be a channel type that uses phone numbers: expected `sms` or `whatsapp`")
+    })?;
+    Number::new(kind, phone)
+        .ok_or_else(|| wrong("phone", "contains no digits: expected a phone number such as `+4915112345678`"))
 }
 
 fn to_pb(OptOut { is_stopped, at, by }: OptOut) -> pb::OptOut {

@@ -83,10 +83,9 @@ pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> 
 fn parse_outcome(outcome: i32) -> Result<MessageStatus, RequestError> {
     match message::OUTCOMES.into_iter().find(|(known, _)| i32::from(*known) == outcome) {
         Some((_, status)) => Ok(status),
-        None if outcome == 0 => Err(wrong(
-            "outcome",
-            "is required: expected a value such as MESSAGE_OUTCOME_DELIVERED",
-        )),
+        None if outcome == 0 => {
+            Err(wrong("outcome", "is required: expected a value such as MESSAGE_OUTCOME_DELIVERED"))
+        }
         None => Err(wrong("outcome", format!("{outcome} is not a value that this release supports: expected 1 to 9"))),
     }
 }

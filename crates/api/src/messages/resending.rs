@@ -61,17 +61,15 @@ impl MessageService {
     ) -> Result<pb::ResendMessageResponse, Failure> {
         let pb::ResendMessageRequest { message_id, by, reason, request_id, .. } = request;
         if request_id.is_empty() {
-            return Err(wrong(
-                "request_id",
-                "is required: choose a unique string, and reuse it if you retry the call",
-            )
-            .into());
+            return Err(
+                wrong("request_id", "is required: choose a unique string, and reuse it if you retry the call").into()
+            );
         }
         if request_id.len() > REQUEST_ID_BYTES_MAX {
             let len = request_id.len();
-            return Err(wrong("request_id", format!(
-                "is {len} bytes long, but the limit is {REQUEST_ID_BYTES_MAX}"
-            )).into());
+            return Err(
+                wrong("request_id", format!("is {len} bytes long, but the limit is {REQUEST_ID_BYTES_MAX}")).into()
+            );
         }
         let (send, by, reason) = (send_id(&message_id)?, owner(&by)?, note(reason)?);
         let again = send.again(&request_id);

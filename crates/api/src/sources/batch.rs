@@ -129,12 +129,10 @@ impl Batch {
             }
             let whose = match found.get(&key) {
                 Some(Some(customer)) => Ok(customer.clone()),
-                Some(None) => {
-                    Err(format!(
-                        "{}.customer: the address did not match exactly one customer when the record was first read",
-                        draft.origin
-                    ))
-                }
+                Some(None) => Err(format!(
+                    "{}.customer: the address did not match exactly one customer when the record was first read",
+                    draft.origin
+                )),
                 None => customers.whose(&draft),
             };
             if draft.addresses().next().is_some() {

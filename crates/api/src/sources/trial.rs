@@ -75,9 +75,9 @@ impl SourceService {
             age if age > settings.history_retention => {
                 Some("timestamp is older than the history retention period: the event would be set aside")
             }
-            age if age > settings.trigger_max_age => Some(
-                "timestamp is too far in the past: the event would not trigger anything",
-            ),
+            age if age > settings.trigger_max_age => {
+                Some("timestamp is too far in the past: the event would not trigger anything")
+            }
             _ => None,
         };
         let warnings = baton_customer::warnings(event, &definitions.taxonomy).into_iter();

@@ -148,8 +148,7 @@ mod tests {
         let file = folder.path().join("chart.svg");
         draw(&file, "soak", &recorder).unwrap();
         let text = std::fs::read_to_string(file).unwrap();
-        for shown in
-            ["soak", "median", "maximum", "node 3", "excluding customer state", "stolen", "kill -9 of node 2"]
+        for shown in ["soak", "median", "maximum", "node 3", "excluding customer state", "stolen", "kill -9 of node 2"]
         {
             assert!(text.contains(shown), "{shown} is missing");
         }

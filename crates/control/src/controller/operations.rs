@@ -191,11 +191,9 @@ impl Controller {
             let leaves = topology.duties.get(&from.node).is_some_and(|record| record.duty == Duty::Leaves);
             if !leaves || !self.system.away(topology).contains(&from.node) {
                 let there = self.ask(node, operation.shard, Step::Look, LOOK_MAX).await;
-                let there =
-                    there.map_err(|reason| format!(
-                        "the old replica will be deleted when node {} is reachable again: {reason}",
-                        from.node
-                    ))?;
+                let there = there.map_err(|reason| {
+                    format!("the old replica will be deleted when node {} is reachable again: {reason}", from.node)
+                })?;
                 if there.replica == Some(from.replica) {
                     return Err(format!("node {} is deleting the old replica", from.node));
                 }

@@ -121,10 +121,9 @@ impl DefinitionStore {
             let count =
                 self.system.read(move |records| item_count(records, &id)).await.map_err(|error| unavailable(&error))?;
             warnings.extend(
-                (count > 0).then(|| format!(
-                    "deleting Catalog/{catalog} also deletes its {}",
-                    counted(count, "uploaded item")
-                )),
+                (count > 0).then(|| {
+                    format!("deleting Catalog/{catalog} also deletes its {}", counted(count, "uploaded item"))
+                }),
             );
         }
         Ok(warnings)

@@ -22,11 +22,9 @@ impl DefinitionStore {
         let wanted = "these messages will fail until `public.url` is configured on the nodes";
         let warning = (!without.is_empty()).then(|| format!("`unsubscribe_url` is used by {without}: {wanted}"));
         let tracked = definitions.templates.values().filter(|template| !self.has_links && template.tracking.is_some());
-        let untracked =
-            tracked.map(|template| format!(
-                "`{}` will not be tracked until `public.url` is configured on the nodes",
-                template.id
-            ));
+        let untracked = tracked.map(|template| {
+            format!("`{}` will not be tracked until `public.url` is configured on the nodes", template.id)
+        });
         Ok(warning.into_iter().chain(untracked).collect())
     }
 }

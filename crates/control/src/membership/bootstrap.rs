@@ -90,8 +90,8 @@ impl<'c> Joining<'c> {
     fn of(config: &'c ClusterConfig) -> Result<Self, BootstrapError> {
         let refused = |reason: &str| BootstrapError::Unfit { reason: reason.to_owned() };
         let cluster = config.id.parse();
-        let cluster =
-            cluster.map_err(|_| refused("cluster.id is missing: set it to the id that `baton cluster token` prints"))?;
+        let cluster = cluster
+            .map_err(|_| refused("cluster.id is missing: set it to the id that `baton cluster token` prints"))?;
         if config.seeds.is_empty() {
             return Err(refused("cluster.seeds is empty: add the peer address of a node, such as `node-1:7401`"));
         }

@@ -162,7 +162,10 @@ impl Identity {
         let malformed = |reason: String| IdentityError::Malformed { path: path.to_owned(), reason };
         let identity: Self = serde_json::from_slice(bytes).map_err(|error| malformed(error.to_string()))?;
         if identity.format != FORMAT {
-            return Err(malformed(format!("it has format {}, but this release reads format {FORMAT}", identity.format)));
+            return Err(malformed(format!(
+                "it has format {}, but this release reads format {FORMAT}",
+                identity.format
+            )));
         }
         if identity.cluster().is_none() {
             return Err(malformed(format!("`{}` is not a cluster id", identity.cluster)));

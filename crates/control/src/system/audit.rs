@@ -93,10 +93,10 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         |nodes: &mut dyn Iterator<Item = NodeId>| nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(" ");
     let places = nodes.values().map(|node| {
         let NodeRecord { grpc_address, zone, capacity, .. } = node;
-        (format!(
-            "configuration of node {}",
-            node.node
-        ), format!("{grpc_address} in failure zone `{zone}`, capacity {capacity}"))
+        (
+            format!("configuration of node {}", node.node),
+            format!("{grpc_address} in failure zone `{zone}`, capacity {capacity}"),
+        )
     });
     let places: Vec<_> = places.collect();
     let nodes = nodes.keys().map(|node| (format!("node {node}"), duties.get(node).map_or("active".to_owned(), duty)));

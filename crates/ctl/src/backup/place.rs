@@ -149,9 +149,7 @@ impl Place {
     pub(crate) async fn find(&self, part: &Part) -> Result<(), Failure> {
         match self.store.head(&self.file(&part.file)?).await {
             Ok(found) if found.size == part.bytes => Ok(()),
-            Ok(found) => {
-                Err(self.damaged(&part.file, &format!("expected {} bytes, found {}", part.bytes, found.size)))
-            }
+            Ok(found) => Err(self.damaged(&part.file, &format!("expected {} bytes, found {}", part.bytes, found.size))),
             Err(Error::NotFound { .. }) => Err(self.damaged(&part.file, "it is missing")),
             Err(error) => Err(self.failed(&part.file, &error)),
         }

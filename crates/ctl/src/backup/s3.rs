@@ -121,9 +121,8 @@ fn with_credentials_of(mut builder: AmazonS3Builder, profile: &Profile) -> Resul
         let name = &profile.name;
         let message =
             format!("the AWS profile `{name}` gets its credentials from `{key}`, which only the AWS tools support");
-        let advice = format!(
-            "run `eval \"$(aws configure export-credentials --profile {name} --format env)\"` and try again"
-        );
+        let advice =
+            format!("run `eval \"$(aws configure export-credentials --profile {name} --format env)\"` and try again");
         return Err(Failure::new(Exit::Refused, message, advice));
     }
     let keys = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];

@@ -35,7 +35,8 @@ impl CsvTable {
         });
         // Of those that fit alike the first is the most usual.
         let best = candidates.reduce(|best, next| if next.1.fit() > best.1.fit() { next } else { best });
-        let (separator, candidate) = best.ok_or_else(|| RowError::new(1, "the file is empty: expected a header row"))?;
+        let (separator, candidate) =
+            best.ok_or_else(|| RowError::new(1, "the file is empty: expected a header row"))?;
         Ok(Self { separator, heading: Arc::new(candidate.heading(sources)?) })
     }
 

@@ -155,7 +155,10 @@ fn given(
     let tracking = template.and_then(|template| template.tracking.as_ref());
     let tracking = tracking.filter(|tracking| consent(tracking) == Some(Consent::Granted)).cloned();
     let Some(journey) = journey else {
-        return PermitAnswer::Refused(Reason::new(ReasonCode::Internal, "the message's version is no longer available"));
+        return PermitAnswer::Refused(Reason::new(
+            ReasonCode::Internal,
+            "the message's version is no longer available",
+        ));
     };
     let step = journey.find(&send.kind.step).map(|(_, step)| &step.kind);
     let mut vars = defaults;

@@ -44,9 +44,8 @@ fn missing(turn: &Turn<'_>, enrolment: &Enrolment) -> Option<&'static str> {
         Waiting::Finishing { .. } => {
             let pending = turn.state.ledger.is_awaited(enrolment.id);
             // What rules have not seen yet is looked at with the next input.
-            (!pending && !turn.state.enrolments.is_behind).then_some(
-                "its messages have finished, but it has not exited",
-            )
+            (!pending && !turn.state.enrolments.is_behind)
+                .then_some("its messages have finished, but it has not exited")
         }
     }
 }

@@ -91,9 +91,7 @@ fn what_is_not_published_and_zones_that_nobody_knows_are_told() {
     );
     check(
         event("Seen", "{}", r#"{"timezone": "Mars/Olympus"}"#),
-        &[
-            "traits.timezone: unknown time zone `Mars/Olympus`: expected an IANA name such as `Europe/Berlin`",
-        ],
+        &["traits.timezone: unknown time zone `Mars/Olympus`: expected an IANA name such as `Europe/Berlin`"],
     );
 }
 

@@ -95,9 +95,9 @@ impl Services {
         match tokio::time::timeout(service.timeout, asked).await.map_err(late)?.outcome {
             Outcome::Answered { status: 200..300, body: Value::Map(fields) } => Ok(Some(fields)),
             Outcome::Answered { status: 404 | 410, .. } => Ok(None),
-            Outcome::Answered { status, .. } => Err(format!(
-                "the service returned status {status}; expected 200 with a JSON object"
-            )),
+            Outcome::Answered { status, .. } => {
+                Err(format!("the service returned status {status}; expected 200 with a JSON object"))
+            }
             outcome => Err(outcome.reason().to_owned()),
         }
     }

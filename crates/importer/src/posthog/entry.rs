@@ -79,10 +79,7 @@ fn trigger_of(trigger: &Value, place: &str, report: &mut Report) -> (Value, Opti
         }
         "schedule" if trigger["cron"].is_string() => return (json!({"schedule": {"cron": trigger["cron"]}}), None),
         "schedule" | "batch" => {
-            report.note(
-                place,
-                "the export has no schedule: set `entry: {schedule: {cron: ..}}` or `{api: true}`",
-            );
+            report.note(place, "the export has no schedule: set `entry: {schedule: {cron: ..}}` or `{api: true}`");
             return match properties(filters, Scope::Event) {
                 Ok(rules) if rules.is_empty() => (json!({}), None),
                 Ok(rules) => (json!({}), Some(rule::all(rules))),

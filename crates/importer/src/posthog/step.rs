@@ -282,10 +282,7 @@ impl<'a> Step<'a, '_> {
             }
         }
         if input("headers").as_object().is_some_and(|headers| headers.keys().any(|name| !is_content_type(name))) {
-            report.note(
-                &self.place(),
-                "its headers were not converted: add the non-secret ones under `headers`",
-            );
+            report.note(&self.place(), "its headers were not converted: add the non-secret ones under `headers`");
         }
         for markup in left {
             report.note(&self.place(), format!("the request uses `{markup}`, which has no equivalent: replace it"));

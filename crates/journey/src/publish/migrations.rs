@@ -26,9 +26,7 @@ pub fn check_migrations(
         for step in known.steps.iter().filter(|step| !body.running.redirects.contains_key(&step.id)) {
             let message = format!(
                 "step `{}` of version {} has no redirect, which `policy: migrate` requires: add `{}: <new step>`",
-                step.id,
-                before.version,
-                step.id
+                step.id, before.version, step.id
             );
             reporter.add(&Path::root().field("running").field("redirects"), message);
         }

@@ -44,8 +44,7 @@ fn compile_rule(document: &Document, body: &SegmentDocument, shared: &Shared<'_>
     let path = Path::root().field("rule");
     match Rule::compile(&body.rule, RulePlace::SEGMENT, &shared.names) {
         Ok(rule) if rule.reads().all_segments => {
-            let message =
-                "a segment's rule cannot read `customer.segments`: use `segment: <id>` for each segment that it \
+            let message = "a segment's rule cannot read `customer.segments`: use `segment: <id>` for each segment that it \
                  depends on";
             reporter.add(&path, message);
             None

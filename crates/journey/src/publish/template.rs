@@ -83,8 +83,7 @@ fn languages(body: &TemplateDocument, reporter: &mut Reporter<'_>) -> BTreeMap<L
             ("held", body.held.is_some() && texts.held.is_none()),
         ];
         for (field, _) in needed.into_iter().filter(|(_, is_missing)| *is_missing) {
-            let message =
-                format!("missing `{field}`: the template has one, so the `{name}` translation needs one too");
+            let message = format!("missing `{field}`: the template has one, so the `{name}` translation needs one too");
             reporter.add(&path, message);
         }
         languages.insert(language, Variant { name: name.clone(), texts });

@@ -145,9 +145,8 @@ impl Slot {
     pub async fn deliver(&mut self, delivery: Delivery) -> Attempted {
         let Some(Permit { provider: place, pass }) = self.permit else {
             let (channel, platform) = (delivery.channel, delivery.device.map(|device| device.kind).unwrap_or_default());
-            let reason = format!(
-                "no provider of channel `{channel}` supports devices of type `{platform}`: check `platforms`"
-            );
+            let reason =
+                format!("no provider of channel `{channel}` supports devices of type `{platform}`: check `platforms`");
             return Attempted { provider: None, outcome: Outcome::FailedForGood { reason: one_line(&reason, 200) } };
         };
         self.made_request = true;

@@ -50,10 +50,9 @@ impl Authenticator {
                 header(AUTHORIZATION, format!("Basic {}", BASE64_STANDARD.encode(login)), password)
             }
             Some(Auth::Header { name, prefix, value }) => {
-                let name = HeaderName::try_from(name)
-                    .map_err(|_| AccountError::new("recipe", format!(
-                        "uses `{name}`, which is not a valid header name"
-                    )))?;
+                let name = HeaderName::try_from(name).map_err(|_| {
+                    AccountError::new("recipe", format!("uses `{name}`, which is not a valid header name"))
+                })?;
                 header(name, format!("{prefix}{}", keys.get(value)?), value)
             }
             Some(Auth::Oauth { url, id, secret, scope }) => {
@@ -65,11 +64,9 @@ impl Authenticator {
             }
             Some(Auth::Apns { key, key_id, team_id }) => {
                 let signer = Signer::of_p8(keys.get(key)?, keys.get(key_id)?);
-                let signer = signer
-                    .ok_or_else(|| AccountError::new(
-                        key,
-                        "is not an APNs private key: expected the contents of its `.p8` file",
-                    ))?;
+                let signer = signer.ok_or_else(|| {
+                    AccountError::new(key, "is not an APNs private key: expected the contents of its `.p8` file")
+                })?;
                 Ok(Self::Apns {
                     team_id: keys.get(team_id)?.to_owned(),
                     tokens: Box::new(Tokens::new(signer, APNS_TOKEN_KEPT)),

@@ -48,20 +48,21 @@ pub(super) fn of(delivery: &Delivery, account: &Account, reference: Option<Refer
         (Rendered::Note(note), kind) if kind != ChannelKind::Email => {
             all.note(note, &account.recipe, delivery.device.as_ref())?;
         }
-        _ => return Err(for_good(format!(
-            "the provider's recipe does not support the type of channel `{}`",
-            delivery.channel
-        ))),
+        _ => {
+            return Err(for_good(format!(
+                "the provider's recipe does not support the type of channel `{}`",
+                delivery.channel
+            )));
+        }
     }
     Ok(all.0)
 }
 
 /// Refuses an account's sender that is none.
 pub(super) fn check_sender(from: &str) -> Result<(), AccountError> {
-    let wrong =
-        |_| AccountError::new("from", format!(
-            "is `{from}`: expected an email address such as `Shop <hello@shop.example>`"
-        ));
+    let wrong = |_| {
+        AccountError::new("from", format!("is `{from}`: expected an email address such as `Shop <hello@shop.example>`"))
+    };
     from.parse::<Mailbox>().map(drop).map_err(wrong)
 }
 

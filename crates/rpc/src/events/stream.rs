@@ -187,11 +187,10 @@ impl Session {
         let received = self.received + request.events.len() as u64;
         let granted = self.acknowledged + u64::from(CREDITS);
         if received > granted {
-            let message =
-                format!(
-                    "the request ends at event {received}, but credits are granted only up to {granted}: wait for the \
+            let message = format!(
+                "the request ends at event {received}, but credits are granted only up to {granted}: wait for the \
                      next response"
-                );
+            );
             return Err(wrong("events", message));
         }
         self.received = received;

@@ -38,9 +38,11 @@ fn place(fault: &DocumentFault) -> String {
 fn message(faults: &[DocumentFault], told: usize) -> String {
     let count = faults.len();
     let plural = if count == 1 { "error" } else { "errors" };
-    let rest = if told < count { format!(
-        " (the details list the first {told}; call Validate for all)"
-    ) } else { String::new() };
+    let rest = if told < count {
+        format!(" (the details list the first {told}; call Validate for all)")
+    } else {
+        String::new()
+    };
     format!("nothing was published: the documents have {count} {plural}{rest}")
 }
 

@@ -112,9 +112,8 @@ impl Lowering<'_> {
             _ => return self.fault(format!("`{name}` must be called as `list.{name}(item, expression)`")),
         };
         let Expr::Ident(item) = &item.expr else {
-            return self.fault(format!(
-                "the first argument of `{name}` must be a variable name, as in `list.{name}(x, ..)`"
-            ));
+            return self
+                .fault(format!("the first argument of `{name}` must be a variable name, as in `list.{name}(x, ..)`"));
         };
         let range = self.node(range);
         self.items.push(item.clone());

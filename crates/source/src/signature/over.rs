@@ -17,8 +17,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Piece>, String> {
     }
     let (mut pieces, mut rest) = (Vec::new(), text);
     while let Some((before, opened)) = rest.split_once('{') {
-        let (place, after) =
-            opened.split_once('}').ok_or_else(|| format!("unclosed `{{`: expected {PLACES}"))?;
+        let (place, after) = opened.split_once('}').ok_or_else(|| format!("unclosed `{{`: expected {PLACES}"))?;
         pieces.push(Piece::Text(before.to_owned()));
         pieces.push(match (place.trim(), place.trim().strip_prefix("headers.")) {
             (_, Some(name)) => Piece::Header(header_name(name)?),

@@ -135,9 +135,8 @@ impl<'a> Replay<'a> {
                 return Err(self.incomplete(format!("{} is missing", segment::name(number - 1))));
             }
             if end.offset != *previous_end {
-                let reason = format!(
-                    "the batch is malformed, but the segment should continue to offset {previous_end}"
-                );
+                let reason =
+                    format!("the batch is malformed, but the segment should continue to offset {previous_end}");
                 return Err(self.damaged(end.segment, end.offset, reason));
             }
         }

@@ -124,8 +124,7 @@ impl Gauges<'_> {
             None,
             &flag(state.is_controller),
         )?;
-        let help =
-            "Whether the node can reach a quorum of nodes, which replica moves and publishing require: 1 or 0.";
+        let help = "Whether the node can reach a quorum of nodes, which replica moves and publishing require: 1 or 0.";
         self.one("system_quorum", help, None, &flag(state.system_has_quorum))?;
         let shards = |flag_of: fn(&ShardState) -> bool| {
             state.shards.iter().map(move |(shard, state)| (ShardLabel::of(*shard), flag(flag_of(state))))

@@ -62,11 +62,7 @@ impl SourceMetrics {
 
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register("source_items", "Items received from sources, by source and result", self.items.clone());
-        registry.register(
-            "source_failing",
-            "Whether a source is failing: 1 or 0",
-            self.failing.clone(),
-        );
+        registry.register("source_failing", "Whether a source is failing: 1 or 0", self.failing.clone());
         registry.register("source_lag_records", "Records not yet processed, by source", self.lag.clone());
         let help = "Records that the broker removed before they were read, in the last day, by source";
         registry.register("source_lost_records", help, self.lost.clone());

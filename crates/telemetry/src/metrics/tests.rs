@@ -97,13 +97,7 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 61] = [
         "Documents with a rule that was too expensive within the last hour; always 1.",
         "rule_failing{document=\"segment buyers\"} 1",
     ),
-    (
-        "source_failing",
-        "gauge",
-        "",
-        "Whether a source is failing: 1 or 0.",
-        "source_failing{source=\"shop\"} 1",
-    ),
+    ("source_failing", "gauge", "", "Whether a source is failing: 1 or 0.", "source_failing{source=\"shop\"} 1"),
     (
         "source_lag_records",
         "gauge",
@@ -350,13 +344,7 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 61] = [
         concat!("build_info{version=\"", env!("CARGO_PKG_VERSION"), "\"} 1"),
     ),
     ("ready", "gauge", "", "Whether the node is ready, as reported by /readyz: 1 or 0.", "ready 0"),
-    (
-        "obstacles",
-        "gauge",
-        "",
-        "Obstacles to readiness, by reason; always 1.",
-        "obstacles{reason=\"disk_full\"} 1",
-    ),
+    ("obstacles", "gauge", "", "Obstacles to readiness, by reason; always 1.", "obstacles{reason=\"disk_full\"} 1"),
     ("disk_free_bytes", "gauge", "bytes", "Free space on the data disk.", "disk_free_bytes 5"),
     ("disk_size_bytes", "gauge", "bytes", "Size of the data disk.", "disk_size_bytes 50"),
     (

@@ -61,9 +61,7 @@ pub(super) fn base64_decode(input: &Input<'_>) -> Made {
     let text = input.value.to_text();
     let bytes = STANDARD.decode(text.replace('-', "+").replace('_', "/"));
     let bytes = bytes.map_err(|error| format!("`{text}` is not valid base64: {error}"))?;
-    String::from_utf8(bytes)
-        .map(Value::text)
-        .map_err(|_| format!("`{text}` does not decode to valid UTF-8"))
+    String::from_utf8(bytes).map(Value::text).map_err(|_| format!("`{text}` does not decode to valid UTF-8"))
 }
 
 pub(super) fn json(input: &Input<'_>) -> Made {

@@ -63,8 +63,8 @@ impl Expression {
             }
             Token::Number(digits) => {
                 tokens.take();
-                let number =
-                    Number::read(digits).ok_or_else(|| Fault::new(at, format!("the number `{digits}` is too large")))?;
+                let number = Number::read(digits)
+                    .ok_or_else(|| Fault::new(at, format!("the number `{digits}` is too large")))?;
                 Ok(Self::Literal(Value::Number(number)))
             }
             Token::Name(name) => {

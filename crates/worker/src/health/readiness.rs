@@ -115,10 +115,9 @@ async fn watch_disk(guard: DiskGuard, looked: watch::Sender<DiskSpace>) {
             DiskSpace::Low { free_bytes, missing_bytes } if !was_low => {
                 tracing::error!(free_bytes, missing_bytes, "the disk is almost full: rejecting writes");
             }
-            DiskSpace::Enough { free_bytes } if was_low => tracing::info!(
-                free_bytes,
-                "the disk has enough free space again"
-            ),
+            DiskSpace::Enough { free_bytes } if was_low => {
+                tracing::info!(free_bytes, "the disk has enough free space again");
+            }
             _ => {}
         }
     }

@@ -111,9 +111,9 @@ impl Watch {
         }
         let since = *self.undecided.entry(shard).or_insert_with(Instant::now);
         let hangs = since.elapsed() >= DECIDES_WITHIN;
-        hangs.then(|| format!(
-            "shard {shard} has made no progress for {DECIDES_WITHIN:?}: check that the disk is responding"
-        ))
+        hangs.then(|| {
+            format!("shard {shard} has made no progress for {DECIDES_WITHIN:?}: check that the disk is responding")
+        })
     }
 
     /// Returns once everything that is tried has worked for so long.

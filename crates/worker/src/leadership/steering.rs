@@ -44,11 +44,9 @@ impl ShardLeadership {
                 // The controller may not know yet that the operation has ended, or this node not yet that it has begun.
                 let comes = topology.arrives(served.shard, seat);
                 let member = topology.nodes.get(&seat.node).filter(|_| comes).map(member_of);
-                let member =
-                    member.ok_or_else(|| unavailable(format!(
-                        "no replica of this shard is being moved to node {}",
-                        seat.node
-                    )))?;
+                let member = member.ok_or_else(|| {
+                    unavailable(format!("no replica of this shard is being moved to node {}", seat.node))
+                })?;
                 group.add_learner(seat.replica, member).await
             }
             Step::Vote(voters) => group.change_voters(voters).await,

@@ -70,9 +70,9 @@ impl FromStr for Command {
             ["slow", one, other, milliseconds] => Self::Slow {
                 one: number(one)?,
                 other: number(other)?,
-                milliseconds: milliseconds.parse().map_err(|_| format!(
-                    "`{milliseconds}` is not a number of milliseconds"
-                ))?,
+                milliseconds: milliseconds
+                    .parse()
+                    .map_err(|_| format!("`{milliseconds}` is not a number of milliseconds"))?,
             },
             ["heal"] => Self::Heal,
             ["help"] => Self::Help,

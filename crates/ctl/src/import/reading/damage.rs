@@ -26,8 +26,7 @@ pub(super) fn of(text: &str) -> Option<&'static str> {
     if text.len() >= 3 && text.bytes().all(|one| one == b'#') {
         return Some("is what a spreadsheet shows when a column is too narrow: widen the column and export again");
     }
-    is_rounded(text)
-        .then_some("is a number that a spreadsheet has rounded: format the column as text and export again")
+    is_rounded(text).then_some("is a number that a spreadsheet has rounded: format the column as text and export again")
 }
 
 /// `1.23457E+11`, as spreadsheets show an id of more than eleven digits.

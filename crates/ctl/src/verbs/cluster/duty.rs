@@ -167,9 +167,7 @@ impl Remove {
         connection.client().tell(admin::RemoveNodeRequest { node, by }, call).await?;
         Ok(Answer::new(
             json!({"node": node, "removed": true}),
-            format!(
-                "removed node {node} from the cluster; stop it, unless another node has replaced it on its host"
-            ),
+            format!("removed node {node} from the cluster; stop it, unless another node has replaced it on its host"),
         ))
     }
 }

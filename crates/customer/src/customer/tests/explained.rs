@@ -101,8 +101,7 @@ fn an_entry_says_what_keeps_the_customer_out() {
     let outside = "entry false the customer is not in segment `abroad`customer.traits.country is missing";
     check(&bench, "travel", &[outside]);
     bench.cart("m-2", &[("id", Value::Int(1)), ("total", Value::from("90"))]);
-    let came =
-        "entry true the latest `Cart Updated` occurred at 2024-01-08T09:00:00Z; the next one would be \
+    let came = "entry true the latest `Cart Updated` occurred at 2024-01-08T09:00:00Z; the next one would be \
          checked as follows";
     check(&bench, "cart", &[came, "entry.where false event.properties.total is the string \"90\", not a number"]);
     assert_eq!(bench.customer.clone().explain_entry(&"card".parse().unwrap(), &bench.environment()).map(drop), None);

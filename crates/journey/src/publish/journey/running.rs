@@ -13,8 +13,7 @@ pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Ru
         cx.target(to, &path.field("redirects").field(step.as_str()));
     }
     if *policy == RunningPolicy::Pin && !redirects.is_empty() {
-        let message =
-            "`redirects` has no effect on enrolments that are pinned to their version: set `policy: follow`, or remove \
+        let message = "`redirects` has no effect on enrolments that are pinned to their version: set `policy: follow`, or remove \
              `redirects`";
         cx.fault(&path.field("redirects"), message);
     }

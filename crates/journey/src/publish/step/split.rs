@@ -90,10 +90,7 @@ fn namespace(document: &NamespaceDocument, path: &Path, cx: &mut CompileContext<
     let NamespaceDocument { id, from, to } = document.clone();
     let share = 0.0..=1.0;
     if !share.contains(&from) || !share.contains(&to) || from >= to {
-        cx.fault(
-            path,
-            format!("invalid namespace range `{from}` to `{to}`: expected 0 ≤ `from` < `to` ≤ 1"),
-        );
+        cx.fault(path, format!("invalid namespace range `{from}` to `{to}`: expected 0 ≤ `from` < `to` ≤ 1"));
     }
     Namespace { id, from, to }
 }

@@ -156,10 +156,7 @@ fn of_scanner(kind: &ErrorKind, place: &Place<'_>) -> Option<String> {
     use ErrorKind as Kind;
     let said = match kind {
         Kind::UnexpectedCharacter { character } if character.is_control() => {
-            return Some(format!(
-                "found an invisible character, U+{:04X}: remove it",
-                u32::from(*character)
-            ));
+            return Some(format!("found an invisible character, U+{:04X}: remove it", u32::from(*character)));
         }
         Kind::UnexpectedCharacter { character: '`' } => {
             "an unquoted string cannot start with a backtick in YAML: put it in quotes"

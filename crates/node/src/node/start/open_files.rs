@@ -15,10 +15,7 @@ pub(super) fn allow() -> Result<(), StartError> {
     let files = open_files::raise();
     check(files)?;
     if files < ADVISED {
-        tracing::warn!(
-            files,
-            "the open file limit is low: set `ulimit -n 65536`, or LimitNOFILE=65536 in systemd"
-        );
+        tracing::warn!(files, "the open file limit is low: set `ulimit -n 65536`, or LimitNOFILE=65536 in systemd");
     }
     Ok(())
 }

@@ -56,7 +56,8 @@ impl Grant {
         // Each is encoded before they are joined (RFC 6749 §2.3.1).
         let encoded = |key: &String| Ok(form_urlencoded::byte_serialize(keys.get(key)?.as_bytes()).collect());
         let proof = Proof::Client { id: encoded(id)?, secret: encoded(secret)? };
-        let url = Url::parse(keys.get(url)?).map_err(|_| AccountError::new(url, "is not a URL: expected `https://…`"))?;
+        let url =
+            Url::parse(keys.get(url)?).map_err(|_| AccountError::new(url, "is not a URL: expected `https://…`"))?;
         Ok(Self { url, scope: scope.map(str::to_owned), proof })
     }
 
@@ -70,10 +71,9 @@ impl Grant {
                 proof: Proof::Assertion { signer, issuer: file.client_email },
             })
         });
-        grant.ok_or_else(|| AccountError::new(
-            key,
-            "is not a service account key: expected the contents of its JSON file",
-        ))
+        grant.ok_or_else(|| {
+            AccountError::new(key, "is not a service account key: expected the contents of its JSON file")
+        })
     }
 }
 

@@ -38,9 +38,10 @@ impl Vapid {
         let pair = decode(keys.get(private_key)?).zip(decode(keys.get(public_key)?));
         let signer = pair.and_then(|(private, public)| Some((Signer::of_pair(&private, &public)?, public)));
         let wrong = || {
-            AccountError::new(private_key, format!(
-                "is not the private key for `{public_key}`: expected a matching pair in base64url"
-            ))
+            AccountError::new(
+                private_key,
+                format!("is not the private key for `{public_key}`: expected a matching pair in base64url"),
+            )
         };
         let (signer, public) = signer.ok_or_else(wrong)?;
         let contact = keys.get(subject)?;
