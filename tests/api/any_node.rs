@@ -48,7 +48,7 @@ async fn calls_are_answered_whichever_node_receives_them() {
             let lines = std::fs::read_to_string(&sink).unwrap();
             assert_eq!(lines.matches(&format!("Hello Name {number}")).count(), node, "{lines}");
             let refused = call("/baton.v1.DefinitionService/SendTest", test("hole")).await;
-            assert!(refused.body.contains("template: `hole` would not go out"), "{refused:?}");
+            assert!(refused.body.contains("template: `hole` cannot be sent"), "{refused:?}");
             let stale = call("/baton.v1.CustomerService/Get", json!({"customer_id": "c0", "stale": true})).await;
             assert!(stale.json()["staleness"].is_object(), "{stale:?}");
         }
@@ -65,7 +65,7 @@ async fn calls_are_answered_whichever_node_receives_them() {
         }
         let request = ReadPartRequest { shard: Some(9), ..Default::default() };
         let refused = BackupServiceClient::new(caller.channel().await).read_part(request).await.unwrap_err();
-        assert_eq!(refused.message(), "shard: is 9: the cluster has shards 0 to 1");
+        assert_eq!(refused.message(), "shard: 9 does not exist; the cluster has shards 0 to 1");
         let checked = call("/baton.admin.v1.ClusterService/Check", json!({})).await.json();
         assert_eq!(checked["customers"], CUSTOMERS, "{checked}");
         for other in [1, 2] {

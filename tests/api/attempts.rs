@@ -133,7 +133,7 @@ async fn where_nobody_could_be_asked_the_list_says_why() {
     let waits = message(&node, "Pinged", "released").await;
     let why = "channel `app` has no provider on this node";
     assert_eq!(told(&waits), [("", "not_asked", why)]);
-    assert!(printed(&node, &["message", "list"]).await.contains(&format!("nobody was asked: {why}")));
+    assert!(printed(&node, &["message", "list"]).await.contains(&format!("no provider was called: {why}")));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -39,7 +39,7 @@ async fn the_next_backup_reads_only_what_has_changed() {
     assert_eq!(back_up(&node, &backups, &["--full"]).await["unchanged"], 0);
 
     let output = node.command(&["backup", place(&first).to_str().unwrap()]).await;
-    assert!(String::from_utf8(output.stderr).unwrap().contains(" is a backup itself"));
+    assert!(String::from_utf8(output.stderr).unwrap().contains(" is itself a backup"));
 
     // What is the same lies on the disk once, and stays when the older backup goes.
     let same = third["backup"]["parts"].as_array().unwrap().iter().find(|part| same_part(part, &first)).unwrap();
@@ -67,7 +67,7 @@ async fn a_backup_that_was_cut_off_counts_for_nothing() {
     let output = node.command(&["restore", cut_off["place"].as_str().unwrap()]).await;
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(4));
-    assert!(said.contains(" is no backup, or one that did not come to its end"), "{said}");
+    assert!(said.contains(" is not a backup, or is incomplete"), "{said}");
     let (code, restored) = run(&node, &["restore", all]).await;
     assert_eq!((code, &restored["decides"]), (0, &json!(true)));
 }
@@ -104,7 +104,7 @@ async fn every_damaged_file_is_named() {
     let (code, verified) = run(&node, &["backup", "verify", all]).await;
     let damaged = [
         format!("{} is damaged: it is missing", file("shard-00002.rows").display()),
-        format!("{} is damaged: it is not the file that was written", file("documents.rows").display()),
+        format!("{} is damaged: its content differs from what was written", file("documents.rows").display()),
     ];
     assert_eq!((code, &verified["damaged"]), (7, &json!(damaged)));
     let node = Node::start().await;

@@ -52,11 +52,11 @@ fn the_files_of_three_nodes_are_accepted_with_and_without_the_way_in() {
 /// Files in place of those that the examples name, and the variables that say so.
 fn certificates() -> (tempfile::TempDir, [(&'static str, std::path::PathBuf); 3]) {
     let folder = tempfile::tempdir().unwrap();
-    for words in ["cert authority --dir .", "cert node node *.example.internal --dir ."] {
+    for words in ["cert ca --dir .", "cert node node *.example.internal --dir ."] {
         assert!(Command::new(baton()).args(words.split(' ')).current_dir(&folder).output().unwrap().status.success());
     }
     let files =
-        [("BATON__TLS__CERTIFICATE", "node.pem"), ("BATON__TLS__KEY", "node.key"), ("BATON__TLS__AUTHORITY", "ca.pem")];
+        [("BATON__TLS__CERTIFICATE", "node.pem"), ("BATON__TLS__KEY", "node.key"), ("BATON__TLS__CA", "ca.pem")];
     let files = files.map(|(variable, file)| (variable, folder.path().join(file)));
     (folder, files)
 }
@@ -93,7 +93,10 @@ fn a_throwaway_node_hears_the_environment_of_nodes() {
     command.args(["dev", "--file", "missing.yaml", "--http", "127.0.0.1:0"]);
     let ended = command.env("BATON__NODE__GRPC", ":7400").output().unwrap();
     let said = String::from_utf8(ended.stderr).unwrap();
-    assert!(said.contains("BATON__NODE__GRPC: node.grpc is `:7400`: write `0.0.0.0:7400`"), "{said}");
+    assert!(
+        said.contains("BATON__NODE__GRPC: node.grpc must include a host (found `:7400`): use `0.0.0.0:7400`"),
+        "{said}"
+    );
 }
 
 #[test]

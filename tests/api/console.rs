@@ -235,12 +235,12 @@ async fn messages_show_in_the_rates_of_the_cluster_and_under_the_caps_of_their_c
     accepted(node.connection(), vec![consent, track("ada", "2", "Seen", &json!({}))]).await;
     let overview = async || curl(&[&format!("http://{}/console/overview", node.http())], b"").await.body;
     let has_rates = |page: &String| {
-        ["events", "messages"].iter().all(|what| !page.contains(&format!("<b>0</b> <span>{what} a second")))
+        ["events", "messages"].iter().all(|what| !page.contains(&format!("<b>0</b> <span>{what} per second")))
     };
     assert!(
         eventually("both have a rate", async || Some(overview().await).filter(has_rates))
             .await
-            .contains("</b> <span>events a second")
+            .contains("</b> <span>events per second")
     );
     let page = async || curl(&[&format!("http://{}/console/customer?id=ada", node.http())], b"").await.body;
     let page =
@@ -263,7 +263,7 @@ async fn an_operator_sees_what_waits_on_all_nodes_and_what_changed_before_one_we
     troubles.cluster.node_mut(3).kill().await.unwrap();
     let alarm = async || {
         let page = operator.asks("cluster", &[]).await.body;
-        Some(page.split_once("node 3 is not ready")?.1.split_once("up to then")?.0.to_owned())
+        Some(page.split_once("node 3 is not ready")?.1.split_once("up to that time")?.0.to_owned())
     };
     let alarm = eventually("the alarm is shown", alarm).await;
     assert!(alarm.contains("Node 1 started") && alarm.contains("ops"), "{alarm}");

@@ -170,7 +170,7 @@ async fn a_message_whose_retries_are_exhausted_waits_for_a_person() {
     let refused = messages.retry(retry).await.unwrap_err();
     assert_eq!(
         refused.message(),
-        "message_id: is accepted: only a failed, render_error or dead message can be retried"
+        "message_id: the message is in state accepted; only a failed, render_error or dead message can be retried"
     );
 }
 

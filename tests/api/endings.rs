@@ -26,7 +26,7 @@ async fn a_node_that_is_stopped_has_nothing_to_warn_of() {
     let lines: Vec<Value> = log.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert!(lines.iter().any(|line| line["message"] == "the epoch ended"), "{log}");
     let loud: Vec<&Value> = lines.iter().filter(|line| line["level"] == "WARN" || line["level"] == "ERROR").collect();
-    let says_open = |line: &Value| line["message"].as_str().unwrap().starts_with("this cluster is open");
+    let says_open = |line: &Value| line["message"].as_str().unwrap().starts_with("this cluster is unsecured");
     assert!(matches!(loud[..], [at_the_start] if says_open(at_the_start)), "{loud:?}");
 }
 

@@ -40,7 +40,7 @@ async fn who_never_entered_learns_why() {
     assert_eq!((abroad.member, abroad.member_since, abroad.records.len()), (Some(false), None, 0));
     assert_eq!(misfits(&abroad), ["customer.traits.country is missing"]);
     let rich = explain(&node, "ana", segment("rich")).await.unwrap();
-    assert_eq!(misfits(&rich), ["customer.traits.amount is the text \"90000\", not a number"]);
+    assert_eq!(misfits(&rich), ["customer.traits.amount is the string \"90000\", not a number"]);
     let cart = explain(&node, "ana", Subject::Journey("cart".to_owned())).await.unwrap();
     assert_eq!(
         (cart.checks[0].passed, cart.checks[0].detail.as_str()),
@@ -59,11 +59,11 @@ async fn who_never_entered_learns_why() {
         let status = answer.unwrap_err();
         assert_eq!((status.code(), status.message()), (Code::NotFound, message));
     };
-    check(explain(&node, "ana", segment("aboard")).await, "segment `aboard` does not exist: write `abroad`");
+    check(explain(&node, "ana", segment("aboard")).await, "segment `aboard` does not exist; did you mean `abroad`?");
     check(explain(&node, "ana", segment("vip")).await, "segment `vip` does not exist");
     check(
         explain(&node, "ana", Subject::Journey("card".to_owned())).await,
-        "journey `card` does not exist: write `cart`",
+        "journey `card` does not exist; did you mean `cart`?",
     );
     check(explain(&node, "eve", segment("abroad")).await, "customer `eve` does not exist");
 }

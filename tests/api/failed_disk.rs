@@ -26,7 +26,7 @@ async fn a_node_whose_disk_refuses_a_write_ends_and_says_why() {
     })
     .await;
     let log = node.log();
-    let told = log.lines().find(|line| line.contains("this node cannot go on: "));
+    let told = log.lines().find(|line| line.contains("this node cannot continue: "));
     assert!(told.is_some_and(|told| told.contains("File too large")), "{log}");
 
     // The limit goes with the process.

@@ -11,7 +11,7 @@ use tests::caller::Caller;
 use crate::harness::{baton, eventually, identify, track};
 
 /// Half past eleven at night, in the cluster's zone.
-const SETTINGS: &str = "clock = {test_start = '2024-01-01T18:00:00Z'}\ncluster = {fallback_zone = 'Asia/Kolkata'}";
+const SETTINGS: &str = "clock = {test_start = '2024-01-01T18:00:00Z'}\ncluster = {fallback_time_zone = 'Asia/Kolkata'}";
 
 const CONTENT: &str = "
 {kind: Channel, id: bell, type: inbox}
@@ -182,10 +182,10 @@ async fn only_who_would_enter_is_held_out_and_an_experiment_outlasts_other_chang
     shop.caller.applies(OFFER).await;
     assert_eq!(holdout("offer").await, json!([3, [[0, 0, null], [0, 0, "too_early"]]]));
     for (words, said) in [
-        ("ofer --by step", "write `offer`"),
-        ("--at-version 1", "write the journey"),
+        ("ofer --by step", "did you mean `offer`?"),
+        ("--at-version 1", "journey: is required when a version"),
         ("offer --at-version 9", "version `9` does not exist"),
-        ("offer --by day,hour", "day or hour"),
+        ("offer --by day,hour", "at most one of day and hour"),
         ("offer --until yesterday", "such as 2024-03-31"),
     ] {
         let refusal = shop.caller.tries(&format!("journey stats {words}")).await.unwrap_err();
@@ -235,7 +235,7 @@ steps: [{id: tell, message: {channel: bell, template: note, guard: customer.id !
         ])
     );
     assert_eq!(shop.stats("news --days 1").await["rows"], Value::Null, "asking counts nothing");
-    assert!(shop.caller.tries("journey audience news tel").await.unwrap_err().contains("write `tell`"));
+    assert!(shop.caller.tries("journey audience news tel").await.unwrap_err().contains("expected `tell`"));
 
     shop.sees(customers.map(|(id, ..)| track(id, "printed", "Printed", &json!({})))).await;
     shop.at("2024-01-01T18:00:01Z").await;

@@ -27,7 +27,7 @@ fn a_port_that_is_taken_is_named() {
     let taken = holder.local_addr().unwrap().to_string();
     for name in ["BATON__NODE__GRPC", "BATON__NODE__PEER", "BATON__NODE__HTTP"] {
         let said = said(folder.path(), "exec \"$0\" serve --init", &[(name, taken.clone())]);
-        assert!(said.contains(&taken) && said.contains("try: end the program that uses the port"), "{name}: {said}");
+        assert!(said.contains(&taken) && said.contains("try: stop the program that uses the port"), "{name}: {said}");
     }
 }
 
@@ -37,13 +37,13 @@ async fn a_folder_that_another_node_holds_is_named() {
     let folder = node.sink().parent().unwrap().to_owned();
     let said = said(&folder, "exec \"$0\" serve --config node.toml", &[]);
     assert!(said.contains("is in use by another process"), "{said}");
-    assert!(said.contains("a `storage.dir` of its own") && !said.contains("who may read"), "{said}");
+    assert!(said.contains("its own `storage.dir`") && !said.contains("permissions"), "{said}");
 }
 
 #[test]
 fn a_limit_on_files_that_is_too_low_comes_with_the_number_to_set() {
     let folder = tempfile::tempdir().unwrap();
     let said = said(folder.path(), "ulimit -n 200; exec \"$0\" serve --init", &[]);
-    assert!(said.contains("may open 200 files") && said.contains("`ulimit -n 65536`"), "{said}");
+    assert!(said.contains("the open file limit is 200,") && said.contains("`ulimit -n 65536`"), "{said}");
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "nothing was begun");
 }

@@ -179,7 +179,7 @@ async fn ids_that_look_like_mistakes_get_a_warning() {
     let import =
         format!("event import {} --map customer_id=id --map properties.total=total --set name=Seen", rows.display());
     let said = shop.operator.does(&import).await;
-    assert!(said.contains("line 2: `7001.0`: add --integer-ids") && !said.contains("12.0"), "{said}");
+    assert!(said.contains("(line 2: `7001.0`): add --integer-ids") && !said.contains("12.0"), "{said}");
     assert!(!shop.operator.does(&format!("{import} --integer-ids")).await.contains("warning"));
     assert_eq!((shop.events("7001.0").await.len(), shop.events("7001").await.len()), (1, 1));
 
@@ -222,7 +222,7 @@ async fn float_ids_get_a_warning_before_anything_is_sent() {
         .env("BATON_ENDPOINT", format!("http://{}", silent.local_addr().unwrap()));
     let mut import = command.stderr(std::process::Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     let first = BufReader::new(import.stderr.take().unwrap()).lines().next_line().await.unwrap().unwrap();
-    assert!(first.starts_with("warning: column `userId` has ids that are written as floats"), "{first}");
+    assert!(first.starts_with("warning: column `userId` has IDs that are written as floats"), "{first}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -69,7 +69,7 @@ async fn records_name_the_key_and_nothing_keeps_its_secret() {
     fs::write(file, settings.to_string()).unwrap();
     cluster.node_mut(1).restart().await.unwrap();
     eventually("it ends", async || (!cluster.node_mut(1).is_running()).then_some(())).await;
-    assert!(cluster.node(1).log_tail().contains("the cluster is closed, and this node has no certificate"));
+    assert!(cluster.node(1).log_tail().contains("the cluster is secured, but this node has no certificate"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -94,13 +94,13 @@ async fn a_context_holds_the_way_to_its_own_cluster_alone() {
         (format!("context add guest --endpoint {endpoint} --ca certs/ca.pem"), "guest"),
         ("cluster health".to_owned(), "healthy"),
         (format!("cluster health --endpoint {other} --ca certs/ca.pem"), "KEY_REQUIRED"),
-        (format!("cluster health --endpoint {other} --key-file admin.key"), "not signed by a trusted authority"),
+        (format!("cluster health --endpoint {other} --key-file admin.key"), "not signed by a trusted CA"),
         ("context use staging".to_owned(), "there is no context `staging`"),
         ("context use guest -o json".to_owned(), "\"current\": \"guest\""),
         ("cluster health".to_owned(), "KEY_REQUIRED"),
         ("cluster health --use-context production".to_owned(), "healthy"),
         ("context list -o json".to_owned(), "\"has_key\": true"),
-        ("cert authority".to_owned(), "has an authority already"),
+        ("cert ca".to_owned(), "already contains a CA"),
         ("cert node node-1:7401".to_owned(), "without a port"),
     ] {
         let said = say(&words).await;

@@ -63,7 +63,7 @@ async fn a_held_journey_sends_nothing_and_goes_on_when_its_switch_is_turned_off(
     let unknown = turn(&node, journey("wrnog"), HOUR).await.unwrap_err();
     assert_eq!(
         (unknown.code(), unknown.message()),
-        (Code::FailedPrecondition, "there is no journey wrnog: baton list shows what there is")
+        (Code::FailedPrecondition, "journey wrnog does not exist: run `baton list` to see the published documents")
     );
 
     let on = turn(&node, journey("wrong"), HOUR).await.unwrap();
@@ -93,13 +93,13 @@ async fn what_a_long_hold_of_a_channel_kept_goes_out_when_it_is_lifted() {
     accepted(node.connection(), vec![track("ana", "asked", "Asked", &json!({}))]).await;
     let output = node.command(&["customer", "timeline", "ana"]).await;
     let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("channel held by ada"), "{said}");
+    assert!(said.contains("channel paused by ada"), "{said}");
     assert_eq!(sinks.hook.receipts().sends(), 0, "it is held");
     assert_eq!(turn(&node, channel(), 0).await.unwrap(), []);
     eventually("it goes out", async || (sinks.hook.receipts().sends() == 3).then_some(())).await;
 
     // What was held then was not sent then, though nothing is held now.
-    let held = said.lines().filter(|line| line.contains("channel held by ada")).count();
+    let held = said.lines().filter(|line| line.contains("channel paused by ada")).count();
     let asked = async |as_of| {
         let subject = Some(pb::explain_request::Subject::Journey("right".to_owned()));
         let request = pb::ExplainRequest { workspace: 0, customer_id: "ana".to_owned(), subject, stale: false, as_of };

@@ -156,5 +156,5 @@ async fn a_message_of_which_too_much_is_forgotten_is_not_shown() {
         is_named(&node, name, name).await;
     }
     let refused = node.command(&["message", "show", "ada", &note]).await;
-    assert!(!refused.status.success() && error(&refused).contains("not kept any more"), "{}", error(&refused));
+    assert!(!refused.status.success() && error(&refused).contains("no longer retained"), "{}", error(&refused));
 }

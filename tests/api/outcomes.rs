@@ -69,7 +69,7 @@ async fn an_unknown_message_is_not_counted_as_sent_until_a_report_settles_it() {
     assert_eq!(counts(&node).await, json!([1, 1, 0, 1]));
     assert!(table(&node, "cluster health").await.contains("unknown outcome today and yesterday: 1"));
     let overview = curl(&[&format!("http://{}/console/overview", node.http())], b"").await.body;
-    assert!(overview.contains("may have gone out"), "{overview}");
+    assert!(overview.contains("Messages with an unknown outcome"), "{overview}");
     assert_eq!(run(&node, &format!("message retry bo {unknown}")).await.0, 3);
     assert_eq!(run(&node, "message retry --state unknown").await.0, 2);
 
@@ -136,5 +136,5 @@ async fn a_failed_message_is_not_retried_before_all_nodes_are_upgraded() {
     apply(&node, &DOCUMENTS.replace("context.what", "customer.missing")).await;
     let failed = order(&node, "ana", "render_error").await;
     let (_, said) = run(&node, &format!("message retry ana {failed}")).await;
-    assert!(said.contains("upgrade all of them first"), "{said}");
+    assert!(said.contains("does not support this feature: upgrade all nodes"), "{said}");
 }

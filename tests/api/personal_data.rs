@@ -71,7 +71,7 @@ async fn fail_to_deliver(node: &Node) {
     let mut known = identify(CUSTOMER, CUSTOMER, &json!({"email": CUSTOMER, "name": NAME, "phone": PHONE}));
     known.context = json!({"device": {"token": TOKEN, "type": "ios"}}).as_object().map(to_struct);
     accepted(node.connection(), vec![known, track(CUSTOMER, "asked", "Asked", &json!({}))]).await;
-    let line = logged(node, "a provider fails").await;
+    let line = logged(node, "a provider is failing").await;
     assert!(line.contains("\"answer\":\"451 4.3.0\""), "{line}");
 }
 

@@ -61,7 +61,7 @@ async fn health(node: &Node) -> (bool, Vec<String>) {
 async fn failing(node: &Node) -> String {
     eventually("the provider fails", async || {
         let (is_healthy, findings) = health(node).await;
-        let finding = findings.into_iter().find(|finding| finding.ends_with("messages that wait: 3)"))?;
+        let finding = findings.into_iter().find(|finding| finding.ends_with("; 3 messages waiting)"))?;
         assert!(!is_healthy, "{finding}");
         Some(finding)
     })
@@ -92,14 +92,14 @@ async fn a_relay_that_is_down_is_told_of_until_it_is_back() {
         told.then_some(())
     })
     .await;
-    let [line] = &logged(&node, "a provider fails")[..] else { panic!("one line a minute: {}", node.log()) };
+    let [line] = &logged(&node, "a provider is failing")[..] else { panic!("one line a minute: {}", node.log()) };
     assert_eq!((&line["provider"], &line["answer"]), (&json!("relay"), &json!("connection refused")));
 
     let relay = MailSink::start(address).await.unwrap();
     eventually("the mails arrive", async || (relay.receipts().sends() == CUSTOMERS.len()).then_some(())).await;
     assert_eq!(health(&node).await, (true, Vec::new()));
-    eventually("the log says so", async || (!logged(&node, "a provider works again").is_empty()).then_some(())).await;
-    assert_eq!(logged(&node, "a provider works again").len(), 1);
+    eventually("the log says so", async || (!logged(&node, "a provider has recovered").is_empty()).then_some(())).await;
+    assert_eq!(logged(&node, "a provider has recovered").len(), 1);
 }
 
 /// A relay that knows nobody, and repeats what it was told.

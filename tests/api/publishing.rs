@@ -101,11 +101,11 @@ const REFUSED: [(&str, &str); 4] = [
     ("{kind: Template, id: note, subject: A note, text: '{{ custmer.name }}'}", "custmer"),
     (
         "{kind: Journey, id: course, category: transactional, entry: {event: Enrolled}, running: {policy: migrate}, steps: [{id: a, delay: {for: 1d}}]}",
-        "`settle` of version 1 leads nowhere",
+        "`settle` of version 1 has no redirect",
     ),
     (
         "{kind: Journey, id: x, category: transactional, entry: {event: Asked}, steps: [{id: a, delay: {until: {at: \"'soon'\"}}}]}",
-        "is no date",
+        "is not a date",
     ),
     ("{kind: Journey, id: x, category: transactional, entry: {event: Asked}, steps: []}", "steps"),
 ];
@@ -145,13 +145,13 @@ async fn a_publish_that_names_what_was_edited_overwrites_nobody() {
     let refusal = publish(&BEFORE.replace("3d", "5d")).await.unwrap_err();
     assert!(
         refusal.code() == tonic::Code::FailedPrecondition
-            && refusal.message().contains("`Journey/course` was changed by version 2"),
+            && refusal.message().contains("`Journey/course` was changed in version 2"),
         "{refusal:?}"
     );
     let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
     std::fs::write(&file, BEFORE).unwrap();
     let said = node.command(&["apply", "-f", file.path().to_str().unwrap(), "--edited", "1"]).await.stderr;
-    assert!(String::from_utf8_lossy(&said).contains("`baton get -o json` shows the new text"), "{said:?}");
+    assert!(String::from_utf8_lossy(&said).contains("run `baton get -o json` to see the current text"), "{said:?}");
     assert_eq!(
         publish("{kind: Template, id: note, text: Another}").await.unwrap(),
         edited + 2,

@@ -14,6 +14,16 @@ use crate::harness::{Node, eventually, get};
 /// The formats of which there is a data folder. A release that writes another one adds its own.
 const FORMATS: [u32; 2] = [3, 7];
 
+/// Phrases in the summaries that the releases printed, each with its current wording.
+const REWORDED: [(&str, &str); 6] = [
+    ("a sender asked to attempt ", "a delivery attempt was requested for "),
+    ("an attempt of ", "an attempt to send "),
+    (" was refused for good", " was rejected permanently"),
+    (" was reported ", " was reported as "),
+    (" may be attempted", " permitted for a delivery attempt"),
+    ("no message from ", "no message sent at "),
+];
+
 fn unpacked(format: u32) -> TempDir {
     let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("api/released/format-{format}.tar.gz"));
     let folder = Node::folder();
@@ -63,11 +73,16 @@ fn approvals(list: &Value) -> Vec<Value> {
     approvals
 }
 
-/// Whether all that a release said is there, with the same values. Sentences for people may say more.
+/// A summary that a release printed, in the current wording. Its ids, times and stored details are unchanged.
+fn reworded(summary: &str) -> String {
+    REWORDED.iter().fold(summary.trim_end().to_owned(), |text, (old, new)| text.replace(old, new))
+}
+
+/// Whether all that a release said is there, with the same values. Summaries may be reworded, and may say more.
 fn includes(now: &Value, then: &Value) -> bool {
     match (now, then) {
         (Value::Object(now), Value::Object(then)) => then.iter().all(|(name, then)| match (now.get(name), then) {
-            (Some(Value::String(now)), Value::String(then)) if name == "summary" => now.starts_with(then.trim_end()),
+            (Some(Value::String(now)), Value::String(then)) if name == "summary" => now.starts_with(&reworded(then)),
             (now, then) => now.is_some_and(|now| includes(now, then)),
         }),
         (Value::Array(now), Value::Array(then)) => {

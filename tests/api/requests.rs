@@ -86,8 +86,8 @@ async fn requests_about_customers_and_messages_are_checked() {
     let event = |customer: &str, time: &str| json!({"customer_id": customer, "message_id": "m", "type": "EVENT_TYPE_IDENTIFY", "timestamp": time});
     let time = "2026-01-01T00:00:00Z";
     let cases = [
-        (json!({"events": [event("ada", time), event("ada", "")]}), "events: [1].timestamp: is missing"),
-        (json!({"events": [event("bob", time)]}), "events: [0].customer_id: is `bob`: write `ada`"),
+        (json!({"events": [event("ada", time), event("ada", "")]}), "events: [1].timestamp: is required"),
+        (json!({"events": [event("bob", time)]}), "events: [0].customer_id: expected `ada`, but found `bob`"),
         (json!({"as_decided": true, "version": 1}), "as_decided"),
     ];
     refuses(&caller, "v1.JourneyService/Simulate", &ada, &cases).await;
@@ -102,12 +102,15 @@ async fn requests_about_documents_are_checked() {
     let cases = [
         (json!({"customer_id": ""}), "customer_id"),
         (json!({"template": ""}), "template"),
-        (json!({"language": "german"}), "language: `german` is none: write its code, such as `de` or `fr-CA`"),
-        (json!({"event": {}}), "event: type: is missing"),
+        (
+            json!({"language": "german"}),
+            "language: `german` is not a valid language: expected a code such as `de` or `fr-CA`",
+        ),
+        (json!({"event": {}}), "event: type: missing value"),
     ];
     let preview = json!({"customer_id": "ada", "template": "hello"});
     refuses(&caller, "v1.DefinitionService/PreviewTemplate", &preview, &cases).await;
-    refuses(&caller, "v1.DefinitionService/SendTest", &json!({}), &[(json!({}), "template: is missing")]).await;
+    refuses(&caller, "v1.DefinitionService/SendTest", &json!({}), &[(json!({}), "template: is required")]).await;
     let missing = caller.post("/baton.v1.DefinitionService/Get", r#"{"kind": "Journey", "id": "no"}"#).await;
     assert_eq!(missing.status, 404, "{missing:?}");
 }
@@ -120,17 +123,25 @@ async fn requests_about_the_cluster_are_checked() {
     for (method, request, expected) in [
         ("ClusterService/AdvanceClock", json!({}), "to"),
         ("ClusterService/AdvanceClock", json!({"to": "2026-02-01T00:00:00Z", "by": ""}), "by"),
-        ("ClusterService/MoveReplica", json!({"shard": 0, "from": 1}), "to: is missing: write the number of a node"),
-        ("ClusterService/RemoveNode", json!({"node": 3, "by": ""}), "by: is missing: write who asks for it"),
-        ("ClusterService/PauseBalancer", json!({"reason": "new disks"}), "duration_ms: 0 is not 1 to "),
-        ("ClusterService/PauseBalancer", json!({"duration_ms": 1_000}), "reason: is missing"),
-        ("ClusterService/SetThrottles", json!({"moves_at_once": 0}), "moves_at_once: 0 is not 1 to 1000"),
-        ("ClusterService/GetDiagnostics", json!({"node": 9}), "node: there is no node 9"),
+        ("ClusterService/MoveReplica", json!({"shard": 0, "from": 1}), "to: is required: specify a node number"),
+        ("ClusterService/RemoveNode", json!({"node": 3, "by": ""}), "by: is required: specify the person or service"),
+        (
+            "ClusterService/PauseBalancer",
+            json!({"reason": "new disks"}),
+            "duration_ms: 0 is out of range: expected 1 to ",
+        ),
+        ("ClusterService/PauseBalancer", json!({"duration_ms": 1_000}), "reason: is required"),
+        (
+            "ClusterService/SetThrottles",
+            json!({"moves_at_once": 0}),
+            "moves_at_once: 0 is out of range: expected 1 to 1000",
+        ),
+        ("ClusterService/GetDiagnostics", json!({"node": 9}), "node: node 9 does not exist"),
         ("ClusterService/Init", json!({"nodes": 0}), "nodes"),
         ("ClusterService/Init", json!({"nodes": 3, "cluster_id": "no id"}), "cluster_id"),
         ("ClusterService/Init", json!({"nodes": 3, "by": ""}), "by"),
         ("BackupService/RestorePiece", piece, "origin: is invalid: expected shard < shard_count <= 4096"),
-        ("BackupService/RestorePiece", json!({"backup": "b1", "shard": 0}), "as_of: is missing"),
+        ("BackupService/RestorePiece", json!({"backup": "b1", "shard": 0}), "as_of: is required"),
     ] {
         let valid = if method.ends_with("Diagnostics") { json!({}) } else { json!({"by": "ada"}) };
         refuses(&caller, &format!("admin.v1.{method}"), &valid, &[(request, expected)]).await;
@@ -155,7 +166,7 @@ async fn apply_reports_the_errors_that_fit_in_a_header_and_validate_reports_all(
     assert_eq!(listed.total_count, 100);
     assert!((10..100).contains(&listed.errors.len()), "{} of 100 fit", listed.errors.len());
     assert!(status.details().len() < 6_000, "{} bytes must stay under 8 KiB in base64", status.details().len());
-    assert!(status.message().ends_with("all by Validate"), "{status}");
+    assert!(status.message().ends_with("call Validate for all)"), "{status}");
     let all = client.validate(pb::ValidateRequest { files: files(&broken), ..Default::default() }).await.unwrap();
     assert_eq!(all.into_inner().errors.len(), 100);
 }

@@ -65,7 +65,7 @@ async fn a_rejected_call_costs_no_other_and_the_operator_sees_it() {
     let ids = |events: &[Value], name: &str| events.iter().map(|event| event[name].clone()).collect::<Vec<_>>();
     assert_eq!(ids(&shop.events("ada").await, "message_id"), ids(&clicks("ada", 30).collect::<Vec<_>>(), "messageId"));
     let health = shop.operator.does("cluster health").await;
-    assert!(health.contains("a call with the key `shop` was rejected: it does not say whose it is"), "{health}");
+    assert!(health.contains("a call with API key `shop` was rejected: the event has no customer id"), "{health}");
     assert!(health.contains("[2Jtoday") && !health.contains('\u{1b}'), "{health}");
     assert!(shop.metrics().await.contains("baton_event_warnings_total{reason=\"rejected\"}"));
 }

@@ -136,7 +136,7 @@ async fn a_message_is_explained_in_one_sentence() {
         let told = async || {
             let sentence = explain(&node, subject.clone(), None).await.sentence;
             // It takes a moment until a message is delivered.
-            (!sentence.starts_with("On its way")).then_some(sentence)
+            (!sentence.starts_with("Being sent")).then_some(sentence)
         };
         assert_eq!(eventually("the message is settled", told).await, expected, "{journey}");
     };
@@ -147,8 +147,8 @@ async fn a_message_is_explained_in_one_sentence() {
     happen(&node, &[("News", json!({})), ("Profile", json!({})), ("Offer", json!({}))]).await;
     check("news", "Not sent: 2 of 2 messages in March").await;
     check("profile", "Not sent: no consent to profiling").await;
-    let first = "value-first asks for something first (no Order Completed)";
-    check("offer", &format!("Waits, at most until 5 March 09:00 in Berlin: {first}")).await;
+    let first = "policy value-first has an unmet prerequisite (no Order Completed)";
+    check("offer", &format!("Deferred until 5 March 09:00 in Berlin at the latest: {first}")).await;
 
     let offer = explain(&node, message(&node, "offer").await, None).await;
     let (message_of, record) = (offer.message.unwrap(), offer.records.last().unwrap());
@@ -163,12 +163,12 @@ async fn a_message_is_explained_in_one_sentence() {
 
     advance(&node, "2026-03-03T21:00:00Z").await;
     happen(&node, &[("Late", json!({}))]).await;
-    check("late", "Waits until 08:00 in Berlin: quiet hours").await;
+    check("late", "Deferred until 08:00 in Berlin: quiet hours").await;
     let late = message(&node, "late").await;
     advance(&node, "2026-03-05T12:00:00Z").await;
     check("late", "Sent on 4 March 08:00 in Berlin by app").await;
     let then = explain(&node, late, Some("2026-03-04T01:00:00Z")).await;
-    assert_eq!(then.sentence, "Waits until 08:00 in Berlin: quiet hours", "as it was that night");
+    assert_eq!(then.sentence, "Deferred until 08:00 in Berlin: quiet hours", "as it was that night");
     check("offer", &format!("Not sent in time: {first}")).await;
 }
 
@@ -183,7 +183,7 @@ async fn a_segment_and_a_journey_are_explained_in_one_sentence() {
     check(segment("pros"), "Not in the segment: customer.traits.plan is missing").await;
     check(journey("orders"), "Not in the journey: the stored history has no event Order Completed").await;
     happen(&node, &[("Order Completed", json!({})), ("Cart Updated", json!({"value": 7})), ("News", json!({}))]).await;
-    check(journey("orders"), "In the journey since 3 March 09:00 in Berlin, at wait").await;
+    check(journey("orders"), "In the journey since 3 March 09:00 in Berlin, at step wait").await;
     let small = "event.properties.value > 20 is false, event.properties.value = 7";
     check(journey("carts"), &format!("Not in the journey: {small}")).await;
     let left = async || {
@@ -216,7 +216,7 @@ async fn people_read_the_answer_first_and_more_if_they_ask() {
     let order = json!({"order_id": "o-7", "total": 59.9, "note": "\u{1b}[2Jx", "items": ["tea"]});
     happen(&node, &[("Order Completed", order)]).await;
     let timeline = printed(&node, &["customer", "timeline", "ada"]).await;
-    let told = "track Order Completed: order_id=o-7, total=59.9, items=1 items, note=[2Jx";
+    let told = "track Order Completed: order_id=o-7, total=59.9, items=1 item, note=[2Jx";
     assert!(timeline.contains(told), "{timeline}");
     assert!(timeline.contains("identify: name=Ada, timezone=Europe/Berlin"), "{timeline}");
 }

@@ -134,7 +134,7 @@ async fn a_journey_ends_for_one_customer() {
     assert_eq!(end(&node, "course", &["--key", "raft"]).await, Ok(1));
     assert_eq!(end(&node, "course", &["--key", "raft"]).await, Ok(0), "it is over");
     assert_eq!(end(&node, "receipt", &[]).await, Ok(0), "she was never in it");
-    assert!(end(&node, "coruse", &[]).await.unwrap_err().contains("write `course`"));
+    assert!(end(&node, "coruse", &[]).await.unwrap_err().contains("did you mean `course`?"));
     node.kill().await;
     node.start_again().await;
     assert_eq!(end(&node, "course", &[]).await, Ok(2));
@@ -144,7 +144,7 @@ async fn a_journey_ends_for_one_customer() {
         life.entries.iter().map(|entry| entry.summary.as_str()).filter(|said| said.starts_with("amira")).collect();
     assert_eq!(
         acts,
-        ["amira ended journey course with key raft: she called", "amira ended journey course: she called"]
+        ["amira ended journey course with correlation key raft: she called", "amira ended journey course: she called"]
     );
     let exits = life.verdicts("exited");
     assert_eq!(exits.len(), 3);
@@ -192,7 +192,7 @@ async fn a_message_goes_out_again_as_it_was() {
     happens(&node, "Sale", "shoes").await;
     let never = message(&node, "offer", "dropped").await;
     let refused = resend(&pb::ResendMessageRequest { message_id: never.id, ..request }).await.unwrap_err();
-    assert!(refused.message().contains("only what was accepted is sent again"), "{refused:?}");
+    assert!(refused.message().contains("only accepted messages can be resent"), "{refused:?}");
 
     node.kill().await;
     node.start_again().await;
@@ -215,6 +215,6 @@ async fn before_all_nodes_know_these_acts_they_are_refused() {
     let sent = message(&node, "receipt", "accepted").await;
     for words in [["message", "resend", "ana", &sent.id], ["journey", "end", "ana", "course"]] {
         let refused = said(&node, &[&words[..], &["--reason", "a test"]].concat()).await.unwrap_err();
-        assert!(refused.contains("upgrade all of them first"), "{refused}");
+        assert!(refused.contains("does not support this feature: upgrade all nodes"), "{refused}");
     }
 }

@@ -118,10 +118,10 @@ async fn a_preview_shows_all_that_is_missing_also_of_what_is_not_published() {
     assert_eq!(std::fs::read_to_string(page).unwrap(), "\u{feff}<p>ü");
 
     let rows: [(&[&str], &str); 4] = [
-        (&["wellcome", "--customer", "ben"], "template `wellcome` does not exist: write `welcome`"),
+        (&["wellcome", "--customer", "ben"], "template `wellcome` does not exist; did you mean `welcome`?"),
         (&["welcome", "--customer", "eve"], "customer `eve` does not exist"),
-        (&["welcome", "--customer", "ben", "--journey", "other"], "there is no such step that sends"),
-        (&["welcome", "--customer", "ben", "--channel", "ap"], "channel `ap` does not exist: write `app`"),
+        (&["welcome", "--customer", "ben", "--journey", "other"], "no matching step sends"),
+        (&["welcome", "--customer", "ben", "--channel", "ap"], "channel `ap` does not exist; did you mean `app`?"),
     ];
     for (words, expected) in rows {
         let (code, _, said) = baton(&node, &[&["template", "preview"], words].concat()).await;
@@ -140,15 +140,15 @@ async fn a_test_goes_to_one_address_and_is_no_message_to_the_customer() {
     let (code, _, said) = baton(&node, &[&test[..], &["me@shop.example"]].concat()).await;
     assert_eq!(code, Some(3));
     assert!(
-        said.contains("would not go out: reply_to: `context.case` has no value") && said.contains("2 more"),
+        said.contains("cannot be sent: reply_to: `context.case` has no value") && said.contains("2 more"),
         "{said}"
     );
     let (code, _, said) =
-        baton(&node, &[&test[..], &["me@shop.example, you@shop.example", "--with-holes"]].concat()).await;
-    assert!(code == Some(3) && said.contains("is not a mailbox"), "{said}");
+        baton(&node, &[&test[..], &["me@shop.example, you@shop.example", "--allow-missing"]].concat()).await;
+    assert!(code == Some(3) && said.contains("to: invalid email address"), "{said}");
     assert_eq!(mails(&node), [] as [Value; 0], "nothing went out");
 
-    let words = [&test[..], &["me@shop.example", "--with-holes"], &given].concat();
+    let words = [&test[..], &["me@shop.example", "--allow-missing"], &given].concat();
     let (code, answer, said) = baton(&node, &words).await;
     assert_eq!((code, &answer["outcome"]), (Some(0), &json!("accepted")), "{said}");
     let sent = mails(&node);

@@ -153,7 +153,7 @@ async fn one_click_unsubscribes_and_looking_or_guessing_does_not() {
     let at = pages(&node);
     for _ in 0..2 {
         let page = post(at, link, "shown=offers&shown=news&topic=offers&topic=news&wish=ticked").await;
-        assert!(page.status == 200 && page.body.contains("Your choices are saved"), "{}", page.body);
+        assert!(page.status == 200 && page.body.contains("Your preferences have been saved"), "{}", page.body);
         let subscribed = ["news", "offers"].map(|topic| format!("{topic} subscribed by preference page"));
         assert!(stated(&node).await.ends_with(&subscribed));
         assert_eq!(post(at, link, "wish=all").await.status, 200);
@@ -201,7 +201,7 @@ async fn without_an_address_for_customers_no_message_has_a_link_and_the_publish_
     let without_topic = DOCUMENTS.replace("topic: offers\n", "");
     let request = pb::ApplyRequest { files: crate::harness::files(&without_topic), ..Default::default() };
     let refused = node.connection().definitions().apply(request).await.unwrap_err();
-    assert!(format!("{refused:?}").contains("write `topic`"), "{refused:?}");
+    assert!(format!("{refused:?}").contains("add a `topic`"), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -236,7 +236,11 @@ async fn every_node_serves_the_links_of_all() {
         let done = post(nodes[0], path(link), ONE_CLICK).await;
         assert_eq!((done.status, done.body.as_str()), (200, "Unsubscribed from Tea & offers.\n"));
         let page = get(nodes[1], path(link)).await.unwrap();
-        assert!(page.status == 200 && page.body.contains("You do not get “Tea &amp; offers”"), "{}", page.body);
+        assert!(
+            page.status == 200 && page.body.contains("You are not subscribed to “Tea &amp; offers”"),
+            "{}",
+            page.body
+        );
     }
     cluster.stop().await.unwrap();
 }

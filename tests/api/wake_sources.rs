@@ -57,5 +57,5 @@ async fn an_enrolment_that_nothing_wakes_is_found_within_a_day() {
     let told = node.command(&["cluster", "check"]).await;
     let report: Value = serde_json::from_slice(&told.stdout).unwrap();
     let violations = report["violations"].to_string();
-    assert!(violations.contains("ana") && violations.contains("has no row"), "{report}");
+    assert!(violations.contains("ana") && violations.contains("has no stored row"), "{report}");
 }

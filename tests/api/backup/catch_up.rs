@@ -99,7 +99,7 @@ async fn resent_events_are_applied_in_time_order_before_anything_is_sent() {
 
     let (code, health) = run(&new, &["cluster", "health"]).await;
     assert!(
-        code == 7 && health.to_string().contains("is catching up from a backup of 2026-01-01T09:00:00Z"),
+        code == 7 && health.to_string().contains("is catching up from a backup taken at 2026-01-01T09:00:00Z"),
         "{health}"
     );
     assert_eq!(

@@ -18,7 +18,7 @@ async fn backups_of_the_target_neither_hide_nor_displace_the_real_one() {
 
     // This restore stops after the shards.
     let said = refusal(&target, &["restore", all, "--keys", "--except-key", "typo"]).await;
-    assert!(said.contains("the backup has no key `typo`"), "{said}");
+    assert!(said.contains("`typo`: the backup has no API key with that name"), "{said}");
     let unfinished = back_up(&target, &backups, &["--keep", "1"]).await;
     assert_eq!([&real, &empty, &unfinished].map(|backup| place(backup).exists()), [true, false, true]);
 

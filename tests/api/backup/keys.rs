@@ -26,7 +26,7 @@ async fn services_and_apps_keep_their_keys() {
     let moved = |caller: &Caller| Caller { key: caller.key.clone(), ..admin.clone() };
     let works = async |caller: &Caller| moved(caller).tries("cluster status").await.is_ok();
     let said = admin.tries(&format!("restore {without} --keys")).await.unwrap_err();
-    assert!(said.contains("the backup has no keys"), "{said}");
+    assert!(said.contains("the backup has no API keys"), "{said}");
     let said = admin.does(&format!("restore {with}")).await;
     assert!(said.contains("--only-keys") && !works(&shop).await, "{said}");
 

@@ -38,7 +38,7 @@ async fn a_crash_leaves_only_the_request_in_flight_unknown() {
         stage.begin(customer, "twilio").await;
     }
     let why = eventually("the list says why", async || stage.newest("ada").await.attempts.pop()).await;
-    assert_eq!((why.outcome.as_str(), why.answer.as_str()), ("not_asked", "every slot of the provider is taken"));
+    assert_eq!((why.outcome.as_str(), why.answer.as_str()), ("not_asked", "the provider is at its concurrency limit"));
     stage.crash().await;
     for customer in customers {
         assert_eq!(fate(&stage.ended(customer).await), "accepted");

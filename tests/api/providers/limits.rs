@@ -71,7 +71,7 @@ async fn a_channel_pauses_when_too_much_bounces() {
     Webhook::report(resend, "bounced", &last).unwrap().tell(&stage).await;
     stage.measures(r#"baton_channel_paused{channel="resend"} 1"#).await;
     assert!(stage.operator.does("cluster kill-switch").await.contains("21 of 200 messages bounced, more than 10 %"));
-    assert!(stage.operator.does("cluster health").await.contains("warning: channel resend is held by reputation"));
+    assert!(stage.operator.does("cluster health").await.contains("warning: channel resend is paused by reputation"));
     stage.meet("late", resend, &json!({})).await;
     assert_eq!(stage.send("late", "resend").await.state, "deferred");
     stage.operator.does("cluster kill-switch --channel resend --off").await;

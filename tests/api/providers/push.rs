@@ -26,8 +26,12 @@ async fn a_provider_serves_its_platform_alone_and_keeps_its_token_and_connection
         (json!({"token": browser(webpush.server.origin()).to_string(), "type": "web"}), "accepted", "webpush"),
         (json!({"token": "5", "type": "ios"}), "accepted", "apns"),
         (json!({"token": "6", "type": "android"}), "accepted", "fcm"),
-        (json!({"token": "7", "type": "tv"}), "failed provider", "no provider of `push` serves devices of type `tv`"),
-        (browser(elsewhere.origin()), "failed provider", "is none of the `hosts` of `webpush`"),
+        (
+            json!({"token": "7", "type": "tv"}),
+            "failed provider",
+            "no provider of channel `push` supports devices of type `tv`",
+        ),
+        (browser(elsewhere.origin()), "failed provider", "is not in the `hosts` of provider `webpush`"),
         (json!({"token": "..", "type": "ios"}), "failed provider", "is `.` or `..`"),
     ];
     for (number, (device, expected, said)) in devices.into_iter().enumerate() {

@@ -60,7 +60,7 @@ async fn stop_holds_for_whoever_has_the_number_now_or_later() {
     let keywords: Vec<_> = stage.replies("dan").await.iter().map(|reply| reply["keyword"].clone()).collect();
     assert_eq!(keywords, ["stop", "start", "help"]);
     assert!(stage.newest("ben").await.reply_time.is_none(), "a keyword answers no message");
-    assert!(stage.operator.does("message opt-out +4915100000001 --start").await.starts_with("started again"));
+    assert!(stage.operator.does("message opt-out +4915100000001 --start").await.starts_with("opted back in"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,7 +78,7 @@ async fn an_older_start_undoes_no_stop_and_a_backup_has_it() {
     let restored = baton_local_cluster::LocalCluster::start(config).await.unwrap();
     let operator = tests::caller::Caller::to(restored.node(1).endpoint());
     operator.does(&format!("restore {}/all", folder.path().display())).await;
-    assert!(operator.does("message opt-out +4915100000001").await.starts_with("stopped since"));
+    assert!(operator.does("message opt-out +4915100000001").await.starts_with("opted out since"));
 
     let handshake = |token| Webhook {
         path: format!("/providers/whatsapp?hub.mode=subscribe&hub.challenge=42&hub.verify_token={token}"),

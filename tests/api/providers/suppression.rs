@@ -123,7 +123,7 @@ async fn a_subscription_overrides_an_older_unsubscribe_although_the_address_was_
 async fn a_restore_lists_no_address_that_did_not_unsubscribe() {
     let is_copied = |cluster: &LocalCluster| {
         let log = std::fs::read_to_string(cluster.node(1).log()).unwrap();
-        log.contains("the opt-outs of all profiles are in the suppression list").then_some(())
+        log.contains("copied the opt-outs of all profiles to the suppression list").then_some(())
     };
     let (accounts, backups) = ([Account::of("resend").await], tempfile::tempdir().unwrap());
     let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);

@@ -32,7 +32,7 @@ async fn another_providers_list_is_imported_and_exported() {
         stage.operator.tries(&format!("suppression import {} --timezone UTC", file("theirs.csv"))).await.unwrap_err()
     };
     let said = import().await;
-    assert!(said.starts_with("3 accepted, of which 3 are new; 1 rejected\nline 3: "), "{said}");
+    assert!(said.starts_with("3 accepted (3 new), 1 rejected\nline 3: "), "{said}");
     assert_eq!(entries(&stage.operator).await, IMPORTED);
     stage.meet("ada", &accounts[0], &json!({})).await;
     assert_eq!(fate(&stage.send("ada", "resend").await), "failed suppression_list");
@@ -45,7 +45,7 @@ async fn another_providers_list_is_imported_and_exported() {
     assert_eq!(entries(&other.operator).await, IMPORTED);
 
     stage.operator.does("suppression lift ben@example.org --reason mistake").await;
-    assert!(import().await.starts_with("3 accepted, of which 0 are new"), "the same file does not undo a lift");
+    assert!(import().await.starts_with("3 accepted (0 new)"), "the same file does not undo a lift");
     let audit = stage.operator.does("cluster audit").await;
     assert!(["theirs.csv", "export", "mistake"].iter().all(|word| audit.contains(word)), "{audit}");
 }
@@ -70,7 +70,7 @@ async fn a_list_of_many_pages_survives_a_crash_and_a_restore() {
     operator.does("suppression add early@example.org").await;
     operator.does(&format!("restore {}", file("backup"))).await;
     let said = operator.does(&format!("suppression export {}", file("all.csv"))).await;
-    assert!(said.ends_with(&format!(": {}", ENTRIES + 1)), "{said}");
+    assert!(said.starts_with(&format!("{} entries written to ", ENTRIES + 1)), "{said}");
     for address in ["early@example.org", "reader7@example.org"] {
         assert!(operator.does(&format!("suppression list {address}")).await.contains("manual"), "{address}");
     }
@@ -84,7 +84,7 @@ async fn an_import_guesses_no_time_and_leaves_out_no_column() {
         stage.operator.tries(&format!("suppression import {}", file.path().display())).await
     };
     assert!(import("email,time\na@example.org,2024-01-01 10:00:00\n").await.unwrap_err().contains("--timezone"));
-    assert!(import("email,phone\na@example.org,+4915112345678\n").await.unwrap_err().contains("once for each"));
+    assert!(import("email,phone\na@example.org,+4915112345678\n").await.unwrap_err().contains("once per column"));
     for day in ["01", "02"] {
         import(&format!("id,email,time\n77,a@example.org,2024-01-{day}T10:00:00Z\n")).await.unwrap();
     }

@@ -70,5 +70,5 @@ async fn a_mail_that_is_opened_again_and_again_is_noted_once() {
     for _ in 0..3 {
         stage.operator.does(&format!("message report ada {} opened", message.id)).await;
     }
-    assert_eq!(stage.operator.does("customer timeline ada").await.matches("reported opened").count(), 1);
+    assert_eq!(stage.operator.does("customer timeline ada").await.matches("reported as opened").count(), 1);
 }

@@ -85,7 +85,8 @@ async fn only_what_the_site_has_signed_acts() {
     }
     let health = shop.operator.does("cluster health").await;
     let warned = [
-        "is missing: an event with the key `site` triggers nothing, and loses traits.email, traits.telegram_id, context.device.endpoint",
+        "is missing, so this event from API key `site` triggers nothing and loses traits.email, traits.telegram_id, \
+         context.device.endpoint",
         "is not the HMAC",
     ];
     assert!(warned.iter().all(|warning| health.contains(warning)), "{health}");

@@ -83,7 +83,7 @@ async fn a_document_that_is_still_used_is_not_deleted() {
     // An enrolment that finishes has its own templates, and needs everything else.
     enrol(&node, "ada").await;
     until_live(&node, 1).await;
-    has(&operator.does("delete journey offer").await, "version 2: 1 documents deleted");
+    has(&operator.does("delete journey offer").await, "version 2: 1 document deleted");
     operator.does("delete template offer footer").await;
     for name in
         ["Channel app", "Topic news", "Purpose ads", "Catalog teas", "Policy gap", "Segment others", "Journey next"]
@@ -97,7 +97,7 @@ async fn a_document_that_is_still_used_is_not_deleted() {
             ),
         );
     }
-    has(&operator.does("delete journey offer --running exit").await, "1 enrolments exit");
+    has(&operator.does("delete journey offer --running exit").await, "1 enrolment will exit");
     operator.does("delete channel app").await;
     until_live(&node, 0).await;
 }
@@ -108,7 +108,7 @@ async fn customers_finish_a_deleted_journey_and_its_statistics_remain() {
     apply(&node, DOCUMENTS).await;
     enrol(&node, "ada").await;
     until_live(&node, 1).await;
-    has(&operator(&node).does("delete journey course --dry-run").await, "would be deleted: 1 enrolments finish");
+    has(&operator(&node).does("delete journey course --dry-run").await, "would be deleted: 1 enrolment will finish");
     assert_eq!(outline(&node, "course").await.state, "running");
     let deleted = operator(&node)
         .post("/baton.v1.DefinitionService/Delete", r#"{"names": ["Journey/course"], "by": "eve"}"#)
@@ -126,7 +126,7 @@ async fn customers_finish_a_deleted_journey_and_its_statistics_remain() {
     assert_eq!(outline(&node, "course").await.state, "deleted");
     has(&operator.does("journey stats course --by step").await, "tell");
     has(&operator.does("customer explain ada --journey course").await, "completed");
-    has(&operator.tries("get journey course").await.unwrap_err(), "was deleted by version 2");
+    has(&operator.tries("get journey course").await.unwrap_err(), "was deleted in version 2");
     has(&operator.does("cluster audit").await, "deleted by version 2, enrolments finish");
 
     // A rollback publishes the old texts again.
@@ -158,7 +158,7 @@ async fn customers_exit_even_if_the_id_is_published_again_at_once() {
         };
         has(&eventually("the idle customer exits", exited).await, "journey_deleted");
         until_live(&node, 1).await;
-        has(&operator(&node).tries("get journey course --version 2").await.unwrap_err(), "was deleted by version 2");
+        has(&operator(&node).tries("get journey course --version 2").await.unwrap_err(), "was deleted in version 2");
     }
 }
 
@@ -183,8 +183,8 @@ async fn pruning_deletes_what_is_not_in_the_files_and_keeps_opt_outs() {
     std::fs::write(&file, "{kind: Topic, id: tips, default: subscribed}").unwrap();
     let planned = operator.does(&format!("{prune} --dry-run")).await;
     has(&planned, "Source/shop would be deleted");
-    has(&planned, "the 2 uploaded items of Catalog/teas are deleted with it");
-    has(&operator.does(&prune).await, "version 2: 1 documents published, 12 deleted");
+    has(&planned, "deleting Catalog/teas also deletes its 2 uploaded items");
+    has(&operator.does(&prune).await, "version 2: 1 document published, 12 deleted");
     has(&operator.does(&prune).await, "nothing changed");
     assert_eq!(operator.does("list").await.lines().count(), 2);
     let customer = async || operator.does("customer get ada -o json").await;
@@ -201,7 +201,7 @@ async fn nothing_is_deleted_while_older_nodes_may_run() {
         Node::start_in(Node::folder(), ["env", "BATON__CLUSTER__FORMAT_MAX=7"].map(str::to_owned).into(), FILE_SINK)
             .await;
     apply(&node, DOCUMENTS).await;
-    has(&operator(&node).tries("delete journey course").await.unwrap_err(), "that needs format 8");
+    has(&operator(&node).tries("delete journey course").await.unwrap_err(), "requires data format 8");
 }
 
 #[tokio::test(flavor = "multi_thread")]

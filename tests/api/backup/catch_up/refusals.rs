@@ -38,7 +38,8 @@ async fn no_backup_is_taken_while_stored_events_are_applied() {
         accepted(new.connection(), (0..10).map(event).collect()).await;
     }
     let _finishing = new.begin(&["cluster", "kill-switch", "--everything", "--off"]);
-    let is_applying = async || run(&new, &["cluster", "health"]).await.1.to_string().contains("are applying");
+    let is_applying =
+        async || run(&new, &["cluster", "health"]).await.1.to_string().contains("applying the events of the catch-up");
     eventually("a shard is applying", async || is_applying().await.then_some(())).await;
     let error = refusal(&new, &["backup", backups(&new).to_str().unwrap()]).await;
     assert!(error.contains("applying the events of a catch-up"), "{error}");
