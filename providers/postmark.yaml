@@ -5,7 +5,7 @@
 channel: email
 needs: [token, from]
 optional: {stream: outbound, marketing_stream: broadcast}
-own_tracking: a server that tracks opens does so in every mail, and a broadcast stream adds its own link to unsubscribe
+own_tracking: a server with open tracking tracks every email, and a broadcast stream adds its own unsubscribe link
 request:
   post: https://api.postmarkapp.com/email
   auth: {header: {name: X-Postmark-Server-Token, value: token}}

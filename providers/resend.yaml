@@ -5,7 +5,7 @@
 channel: email
 needs: [api_key, from]
 idempotent: 24h
-own_tracking: opens and clicks are tracked if the domain's settings say so
+own_tracking: opens and clicks are tracked if tracking is enabled in the domain's settings
 request:
   post: https://api.resend.com/emails
   auth: {bearer: api_key}

@@ -30,7 +30,8 @@ request:
 # permanently invalid.
 answers:
   - {when: status == 200, accepted: "body.messages[0].id"}
-  - {when: body.error.code == 131047, refused: "'more than 24 hours since the customer wrote: give the template `held`'"}
+  - when: body.error.code == 131047
+    refused: "'the customer has not written in the last 24 hours: name an approved provider template in `held`'"
   - {when: body.error.code == 131050, opted_out: body.error.message}
   - {when: "body.error.code in [4, 80007, 130429]", throttled: true}
   - {when: "body.error.code in [131056]", postponed: body.error.message}

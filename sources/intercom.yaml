@@ -1,3 +1,5 @@
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+
 # Intercom: subscribe the webhook to `conversation.user.created` and `conversation.admin.closed`. The signing secret is
 # the app's client secret.
 kind: Source

@@ -1,3 +1,5 @@
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+
 # Pipedrive webhooks v2, for persons and deals. Pipedrive does not sign its requests, so set the webhook's HTTP user to
 # an API key with the `ingest` role.
 # A deal refers to its person only by Pipedrive's id, so customer ids are derived from that id.

@@ -1,3 +1,5 @@
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+
 # Shopify: subscribe the webhook to `customers/create`, `customers/update`, `checkouts/create`, `checkouts/update`,
 # `orders/create`, `orders/fulfilled`, `customers_email_marketing_consent/update` and, for SMS,
 # `customers_marketing_consent/update`. The signing secret is the app's client secret, or the secret shown below the

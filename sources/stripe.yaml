@@ -1,3 +1,5 @@
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+
 # Stripe: subscribe the webhook endpoint to the four event types below. The signing secret is the endpoint's `whsec_...`
 # value.
 # Put your customer id in `client_reference_id` of each checkout session and in `metadata.user_id` of each subscription.

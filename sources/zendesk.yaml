@@ -1,3 +1,5 @@
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+
 # Zendesk: the source's secret is the webhook's signing secret.
 kind: Source
 id: zendesk

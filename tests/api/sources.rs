@@ -51,7 +51,7 @@ impl Shop {
     /// With the source that the manual begins with.
     async fn with_helpdesk(nodes: usize, settings: &str) -> Self {
         let shop = Self::start(nodes, &format!("{SECRETS}\n{settings}")).await;
-        let manual = page::read("docs/sources.md");
+        let manual = page::read("docs/guides/sources.md");
         shop.operator.applies(page::blocks(page::beginning(&manual))[0].1).await;
         shop
     }
@@ -96,7 +96,7 @@ async fn a_request_becomes_its_events_once_and_what_is_left_is_shown() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, &body).unwrap();
     let tried = shop.operator.tries(&format!("source try {}", file.path().display())).await.unwrap_err();
-    assert!(tried.contains("Ticket Opened, for customer bo") && tried.contains("among them `cy`, `dee`"), "{tried}");
+    assert!(tried.contains("Ticket Opened, for customer bo") && tried.contains("including `cy`, `dee`"), "{tried}");
     assert_eq!(shop.events("ada").await.len(), 0, "a trial takes nothing");
 
     let packed = [by_helpdesk(&body), vec!["content-encoding: gzip".to_owned()]].concat();
@@ -111,7 +111,7 @@ async fn a_request_becomes_its_events_once_and_what_is_left_is_shown() {
     assert_eq!(shop.each("ada", "properties").await, json!([{"ticket_id": 0, "severity": "high"}]));
     assert_eq!(shop.each("bo", "name").await, json!([null, "Ticket Opened"]));
     let shown = tests::caller::Caller::to(shop.cluster.node(2).endpoint()).does("source show helpdesk").await;
-    for words in ["2 payloads: 4 events", "item 2: events[0].customer: several", "item 3: no line", "ticket.tagged"] {
+    for words in ["2 payloads: 4 events", "item 2: events[0].customer: several", "item 3: no entry", "ticket.tagged"] {
         assert!(shown.contains(words), "{words}: {shown}");
     }
     assert!(shop.metrics().await.contains(r#"baton_source_items_total{source="helpdesk",result="unmatched"} 2"#));
@@ -126,10 +126,10 @@ async fn what_is_wrong_with_a_request_is_said_and_others_are_served_meanwhile() 
     let one = |header: &str| vec![header.to_owned()];
     for (source, headers, body, status, words) in [
         ("nobody", by_helpdesk(&body), body.clone(), 404, "baton source list"),
-        ("helpdesk", one(&format!("authorization: Bearer {}", shop.key)), body.clone(), 401, "takes signed requests"),
-        ("helpdesk", signature("zendesk", "other", &body, now()), body.clone(), 401, "has no signature"),
+        ("helpdesk", one(&format!("authorization: Bearer {}", shop.key)), body.clone(), 401, "accepts signed requests"),
+        ("helpdesk", signature("zendesk", "other", &body, now()), body.clone(), 401, "does not match"),
         ("helpdesk", signature("zendesk", "new", &body, long_ago), body.clone(), 401, "replay"),
-        ("helpdesk", by_helpdesk(b"{\"events\""), b"{\"events\"".to_vec(), 400, "not JSON"),
+        ("helpdesk", by_helpdesk(b"{\"events\""), b"{\"events\"".to_vec(), 400, "not valid UTF-8 JSON"),
         ("helpdesk", one("transfer-encoding: chunked"), vec![b' '; 1_050_000], 400, "too_large"),
         ("helpdesk", one("content-encoding: gzip"), gzip(&vec![b' '; 20_000_000]), 400, "too_large"),
         ("helpdesk", one("content-encoding: br"), body.clone(), 415, "gzip"),
@@ -183,7 +183,7 @@ async fn cloud_events_come_in_every_mode_with_a_key() {
         assert_eq!(shop.deliver("bus", &headers(lines), body.to_string().as_bytes()).await.status, 200);
     }
     let last = event("d").to_string().into_bytes();
-    assert_eq!(shop.deliver("bus", &[], &last).await.status, 401, "also in an open cluster");
+    assert_eq!(shop.deliver("bus", &[], &last).await.status, 401, "even in an unsecured cluster");
     assert_eq!(shop.deliver(&format!("bus?access_token={}", shop.key), &[], &last).await.status, 200);
     assert_eq!(shop.each("ada", "properties").await, json!([{"id": "a"}, {"id": "b"}, {"id": "c"}, {"id": "d"}]));
 }
@@ -208,5 +208,5 @@ async fn a_source_that_cannot_take_a_request_has_it_sent_again() {
 async fn no_source_is_published_while_a_node_cannot_read_it() {
     let shop = Shop::start(1, "cluster.format_max = 5").await;
     let refused = shop.operator.tries(&format!("apply -f {}/stripe.yaml", examples::FOLDER)).await.unwrap_err();
-    assert!(refused.contains("not known to nodes of an earlier release"), "{refused}");
+    assert!(refused.contains("which nodes of an earlier release cannot read"), "{refused}");
 }

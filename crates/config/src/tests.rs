@@ -1,4 +1,4 @@
-//! `docs/configuration.md` is held against the code: every key with its default and its range, and no key that is none.
+//! Checks `docs/reference/configuration.md` against the code: every key with its default and range, and no other key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::aliases::standard_name;
 use super::{ChannelConfig, Config, LoadedConfig};
 
-const PAGE: &str = include_str!("../../../docs/configuration.md");
+const PAGE: &str = include_str!("../../../docs/reference/configuration.md");
 
 /// Every type of provider, with the keys that it cannot do without.
 const PROVIDERS: &[(&str, &[&str])] = &[
@@ -19,7 +19,7 @@ const PROVIDERS: &[(&str, &[&str])] = &[
     ("http", &["recipe = 'twilio'"]),
 ];
 
-/// A line of a table `key | default | meaning`.
+/// A row of a table `Key | Default | Description`.
 struct Row {
     /// Without its marks.
     heading: &'static str,
@@ -136,11 +136,12 @@ fn ranges_are_those_that_are_checked() {
 }
 
 #[test]
-fn the_example_of_the_page_is_taken() {
-    let (_, example) = PAGE.split_once("```toml\n").unwrap();
-    let (example, _) = example.split_once("```").unwrap();
-    let config = load(example).unwrap();
-    assert_eq!((config.delivery.providers.len(), config.delivery.channels.len()), (2, 2));
+fn the_examples_of_the_page_load() {
+    let examples = PAGE.split("```toml\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
+    let configs: Vec<Config> = examples.map(|example| load(example).unwrap()).collect();
+    assert_eq!(configs.len(), 2);
+    assert_eq!(configs[0].cluster.fallback_zone, "Europe/Berlin");
+    assert_eq!((configs[1].delivery.providers.len(), configs[1].delivery.channels.len()), (2, 2));
 }
 
 #[test]
@@ -156,7 +157,7 @@ fn the_page_has_every_key_of_secrets_and_connections() {
     let required = ["secret", "type", "servers"];
     let toml = "[sources]\nsecrets.one.secret = 's'\nconnections.one = {type = 'nats', servers = ['localhost:4222']}";
     let sources = serde_json::to_value(load(toml).unwrap().sources).unwrap();
-    for (table, heading) in [("secrets", "Secrets of webhooks"), ("connections", "Connections")] {
+    for (table, heading) in [("secrets", "Webhook secrets"), ("connections", "Connections")] {
         let default = |key: &str, value| if required.contains(&key) { "required".to_owned() } else { shown(value) };
         let keys = sources[table]["one"].as_object().unwrap().iter();
         compare(&keys.map(|(key, value)| (key.clone(), default(key, value))).collect(), |row| row.heading == heading);
@@ -171,7 +172,7 @@ fn a_connection_that_would_never_work_is_refused_without_its_secret() {
         ("servers = ['localhost']", "servers", "port"),
         ("servers = ['a:1'], password = 's3cret'", "password", "must be set together"),
         ("servers = ['a:1'], user = 'ada', password = 's3cret', token = 's3cret'", "user", "set only one of the three"),
-        ("servers = ['a:1'], security = 'plaintext', authority = 'ca.pem'", "security", "set it to `tls`"),
+        ("servers = ['a:1'], security = 'plaintext', ca = 'ca.pem'", "security", "set it to `tls`"),
         ("servers = ['a:1'], group = 'baton'", "group", "applies only to Kafka"),
     ] {
         let error = load(&format!("[sources.connections]\nshop = {{type = 'nats', {keys}}}")).unwrap_err();

@@ -10,7 +10,7 @@ use super::account::{Account, body, told};
 use super::stage::{PUBLIC, Stage, fate};
 use super::webhook::Webhook;
 
-const MANUAL: &str = include_str!("../../../docs/recipes.md");
+const MANUAL: &str = include_str!("../../../docs/reference/recipes.md");
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: mail, type: email, providers: [mailjet]}
@@ -79,12 +79,12 @@ async fn a_test_shows_request_and_answer_without_secrets() {
     )]);
     let said = test("resend --to ada@example.org").await.unwrap_err();
     assert!(
-        said.contains("> authorization: (hidden)") && said.contains("cannot turn the provider's own tracking off"),
+        said.contains("> authorization: (hidden)") && said.contains("cannot turn off the provider's own tracking"),
         "{said}"
     );
     assert!(said.ends_with("our_fault: answered 401: (hidden) is no key") && !said.contains("re_secret"), "{said}");
 
-    test("whatsapp --to +4915112345678 --held order_shipped --language de --parameter Ada").await.unwrap();
+    test("whatsapp --to +4915112345678 --provider-template order_shipped --language de --parameter Ada").await.unwrap();
     let components = json!([{"type": "body", "parameters": [{"type": "text", "text": "Ada"}]}]);
     let sent = body(&whatsapp.asked()[0]);
     assert_eq!((&sent["type"], sent.get("text")), (&json!("template"), None));
@@ -92,7 +92,7 @@ async fn a_test_shows_request_and_answer_without_secrets() {
         sent["template"],
         json!({"name": "order_shipped", "language": {"code": "de"}, "components": components})
     );
-    assert!(test("twilio --to 1").await.unwrap_err().contains("write `resend`, `telegram` or `whatsapp`"));
+    assert!(test("twilio --to 1").await.unwrap_err().contains("its providers (`resend`, `telegram` or `whatsapp`)"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,7 +138,8 @@ async fn a_payload_is_tried_and_a_recipe_is_checked_without_a_node() {
     let keys = "api_key = 'a'\nsecret_key = 'b'\nfrom = 'hello@shop.example'";
     let config = write("baton.toml", &format!("[delivery.providers.own]\ntype = 'http'\nrecipe = '{recipe}'\n{keys}"));
     let said = run(format!("config check --config {config}")).await.unwrap();
-    assert!(said.contains("delivery.providers.own.recipe") && said.contains("can match no message"), "{said}");
+    assert!(said.contains("delivery.providers.own.recipe"), "{said}");
+    assert!(said.contains("cannot be matched to a message"), "{said}");
     let said = run(format!("provider try own {stop} --config {config}")).await.unwrap_err();
     assert!(said.contains("reports: 0, replies: 0, ignored: 1"), "{said}");
 }
