@@ -60,15 +60,12 @@ pub enum ProviderError {
         reason: String,
     },
     /// Somebody asks for one that is not there.
-    #[error(
-        "delivery.providers.{name} is not configured: pass the configuration file with `--config`, and choose from its \
-         providers ({known})"
-    )]
+    #[error("delivery.providers.{name} is not configured: {advice}")]
     Absent {
         /// As it was asked for.
         name: String,
-        /// Those that are.
-        known: String,
+        /// What to do, with the providers that are configured.
+        advice: String,
     },
     /// A channel names a provider that is not there.
     #[error(transparent)]

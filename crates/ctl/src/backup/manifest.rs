@@ -74,6 +74,12 @@ pub(crate) struct Part {
     pub(crate) sha256: String,
 }
 
+/// The field that is read first, because a newer format may change all others.
+#[derive(Deserialize)]
+struct Header {
+    format: u32,
+}
+
 /// Why a text is no manifest that can be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ManifestError {
@@ -81,7 +87,7 @@ pub(crate) enum ManifestError {
     Changed,
     #[error("invalid JSON: {0}")]
     Json(#[from] serde_json::Error),
-    #[error("it has backup format {0}, but this version reads only up to {ENCRYPTED_FORMAT}: use a newer version")]
+    #[error("it has backup format {0}, but this version reads only formats up to {ENCRYPTED_FORMAT}")]
     Newer(u32),
 }
 
@@ -158,12 +164,11 @@ impl Manifest {
         {
             return Err(ManifestError::Changed);
         }
-        let manifest: Self = serde_json::from_str(text)?;
-        if (FORMAT..=ENCRYPTED_FORMAT).contains(&manifest.format) {
-            Ok(manifest)
-        } else {
-            Err(ManifestError::Newer(manifest.format))
+        let Header { format } = serde_json::from_str(text)?;
+        if !(FORMAT..=ENCRYPTED_FORMAT).contains(&format) {
+            return Err(ManifestError::Newer(format));
         }
+        Ok(serde_json::from_str(text)?)
     }
 
     /// The size of all files.
@@ -219,6 +224,11 @@ mod tests {
         assert_eq!(Manifest::of_text(&with_keys.to_text().unwrap()).unwrap(), with_keys);
         let released = serde_json::to_string_pretty(&manifest).unwrap();
         assert_eq!(Manifest::of_text(&released).unwrap(), manifest, "as the first release wrote it");
+    }
+
+    #[test]
+    fn a_newer_format_is_recognised_whatever_its_fields() {
+        assert!(matches!(Manifest::of_text(r#"{"format": 99, "parts": 1}"#), Err(ManifestError::Newer(99))));
     }
 
     #[test]

@@ -113,7 +113,13 @@ impl Place {
 
     /// The manifest; nothing if there is none, and so no backup.
     pub(crate) async fn manifest(&self) -> Result<Option<Manifest>, Failure> {
-        let wrong = |why: &ManifestError| self.damaged(MANIFEST, &why.to_string());
+        let wrong = |why: &ManifestError| match why {
+            ManifestError::Newer(_) => {
+                let message = format!("cannot read {}: {why}", self.address);
+                Failure::new(Exit::Refused, message, "use a newer version of Baton")
+            }
+            ManifestError::Changed | ManifestError::Json(_) => self.damaged(MANIFEST, &why.to_string()),
+        };
         let found = match self.store.get(&self.file(MANIFEST)?).await {
             Ok(found) => found,
             Err(Error::NotFound { .. }) => return Ok(None),

@@ -76,7 +76,13 @@ impl Trial {
         let (public_url, config) = (config.public.url.clone(), &config.delivery);
         let Some(configured) = config.providers.get(&self.provider) else {
             let known: Vec<&str> = config.providers.keys().map(String::as_str).collect();
-            return Err(ProviderError::Absent { name: self.provider, known: baton_journey::nearest::one_of(&known) });
+            let advice = if known.is_empty() {
+                "pass a configuration file that defines it with `--config`".to_owned()
+            } else {
+                let known = baton_journey::nearest::one_of(&known);
+                format!("pass the configuration file with `--config`, and choose from its providers ({known})")
+            };
+            return Err(ProviderError::Absent { name: self.provider, advice });
         };
         let names = [self.provider.clone()];
         let mut providers = Providers::of(&DeliveryConfig {

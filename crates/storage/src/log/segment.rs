@@ -60,9 +60,11 @@ pub(super) fn header_problem(bytes: &[u8]) -> Option<String> {
     if magic != MAGIC {
         return Some("the file does not start with a log segment header".to_owned());
     }
-    let version = rest.first_chunk().map(|bytes| u32::from_le_bytes(*bytes));
-    (version != Some(FORMAT_VERSION))
-        .then(|| format!("its format version is {version:?}, but this build reads version {FORMAT_VERSION}"))
+    let Some(version) = rest.first_chunk().map(|bytes| u32::from_le_bytes(*bytes)) else {
+        return Some("its header is truncated".to_owned());
+    };
+    (version != FORMAT_VERSION)
+        .then(|| format!("its format version is {version}, but this build reads version {FORMAT_VERSION}"))
 }
 
 fn encode_group(id: u32, group: &Group, table: &mut Vec<u8>) {

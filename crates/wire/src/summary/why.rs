@@ -24,7 +24,9 @@ pub(super) fn why(reason: &Reason, checks: &[Check]) -> String {
         ReasonCode::Outranked => "displaced by a message with a higher priority".to_owned(),
         ReasonCode::SuppressWhile => suppressed(reason, check),
         ReasonCode::Consent => format!("no consent to {}", quoted(seen)),
-        ReasonCode::Unsubscribed => format!("not subscribed to {}", quoted(seen)),
+        ReasonCode::Unsubscribed if seen.starts_with('`') => format!("not subscribed to {}", quoted(seen)),
+        // These name no topic: an opt-out from all topics, an entry of the suppression list, or a provider's response.
+        ReasonCode::Unsubscribed if !seen.is_empty() => format!("the recipient opted out: {seen}"),
         ReasonCode::SuppressionList => format!("on the suppression list: {seen}"),
         ReasonCode::Erased => "the customer was erased".to_owned(),
         ReasonCode::MaxDefer => "the message was deferred for too long".to_owned(),

@@ -93,6 +93,9 @@ fn a_refusal_is_told_with_its_numbers() {
     check(consent, "consent", "`news` denied (form)", "no consent to news");
     let topic = Reason::new(Code::Unsubscribed, "`offers` unsubscribed");
     check(topic, "subscription", "`offers` unsubscribed", "not subscribed to offers");
+    for seen in ["unsubscribed from all topics", "the number replied STOP at 2026-03-03T08:00:00Z, by twilio"] {
+        check(Reason::new(Code::Unsubscribed, seen), "subscription", seen, &format!("the recipient opted out: {seen}"));
+    }
     let address = Reason::new(Code::Unreachable, "no address for `sms`");
     check(address, "reachability", "no address for `sms`", "no address for sms");
     // As earlier releases recorded them.
