@@ -30,7 +30,7 @@ async fn nobody_chooses_a_node_that_is_away() {
 
     for asked in [format!("transfer 0 --to {away}"), format!("pin 1 --to {away}")] {
         let said = command(&cluster, &asked).await;
-        assert!(said.contains(&format!("node {away} is away")) && said.ends_with("exit 3\n"), "{asked}: {said}");
+        assert!(said.contains(&format!("node {away} is down")) && said.ends_with("exit 3\n"), "{asked}: {said}");
     }
     // It leads for the one that is away, too.
     let said = command(&cluster, &format!("drain {first} --wait=60s")).await;

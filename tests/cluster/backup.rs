@@ -49,22 +49,24 @@ async fn a_restored_cluster_knows_what_the_first_one_knew_and_goes_on() {
         let said = say(&format!("baton cluster restore {}", copy.display()), &endpoint).await;
         assert!(said.starts_with(reason), "{said}");
     };
-    let reason = "error: the backup was decided with history_retention_ms 86400000, the cluster has 34560000000";
+    let reason = "error: the backup was taken with history_retention_ms 86400000, but the cluster has 34560000000";
     refused(|other| other["settings"]["history_retention_ms"] = json!(86_400_000), reason).await;
-    refused(|other| other["rows_format"] = json!(99), "error: the backup's rows have format 99, and not all").await;
+    let reason = "error: the backup needs data format 99, but the cluster uses";
+    refused(|other| other["rows_format"] = json!(99), reason).await;
 
     let restore = format!("baton cluster restore {}", backup.display());
     let said = say(&restore, &endpoint).await;
-    assert!(said.ends_with("are restored; all shards have a leader\n"), "{said}");
+    assert!(said.contains(&format!("restored {SHARDS} shards and the documents (")), "{said}");
+    assert!(said.ends_with("; all shards have a leader\n"), "{said}");
     for customer in (0..CUSTOMERS).map(customer) {
         judge(&customer, &settled(&client, &customer).await, EVENTS);
     }
     let repeated = client.ingest(events()).await;
     assert!(repeated.iter().all(|answer| matches!(answer, Answer::Duplicate)), "{repeated:?}");
     let said = say("baton cluster check", &endpoint).await;
-    assert!(said.ends_with("all is well\n"), "{said}");
+    assert!(said.ends_with("no problems found\n"), "{said}");
     let said = say(&restore, &endpoint).await;
-    assert!(said.starts_with("error: the cluster has documents already, version "), "{said}");
+    assert!(said.starts_with("error: the cluster already has documents (version "), "{said}");
     // As somebody does who did not hear the answer.
     restore_parts(&client, &backup, true).await;
     cluster.stop().await.unwrap();
@@ -91,18 +93,20 @@ async fn what_a_lost_quorum_left_becomes_another_cluster() {
     }
     let back_up = |id: &str| format!("baton cluster backup {} --survivors-of {id}", backup.display());
     let said = say(&back_up("another"), &endpoint).await;
-    assert!(said.starts_with("error: --survivors-of is not the id of this cluster: nothing was done"), "{said}");
+    let reason = "error: --survivors-of does not match the id of this cluster; no backup was taken";
+    assert!(said.starts_with(reason), "{said}");
     let said = say(&back_up(arena.cluster.cluster_id().unwrap()), &endpoint).await;
-    assert!(said.starts_with(&format!("{SHARDS} shards and the documents, ")), "{said}");
+    assert!(said.starts_with(&format!("backed up {SHARDS} shards and the documents (")), "{said}");
     // Not of those whose leader is left and had heard of the others a moment before.
-    assert!(said.contains(" may lack what was acknowledged last"), "{said}");
+    assert!(said.contains(" may lack the most recently acknowledged writes"), "{said}");
     drop(arena);
 
     let _turn = turn().await;
     let (mut cluster, client) = new_cluster(1, &kept).await;
     let endpoint = cluster.endpoints()[0].clone();
     let said = say(&format!("baton cluster restore {}", backup.display()), &endpoint).await;
-    assert!(said.ends_with("are restored; all shards have a leader\n"), "{said}");
+    assert!(said.contains(&format!("restored {SHARDS} shards and the documents (")), "{said}");
+    assert!(said.ends_with("; all shards have a leader\n"), "{said}");
     let said = say("baton cluster kill-switch", &endpoint).await;
     assert!(said.contains(&format!("channel {CHANNEL}")), "what was held is held: {said}");
     let repeated = client.ingest(events()).await;
@@ -131,7 +135,7 @@ async fn back_up(folder: &Path) {
         let answers = arena.client.ingest(events()).await;
         assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "{answers:?}");
         let said = say(&format!("baton cluster backup {}", folder.display()), &arena.cluster.endpoints()[0]).await;
-        assert!(said.starts_with(&format!("{SHARDS} shards and the documents, ")), "{said}");
+        assert!(said.starts_with(&format!("backed up {SHARDS} shards and the documents (")), "{said}");
     });
     let taken = taken.await;
     assert!(taken.failures.is_empty(), "calls failed: {:?}", taken.failures);

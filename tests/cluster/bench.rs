@@ -15,8 +15,9 @@ async fn a_soak_proves_that_kills_lose_nothing_while_customers_come_and_go() {
     let folder = tempfile::tempdir().unwrap();
     let plot = folder.path().join("soak.svg");
     let mut command = Command::new(baton());
-    command.args(["bench", "soak", "--nodes", "3", "--rate", "300", "--minutes", "1", "--kill-each", "15"]);
-    command.args(["--customers", &CUSTOMERS.to_string(), "--events-each", "20", "-o", "json", "--plot"]).arg(&plot);
+    command.args(["bench", "soak", "--nodes", "3", "--rate", "300", "--minutes", "1", "--kill-every", "15"]);
+    command.args(["--customers", &CUSTOMERS.to_string(), "--events-per-customer", "20"]);
+    command.args(["-o", "json", "--plot"]).arg(&plot);
     let output = command.kill_on_drop(true).output().await.unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();

@@ -57,7 +57,7 @@ async fn only_nodes_with_their_own_certificate_join_read_and_vote() {
     let mut cluster = cluster(true, 1).await;
     let (ours, theirs) = (cluster.folder().join("certs"), cluster.folder().join("foreign"));
     let (port, id) = (cluster.node(1).peer().to_string(), cluster.cluster_id().unwrap().to_owned());
-    cert(&theirs, "authority").await;
+    cert(&theirs, "ca").await;
     let both = [&ours, &theirs].map(|folder| fs::read_to_string(folder.join("ca.pem")).unwrap()).concat();
     fs::write(theirs.join("ca.pem"), both).unwrap();
     let bearer = async |folder: &Path, words: &str| {
@@ -76,7 +76,7 @@ async fn only_nodes_with_their_own_certificate_join_read_and_vote() {
     cert(&ours, "node node-4 elsewhere.example").await;
     cluster.node_mut(4).start().unwrap();
     let refused = cluster.node_mut(4).wait_until_ready(READY_MAX).await.unwrap_err().to_string();
-    assert!(refused.contains("does not name the host of its peer address"), "{refused}");
+    assert!(refused.contains("does not match the host of its peer address"), "{refused}");
     cert(&ours, "node node-4 127.0.0.1").await;
     cluster.node_mut(4).start().unwrap();
     cluster.wait_until_ready(READY_MAX).await.unwrap();
@@ -120,12 +120,12 @@ async fn authority_certificates_and_keys_rotate_under_load_and_a_lone_node_takes
     let (key, keys) = watch::channel(admin.with_key("create shop --role ingest").await.key);
     let load = [1, 2, 3].map(|node| tokio::spawn(send(Caller::admin(&cluster, node), keys.clone())));
     let reloads =
-        |node| fs::read_to_string(cluster.node(node).log()).unwrap().matches("certificates were read again").count();
+        |node| fs::read_to_string(cluster.node(node).log()).unwrap().matches("reloaded the TLS certificates").count();
     let reloaded = async |times| {
         eventually("the files are read", async || (1..=3).all(|node| reloads(node) == times).then_some(())).await;
     };
 
-    cert(&new, "authority").await;
+    cert(&new, "ca").await;
     fs::write(
         new.join("both.pem"),
         [&old, &new].map(|folder| fs::read_to_string(folder.join("ca.pem")).unwrap()).concat(),

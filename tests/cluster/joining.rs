@@ -28,7 +28,7 @@ async fn a_node_that_is_configured_for_other_shards_is_told_when_it_joins() {
     let StartError::Node(NodeError::Waited { log, .. }) = &error else { panic!("{error}") };
     let folder = log.parent().unwrap();
     let told = std::fs::read_to_string(folder.join("node-2.log")).unwrap();
-    let said = format!("cluster.shard_count is 64 and the cluster has {SHARDS}: write {SHARDS}, or leave it out");
+    let said = format!("cluster.shard_count is 64, but the cluster has {SHARDS}: set it to {SHARDS}, or remove it");
     assert!(told.contains(&said), "{told}");
     std::fs::remove_dir_all(folder).unwrap();
 }
@@ -49,8 +49,8 @@ async fn a_wrong_token_is_named_with_what_to_write() {
     ];
     command.arg("serve").current_dir(&folder).envs(settings.map(|(key, value)| (format!("BATON__{key}"), value)));
     let said = String::from_utf8(command.output().await.unwrap().stderr).unwrap();
-    assert!(said.contains("cluster.join_token is not the token of this cluster: write the one that"), "{said}");
-    assert!(said.ends_with("try: fix that, and start the node again\n"), "{said}");
+    assert!(said.contains("cluster.join_token does not match this cluster: set it to the token that"), "{said}");
+    assert!(said.ends_with("try: fix the problem and start the node again\n"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -79,7 +79,7 @@ async fn a_token_that_was_renewed_lets_nobody_join_any_more() {
         (!node.is_running()).then(|| node.log_tail())
     })
     .await;
-    assert!(log.contains("cluster.join_token is not the token of this cluster"), "{log}");
+    assert!(log.contains("cluster.join_token does not match this cluster"), "{log}");
     let file = cluster.folder().join("node-2.toml");
     let settings = std::fs::read_to_string(&file).unwrap();
     assert!(settings.contains(&first), "{settings}");

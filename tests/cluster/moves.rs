@@ -158,8 +158,8 @@ async fn its_replicas_move_by_themselves(arena: &mut Arena) {
     let audit = arena.client.ask(admin::GetAuditLogRequest::default(), call).await.unwrap().entries;
     let by_itself = audit.iter().filter(|entry| entry.by == "balancer").map(|entry| entry.action.as_str());
     let by_itself: Vec<&str> = by_itself.collect();
-    let replaced = format!("replace silent node {lost}");
-    assert!(by_itself.contains(&replaced.as_str()) && by_itself.contains(&"even out"), "{by_itself:?}");
+    let replaced = format!("replace unreachable node {lost}");
+    assert!(by_itself.contains(&replaced.as_str()) && by_itself.contains(&"rebalance"), "{by_itself:?}");
 }
 
 /// So many nodes have replicas, each as many as the others.

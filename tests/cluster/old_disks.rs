@@ -53,7 +53,7 @@ pub(crate) async fn an_old_disk_is_put_back(arena: &mut Arena) {
     let refused = node.wait_until_ready(READY_MAX).await;
     let Err(NodeError::Ended { status, tail, .. }) = refused else { panic!("{refused:?}") };
     assert_eq!(status.code(), Some(1));
-    assert!(tail.contains("is older than it was") && tail.contains("`An old disk comes back`"), "{tail}");
+    assert!(tail.contains("is out of date") && tail.contains("`A node starts from an old disk`"), "{tail}");
     arena.every_shard_takes_writes(SERVING_MAX).await;
 
     let file = arena.cluster.folder().join(format!("node-{number}.toml"));
@@ -78,7 +78,7 @@ pub(crate) async fn a_running_disk_is_copied(arena: &mut Arena) {
     let ended = tokio::task::spawn_blocking(move || serve(&settings, &copy)).await.unwrap();
     let told = String::from_utf8_lossy(&ended.stderr);
     assert_eq!(ended.status.code(), Some(1), "{told}");
-    assert!(told.contains("copy is older than it was"), "{told}");
+    assert!(told.contains("copy is out of date"), "{told}");
     assert_eq!(arena.cluster.node_mut(number).process_id(), process, "the node itself runs on");
     std::fs::remove_dir_all(arena.cluster.node(number).home().join("copy")).unwrap();
 }
@@ -120,11 +120,11 @@ async fn what_an_old_disk_has_lost_is_told_and_replicas_are_compared() {
     refused.start().unwrap();
     let refused = refused.wait_until_ready(READY_MAX).await;
     let Err(NodeError::Ended { tail, .. }) = refused else { panic!("{refused:?}") };
-    assert!(tail.contains("holds what the cluster has lost") && tail.contains("Keep this folder"), "{tail}");
+    assert!(tail.contains("contains data that the cluster has lost") && tail.contains("Keep this directory"), "{tail}");
     let metrics = get(cluster.node(old).http(), "/metrics").await.unwrap().body;
     assert!(metrics.contains("baton_disks_put_back_total 1"), "{metrics}");
     let log = std::fs::read_to_string(cluster.node(old).log()).unwrap();
-    assert!(log.contains("this node went on from an older disk"), "{log}");
+    assert!(log.contains("this node resumed from an older disk"), "{log}");
 
     let check = check(cluster, &[old, behind]).await;
     let compared = (check.equal_replicas, check.uncompared_replicas);
@@ -135,10 +135,7 @@ async fn what_an_old_disk_has_lost_is_told_and_replicas_are_compared() {
     write(cluster, &[old, behind], "after").await;
     let check = self::check(cluster, &[old, behind]).await;
     assert_eq!(check.violations.len(), SHARDS as usize, "{check:?}");
-    assert!(
-        check.violations.iter().all(|found| found.what.contains("holds other rows than the leader's")),
-        "{check:?}"
-    );
+    assert!(check.violations.iter().all(|found| found.what.contains("differs from the leader's")), "{check:?}");
 }
 
 async fn check(cluster: &LocalCluster, nodes: &[usize]) -> admin::CheckResponse {

@@ -26,17 +26,17 @@ async fn a_node_without_a_quorum_is_soon_not_ready_and_says_why() {
         cluster.node_mut(number).kill().await.unwrap();
     }
     let died = Instant::now();
-    let all = format!("{SHARDS} of {SHARDS} shards have no leader that decides");
+    let all = format!("no active leader for {SHARDS} of {SHARDS} shards");
     says(&cluster, 1, &["no_quorum", "shards_without_leader", &all]).await;
     let took = died.elapsed();
     assert!(took < Duration::from_millis(Elections::CALM.election_max_ms) + SLACK, "it took {took:?}");
-    says(&cluster, 1, &["nodes 2, 3 do not answer"]).await;
+    says(&cluster, 1, &["nodes 2, 3 are unreachable"]).await;
 
     let endpoint = cluster.node(1).endpoint();
     let folder = cluster.folder().join("backup");
     let asked = Instant::now();
     let said = say(&format!("(baton cluster backup {}; echo exit $?)", folder.display()), &endpoint).await;
-    assert!(said.contains(&format!("{SHARDS} of {SHARDS} shards have no leader, and cannot be read")), "{said}");
+    assert!(said.contains(&format!("{SHARDS} of {SHARDS} shards have no leader and cannot be read")), "{said}");
     assert!(said.contains("--survivors-of") && said.ends_with("exit 5\n"), "{said}");
     assert!(asked.elapsed() < Duration::from_secs(15) && !folder.exists(), "{:?}", asked.elapsed());
 

@@ -69,10 +69,10 @@ async fn a_node_that_only_claims_the_address_of_another_does_not_join() {
     let [taken, own] = [2, 3].map(|number| format!("advertise_peer = \"{}\"", cluster.node(number).peer()));
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(&own, &taken)).unwrap();
     cluster.node_mut(3).start().unwrap();
-    let is_told = async || cluster.node(3).log_tail().contains("node 2 still answers at").then_some(());
+    let is_told = async || cluster.node(3).log_tail().contains("node 2 is still running at").then_some(());
     eventually("it is told who has the address", is_told).await;
     cluster.node_mut(2).stop().await.unwrap();
-    let is_told = async || cluster.node(3).log_tail().contains("does not lead to this node").then_some(());
+    let is_told = async || cluster.node(3).log_tail().contains("do not reach this node").then_some(());
     eventually("it is refused while the other node is down, too", is_told).await;
     assert!(cluster.node(3).log_tail().contains("delete cluster.join_token"), "its cluster might be gone");
     cluster.node_mut(2).start().unwrap();
@@ -93,13 +93,13 @@ async fn a_node_that_gets_its_disk_back_replaces_its_replacement() {
     std::fs::rename(&data, &volume).unwrap();
     cluster.node_mut(3).start().unwrap();
     let says = async |text: &str| operator.tries("cluster status").await.ok().filter(|said| said.contains(text));
-    eventually("the new node has joined", async || says("node 4 has its peer address").await).await;
+    eventually("the new node has joined", async || says("replaced by node 4, which now has").await).await;
 
     cluster.node_mut(3).kill().await.unwrap();
     std::fs::remove_dir_all(&data).unwrap();
     std::fs::rename(&volume, &data).unwrap();
     cluster.node_mut(3).start().unwrap();
-    let is_named = async || says(&format!("node {old} has its peer address")).await;
+    let is_named = async || says(&format!("replaced by node {old}, which now has")).await;
     eventually("the old node counts again", is_named).await;
     operator.does("cluster resume-balancer").await;
     is_replaced(&mut cluster, 3).await;

@@ -88,7 +88,7 @@ async fn who_is_older_does_not_start(arena: &mut Arena) {
         (!node.is_running()).then(|| node.log_tail())
     })
     .await;
-    let reason = format!("write format {} for each other, and this one reads up to 1", Format::NEWEST);
+    let reason = format!("uses data format {}, but this node supports only formats up to 1", Format::NEWEST);
     assert!(log.contains(&reason), "{log}");
     configure(arena, 3, |settings| settings.replace(OLDER, ""));
     let node = arena.cluster.node_mut(3);

@@ -30,12 +30,12 @@ async fn a_leader_runs_out_of_files(arena: &mut Arena) {
         let id = status["nodes"].as_array()?.iter().find(|node| node["address"] == address.as_str())?["id"].as_u64()?;
         let led = status["shards"].as_array()?.iter().filter(|shard| shard["leader"] == id).count();
         let health = say("baton cluster health", &endpoint).await;
-        let named = health.contains(&format!("node {id} is not ready: no more files can be opened"));
+        let named = health.contains(&format!("node {id} is not ready: cannot open any more files"));
         (led == 0 && named).then_some(health)
     });
     let told = told.await;
     // A provider that the node had to connect to meanwhile fails for the same reason.
-    let is_expected = |line: &str| line.starts_with("open: ") || line.contains("Too many open files");
+    let is_expected = |line: &str| line.starts_with("unsecured: ") || line.contains("Too many open files");
     assert!(told.lines().all(is_expected), "nothing else is wrong: {told}");
     arena.every_shard_takes_writes(SERVING_MAX).await;
     tokio::time::sleep(2 * CHECKPOINT).await;

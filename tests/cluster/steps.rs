@@ -216,7 +216,7 @@ impl Scene {
         match self.awake().ask(request, call).await {
             Ok(_) => assert!(["pending", "learner_added", CATCHING_UP, "transferring"].contains(&state), "{state}"),
             Err(refused) => {
-                let reasons = ["the members of shard ", " is over: done"];
+                let reasons = ["the members of shard ", " has already ended: done"];
                 assert!(reasons.iter().any(|reason| refused.message().contains(reason)), "{state}: {refused}");
             }
         }

@@ -36,7 +36,7 @@ async fn a_node_that_goes_and_returns_is_told_of() {
 
     cluster.node_mut(GONE).kill().await.unwrap();
     let told = |what: &str| cluster_log(&cluster, what, id);
-    eventually("both others tell of it", async || told("a node does not answer").then_some(())).await;
+    eventually("both others tell of it", async || told("a node is unreachable").then_some(())).await;
     assert_eq!(sum(&metrics(&cluster, &[1, 2]).await, &reachable), 0);
     eventually("two of three are a majority", async || {
         (sum(&metrics(&cluster, &[1, 2]).await, "baton_shard_quorum") == 2 * SHARDS).then_some(())
@@ -45,12 +45,12 @@ async fn a_node_that_goes_and_returns_is_told_of() {
     let node = self::node(&cluster).await;
     let since: jiff::Timestamp = node["away_since_time"].as_str().unwrap().parse().unwrap();
     let table = say("baton cluster status", &cluster.endpoints()[0]).await;
-    assert!(table.contains(&format!("away since {since}")), "{table}");
+    assert!(table.contains(&format!("down since {since}")), "{table}");
 
     cluster.node_mut(GONE).start().unwrap();
     cluster.wait_until_ready(READY_MAX).await.unwrap();
     let told = |what: &str| cluster_log(&cluster, what, id);
-    eventually("both others tell that it is back", async || told("a node answers again").then_some(())).await;
+    eventually("both others tell that it is back", async || told("a node is reachable again").then_some(())).await;
     assert!(self::node(&cluster).await["away_since_time"].is_null());
 
     for number in [2, GONE] {

@@ -202,7 +202,7 @@ impl S3Server {
     /// Kills backups, each a little later, until one has left files without having come to its end.
     async fn cut_one_off(&self, node: &Node) {
         for wait in (0..).step_by(20) {
-            let mut command = self.command(node, &["backup", "s3://shop/baton", "--full", "--at-once", "1"]);
+            let mut command = self.command(node, &["backup", "s3://shop/baton", "--full", "--concurrency", "1"]);
             let mut backup = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
             tokio::time::sleep(Duration::from_millis(wait)).await;
             backup.kill().await.unwrap();
@@ -255,7 +255,7 @@ impl S3Server {
             assert!(!output.status.success() && said.starts_with(expected), "{words:?}: {said}");
         };
         check(&["backup", "s3://elsewhere/baton"], "error: s3://elsewhere: NoSuchBucket").await;
-        check(&["restore", "s3://shop/nothing"], "error: s3://shop/nothing is no backup").await;
+        check(&["restore", "s3://shop/nothing"], "error: s3://shop/nothing is not a backup").await;
         self.profile("guest", "of-a-guest");
         check(&["backup", "s3://shop/baton"], "error: s3://shop/baton/").await;
         self.profile("baton", "wrong");

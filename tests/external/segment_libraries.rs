@@ -91,7 +91,7 @@ pub(crate) async fn each_event_is_there_once() -> Result<String, Skipped> {
         assert!(counted(&client, name).await == once, "{name} lost or doubled events");
     }
     let health = Caller::to(cluster.endpoints().join(",")).tries("cluster health").await.unwrap_err();
-    assert!(!health.contains("should look at"), "{health}");
+    assert!(!health.contains("for their senders to review"), "{health}");
     Ok(format!("10,000 events once each; of the servers' {before} were there when the shards had leaders again"))
 }
 

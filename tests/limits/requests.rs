@@ -111,11 +111,11 @@ fn lists_are_counted_before_they_are_decoded() {
     let upload = pb::UploadItemsRequest { items, ..Default::default() };
     let packed = pb::StatsRequest { by: vec![1; 20_000], ..Default::default() };
     for (error, expected) in [
-        (flooded::<pb::IngestRequest>(&batch(events)), "events: has 524289 events: send at most 1000"),
-        (flooded::<pb::IngestStreamRequest>(&stream.encode_to_vec()), "events: has 524289 events"),
-        (flooded::<pb::SendTestRequest>(&merged.encode_to_vec()), "files: has "),
-        (flooded::<pb::StatsRequest>(&packed.encode_to_vec()), "by: has 1060000 entries: send at most 10000"),
-        (flooded::<pb::PreviewTemplateRequest>(&vars.encode_to_vec()), "vars: has more values than fit"),
+        (flooded::<pb::IngestRequest>(&batch(events)), "events: too many events (524289): send at most 1000"),
+        (flooded::<pb::IngestStreamRequest>(&stream.encode_to_vec()), "events: too many events (524289)"),
+        (flooded::<pb::SendTestRequest>(&merged.encode_to_vec()), "files: too many entries ("),
+        (flooded::<pb::StatsRequest>(&packed.encode_to_vec()), "by: too many entries (1060000): send at most 10000"),
+        (flooded::<pb::PreviewTemplateRequest>(&vars.encode_to_vec()), "vars: too many values to fit"),
         // The properties claim more bytes than their event has.
         (flooded::<pb::IngestRequest>(&[0x12, 4, 0x3a, 0xff, 0xff, 0x0f]), "failed to decode"),
     ] {

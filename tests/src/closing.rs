@@ -21,20 +21,18 @@ pub async fn close_under_load(cluster: &mut LocalCluster) -> usize {
     let (service, client) = watch::channel(stranger.client());
     let (rounds, mut round) = watch::channel(0);
     let load = tokio::spawn(send(client, rounds));
-    assert!(health(&stranger).await.contains("\nopen: whoever reaches it"));
-    assert!(fs::read_to_string(cluster.node(3).log()).unwrap().contains("this cluster is open"));
+    assert!(health(&stranger).await.contains("\nunsecured: any client that can reach"));
+    assert!(fs::read_to_string(cluster.node(3).log()).unwrap().contains("this cluster is unsecured"));
     assert!(stranger.tries("key create mine --role admin").await.unwrap_err().contains("KEY_REQUIRED"));
     let key = eventually("the format has keys", async || socket.tries("key create root --role admin").await.ok()).await;
 
     let folder = cluster.folder().join("certs");
-    socket.does(&format!("cert authority --dir {}", folder.display())).await;
+    socket.does(&format!("cert ca --dir {}", folder.display())).await;
     for number in 1..=3 {
-        let refused = socket.tries("cluster close --force").await.unwrap_err();
+        let refused = socket.tries("cluster secure --force").await.unwrap_err();
         assert_eq!(refused.matches("has no certificate").count(), 4 - number, "{refused}");
-        assert!(
-            refused.contains("no admin's key has worked") && (number == 1 || refused.contains("by mutual TLS")),
-            "{refused}"
-        );
+        assert!(refused.contains("no admin API key has been used"), "{refused}");
+        assert!(number == 1 || refused.contains("over mutual TLS"), "{refused}");
         let section = socket.does(&format!("cert node node-{number} 127.0.0.1 --dir {}", folder.display())).await;
         let file = cluster.folder().join(format!("node-{number}.toml"));
         fs::write(&file, format!("{}\n{section}", fs::read_to_string(&file).unwrap())).unwrap();
@@ -45,7 +43,7 @@ pub async fn close_under_load(cluster: &mut LocalCluster) -> usize {
 
     let endpoint = stranger.endpoint.replace("http:", "https:");
     let admin = Caller { endpoint, authority: Some(folder.join("ca.pem")), key: Some(key) };
-    let refused = admin.tries("cluster close").await.unwrap_err();
+    let refused = admin.tries("cluster secure").await.unwrap_err();
     assert!(refused.contains("/baton.v1.EventService/Ingest") && refused.contains("--force"), "{refused}");
     service.send_replace(admin.with_key("create shop --role ingest").await.client());
     let mut goes_on = async || {
@@ -53,16 +51,16 @@ pub async fn close_under_load(cluster: &mut LocalCluster) -> usize {
         round.wait_for(|round| *round > before + 2).await.map(drop).unwrap();
     };
     goes_on().await;
-    assert!(admin.does("cluster close --force --dry-run").await.ends_with("nothing was changed"));
+    assert!(admin.does("cluster secure --force --dry-run").await.ends_with("nothing was changed"));
     stranger.does("cluster status").await;
-    admin.does("cluster close --force").await;
+    admin.does("cluster secure --force").await;
     goes_on().await;
     for endpoint in cluster.endpoints() {
         let refused =
             eventually("plain text is refused", async || Caller::to(endpoint.clone()).tries("list").await.err()).await;
         assert!(refused.contains("TLS_REQUIRED"), "{refused}");
     }
-    assert!(!health(&admin).await.contains("open"));
+    assert!(!health(&admin).await.contains("unsecured"));
     drop(service);
     load.await.unwrap()
 }

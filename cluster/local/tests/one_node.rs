@@ -153,7 +153,7 @@ async fn a_folder_is_kept_when_a_test_fails() {
 #[tokio::test]
 async fn a_node_that_refuses_to_start_says_why_and_keeps_its_log() {
     let mut config = config();
-    config.every_node.settings = toml::from_str("cluster.fallback_zone = 'Mars/Base'").unwrap();
+    config.every_node.settings = toml::from_str("cluster.fallback_time_zone = 'Mars/Base'").unwrap();
     let Err(StartError::Node(error)) = LocalCluster::start(config).await else { panic!("it started") };
     let NodeError::Ended { log, tail, .. } = &error else { panic!("{error}") };
     assert!(tail.contains("cluster.fallback_time_zone"), "{error}");

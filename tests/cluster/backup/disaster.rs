@@ -88,7 +88,7 @@ async fn a_lost_cluster_catches_up_in_a_different_number_of_shards() {
     judge_events(&client, &events).await;
     judge_messages(&before, &after, &preview);
     let said = say("baton cluster check", &endpoint).await;
-    assert!(said.ends_with("all is well\n"), "{said}");
+    assert!(said.ends_with("no problems found\n"), "{said}");
     println!(
         "{accepted} events were resent, {duplicates} were in the backup, {} messages followed",
         after.receipts().sends()
@@ -108,7 +108,7 @@ async fn run_and_lose(backups: &str, shop: &HttpSink) -> Vec<pb::Event> {
             say(&format!("baton backup {backups}"), &arena.cluster.endpoints()[0]).await
         };
         let (stories, said) = tokio::join!(stories, back_up);
-        assert!(said.starts_with(&format!("{SHARDS} shards")), "{said}");
+        assert!(said.starts_with(&format!("backed up {SHARDS} shards")), "{said}");
         events = stories.concat();
     });
     phase.await;

@@ -48,7 +48,7 @@ pub(crate) async fn each_record_counts_once(kind: Kind) -> Result<String, Skippe
     let status = shop.until("all is read", |status| status.payloads > records as u64).await;
     assert_eq!((status.events, status.set_aside), (records as u64, 1), "{status:?}");
     let [bad] = &status.leftovers[..] else { panic!("{status:?}") };
-    assert!(bad.excerpt == "no JSON" && bad.offset.is_some() && bad.reason.contains("not JSON"), "{bad:?}");
+    assert!(bad.excerpt == "no JSON" && bad.offset.is_some() && bad.reason.contains("not valid UTF-8 JSON"), "{bad:?}");
     for customer in 0..customers {
         let found =
             [shop.orders(&format!("c{customer}")).await, shop.orders(&format!("heir{customer}")).await].concat();

@@ -30,7 +30,7 @@ pub(crate) async fn lost_records_are_told(kind: Kind) -> Result<String, Skipped>
     let lost: u64 = status.partitions.iter().map(|partition| partition.lost_records).sum();
     assert_eq!(lost + status.payloads, 87);
     let health = shop.operator.tries("cluster health").await.unwrap_err();
-    assert!(health.contains(&format!("{lost} records were gone before they were read")), "{health}");
+    assert!(health.contains(&format!("{lost} records were deleted before they were read")), "{health}");
     let metric = format!("baton_source_lost_records{{source=\"orders\"}} {lost}");
     let metrics = async || get(shop.cluster.node(1).http(), "/metrics").await.unwrap().body;
     eventually("it is measured", async || metrics().await.contains(&metric).then_some(())).await;

@@ -62,7 +62,7 @@ async fn a_batch_over_the_bound_is_refused_before_any_event_is_tried() {
     let status = ingest(&fixture, batch).await.unwrap_err();
 
     assert_eq!(status.code(), Code::InvalidArgument);
-    assert_eq!(status.message(), "events: has 1001 events: send at most 1000 in one request");
+    assert_eq!(status.message(), "events: too many events (1001): send at most 1000 in one request");
     assert_eq!(fixture.batches().len(), 1);
 }
 

@@ -134,7 +134,7 @@ async fn a_client_that_breaks_the_rules_is_told_which_and_loses_nothing_it_sent_
         (
             vec![(1, (0..1_001).flat_map(|_| one()).collect())],
             "events",
-            "has 1001 events: send at most 1000 in one request",
+            "too many events (1001): send at most 1000 in one request",
         ),
     ];
     for (requests, field, message) in cases {

@@ -53,7 +53,7 @@ fn a_sync_that_failed_is_the_last_one_and_nothing_is_written_after_it() {
         fails.store(true, Ordering::Relaxed);
         store.persist().unwrap_err();
         let told = failed.borrow().clone().unwrap();
-        assert!(told.reason.starts_with("the disk refused to make records durable: "), "{told}");
+        assert!(told.reason.starts_with("disk error while trying to make records durable: "), "{told}");
         // The disk itself would do it.
         store.persist().unwrap_err();
         rows.write(&[row("after")]).unwrap_err();

@@ -16,27 +16,24 @@ fn check<T: Layout + std::fmt::Debug>(bytes: &[u8], expected: &str) {
 
 #[test]
 fn what_is_wrong_is_said() {
-    check::<u64>(&[], "the bytes end too soon");
-    check::<u64>(&[2, 0], "layout version 2 is unknown; this node reads up to 1");
-    check::<u64>(&[0, 0], "layout version 0 is unknown; this node reads up to 1");
-    check::<u64>(&[1], "the bytes end too soon");
-    check::<u64>(&[1, 0x80], "the bytes end too soon");
-    check::<u64>(&[1, 0, 0, 0], "2 bytes too many");
-    check::<u64>(&[1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2], "a number is too long");
-    check::<u32>(&[1, 0x80, 0x80, 0x80, 0x80, 0x10], "a number is too long");
-    check::<bool>(&[1, 2], "bool has no variant 2");
-    check::<Value>(&[1, 9], "Value has no variant 9");
+    check::<u64>(&[], "unexpected end of data");
+    check::<u64>(&[2, 0], "unknown layout version 2: this node supports versions up to 1");
+    check::<u64>(&[0, 0], "unknown layout version 0: this node supports versions up to 1");
+    check::<u64>(&[1], "unexpected end of data");
+    check::<u64>(&[1, 0x80], "unexpected end of data");
+    check::<u64>(&[1, 0, 0, 0], "2 unexpected bytes after the end of the value");
+    check::<u64>(&[1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2], "an encoded number is too long");
+    check::<u32>(&[1, 0x80, 0x80, 0x80, 0x80, 0x10], "an encoded number is too long");
+    check::<bool>(&[1, 2], "unknown tag 2 for bool");
+    check::<Value>(&[1, 9], "unknown tag 9 for Value");
     check::<String>(&[1, 1, 0xff], "invalid utf-8 sequence of 1 bytes from index 0");
-    check::<String>(&[1, 3, b'a'], "the bytes end too soon");
-    check::<CustomerId>(&[1, 0], "customer_id is empty: write 1 to 256 bytes of UTF-8");
-    check::<CustomerId>(&[1, 2, b'a', 0], "customer_id holds a control character at byte 1: remove it");
-    check::<ReasonCode>(&[1, 2, b'n', b'o'], "`no` is not a reason this version knows");
-    check::<Timestamp>(
-        &row(1, &i64::MAX),
-        "9223372036854775807 milliseconds from 1970 is an instant that no calendar has",
-    );
-    check::<Vec<u64>>(&[1, 5, 0], "the bytes end too soon");
-    check::<Vec<u64>>(&row(1, &u64::MAX), "the bytes end too soon");
+    check::<String>(&[1, 3, b'a'], "unexpected end of data");
+    check::<CustomerId>(&[1, 0], "customer_id is empty: expected 1 to 256 bytes of UTF-8");
+    check::<CustomerId>(&[1, 2, b'a', 0], "customer_id contains a control character at byte 1: remove it");
+    check::<ReasonCode>(&[1, 2, b'n', b'o'], "reason `no` is unknown to this release");
+    check::<Timestamp>(&row(1, &i64::MAX), "timestamp out of range: 9223372036854775807 ms since the Unix epoch");
+    check::<Vec<u64>>(&[1, 5, 0], "unexpected end of data");
+    check::<Vec<u64>>(&row(1, &u64::MAX), "unexpected end of data");
 }
 
 #[test]
