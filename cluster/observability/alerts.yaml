@@ -1,7 +1,7 @@
 # Prometheus alert rules for Baton. Test them with `promtool test rules alerts.test.yaml`.
 #
 # The rules expect the nodes to be scraped as the job `baton`. If you run several clusters, give each its own `cluster`
-# label. The `read` annotation of each alert points to its runbook, usually in docs/operations.md.
+# label. The `read` annotation of each alert points to its runbook, usually in docs/operations/.
 groups:
   - name: baton-cluster
     rules:
@@ -11,69 +11,69 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is down or unreachable"
-          read: "docs/operations.md#a-node-is-worked-on"
+          read: "docs/operations/troubleshooting.md#a-node-is-down"
       - alert: BatonNodeNotReady
         expr: baton_obstacles == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not ready: {{ $labels.reason }}. See its /readyz for details"
-          read: "docs/operations.md"
+          read: "docs/operations/troubleshooting.md#a-node-is-not-ready"
       - alert: BatonShardWithoutLeader
         expr: sum by (job, cluster, shard) (baton_shard_leader) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.shard }} has no leader, so its customers are not being processed"
-          read: "docs/operations.md"
+          read: "docs/operations/troubleshooting.md#a-shard-has-no-leader"
       - alert: BatonShardWithoutQuorum
         expr: max by (job, cluster, shard) (baton_shard_quorum) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.shard }} has lost its quorum: start the nodes that host its replicas"
-          read: "docs/backup.md#two-of-three-nodes-are-gone"
+          read: "docs/operations/backup.md#two-of-three-nodes-are-gone"
       - alert: BatonClusterWithoutQuorum
         expr: max by (job, cluster) (baton_system_quorum) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The cluster has lost its quorum: documents cannot be published and replicas cannot be moved"
-          read: "docs/backup.md#two-of-three-nodes-are-gone"
+          read: "docs/operations/backup.md#two-of-three-nodes-are-gone"
       - alert: BatonNodeUnreachable
         expr: min by (job, cluster, peer) (baton_peer_reachable) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.peer }} is unreachable from at least one other node"
-          read: "docs/operations.md#a-node-is-worked-on"
+          read: "docs/operations/troubleshooting.md#a-node-is-unreachable"
       - alert: BatonNodeBehind
         expr: sum by (job, cluster, peer) (baton_peer_lag_entries) > 10000
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.peer }} is {{ $value }} log entries behind: it is down, or slower than the others"
-          read: "docs/operations.md#a-node-is-worked-on"
+          read: "docs/operations/troubleshooting.md#a-node-is-down"
       - alert: BatonMoveStuck
         expr: max by (job, cluster) (baton_move_age_seconds) > 3600
         labels: {severity: warning}
         annotations:
           summary: "A replica move has been stuck for an hour: run `baton cluster operations` to see why"
-          read: "docs/operations.md#the-cluster-needs-more-room"
+          read: "docs/operations/cluster.md#control-replica-moves"
       - alert: BatonClockOff
         expr: abs(baton_peer_clock_offset_seconds) > 0.25
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The clocks of {{ $labels.instance }} and node {{ $labels.peer }} differ by {{ $value }} s"
-          read: "docs/operations.md#a-clock-is-wrong"
+          read: "docs/operations/troubleshooting.md#a-clock-is-wrong"
       - alert: BatonReleasesDiffer
         expr: count by (job, cluster) (count by (job, cluster, version) (baton_build_info)) > 1
         for: 6h
         labels: {severity: warning}
         annotations:
           summary: "The nodes have been running {{ $value }} different releases for six hours: finish the upgrade"
-          read: "docs/operations.md#upgrades"
+          read: "docs/operations/upgrades.md#perform-a-rolling-upgrade"
 
   - name: baton-machine
     rules:
@@ -83,7 +83,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has only {{ $value | humanize1024 }}B of free disk space and is refusing writes"
-          read: "docs/operations.md#a-disk-is-full"
+          read: "docs/operations/troubleshooting.md#a-disk-is-full-or-fails"
       - alert: BatonDiskFillsUp
         expr: >
           baton_disk_free_bytes < 2 * baton_disk_free_min_bytes
@@ -92,21 +92,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} may be full within a day: {{ $value | humanize1024 }}B is free"
-          read: "docs/operations.md#a-disk-is-full"
+          read: "docs/operations/troubleshooting.md#a-disk-is-full-or-fails"
       - alert: BatonMemoryHigh
         expr: process_resident_memory_bytes{job="baton"} > 0.9 * process_memory_limit_bytes
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is using {{ $value | humanize1024 }}B of memory and may be killed soon: lower actors.memory_mib"
-          read: "docs/configuration.md#actors"
+          read: "docs/reference/configuration.md#actors"
       - alert: BatonFilesExhausted
         expr: process_open_fds{job="baton"} > 0.8 * process_max_fds
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} open files and connections: raise its limit (LimitNOFILE)"
-          read: "docs/deployment.md"
+          read: "docs/operations/troubleshooting.md#too-many-open-files"
 
   - name: baton-work
     rules:
@@ -118,7 +118,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "More than 1% of API calls are failing"
-          read: "docs/operations.md"
+          read: "docs/operations/troubleshooting.md#api-calls-fail-or-are-slow"
       - alert: BatonCallsSlow
         expr: >
           histogram_quantile(0.99, sum by (job, cluster, method, le) (
@@ -127,93 +127,93 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The p99 latency of {{ $labels.method }} is {{ $value }} s"
-          read: "docs/performance.md"
+          read: "docs/operations/troubleshooting.md#api-calls-fail-or-are-slow"
       - alert: BatonWorkRefused
         expr: sum by (job, cluster, bound) (rate(baton_refusals_total[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Work is being refused because a limit has been reached: {{ $labels.bound }}"
-          read: "docs/configuration.md#actors"
+          read: "docs/reference/configuration.md#actors"
       - alert: BatonProviderFails
         expr: max by (job, cluster, provider) (baton_provider_failing_seconds) > 300
         labels: {severity: critical}
         annotations:
           summary: "Provider {{ $labels.provider }} is not accepting messages: run `baton cluster health` to see why"
-          read: "docs/operations.md#a-provider-fails"
+          read: "docs/operations/troubleshooting.md#a-provider-fails"
       - alert: BatonProviderPaused
         expr: max by (job, cluster, provider) (baton_provider_paused) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Provider {{ $labels.provider }} is paused because of an account error: run `baton cluster health` to see its response"
-          read: "docs/operations.md#a-provider-fails"
+          read: "docs/operations/troubleshooting.md#a-provider-is-paused"
       - alert: BatonProviderAnswersUnread
         expr: sum by (job, cluster, provider) (increase(baton_provider_unread_answers_total[15m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "Provider {{ $labels.provider }} is returning responses that its recipe does not recognise"
-          read: "docs/operations.md#a-provider-fails"
+          read: "docs/operations/troubleshooting.md#a-providers-responses-are-not-recognised"
       - alert: BatonTransactionalMessagesLate
         expr: max by (job, cluster, provider) (baton_provider_oldest_transactional_seconds) > 60
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "A transactional message has waited {{ $value | humanizeDuration }} for provider {{ $labels.provider }}"
-          read: "docs/operations.md#messages-wait"
+          read: "docs/operations/troubleshooting.md#messages-are-late"
       - alert: BatonProviderQueueLate
         expr: max by (job, cluster, provider) (baton_provider_oldest_send_seconds) > 3600
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A message has waited {{ $value | humanizeDuration }} for provider {{ $labels.provider }}"
-          read: "docs/operations.md#messages-wait"
+          read: "docs/operations/troubleshooting.md#messages-are-late"
       - alert: BatonProviderRefusesEverything
         expr: max by (job, cluster, provider) (baton_provider_refusals_in_a_row) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Provider {{ $labels.provider }} is refusing every message: run `baton cluster health` to see its response"
-          read: "docs/operations.md#a-provider-fails"
+          read: "docs/operations/troubleshooting.md#a-provider-refuses-every-message"
       - alert: BatonSuppressionListNotCurrent
         expr: baton_suppression_list_age_seconds > 10
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is delaying messages because it cannot confirm that its suppression list is up to date"
-          read: "docs/operations.md#messages-wait"
+          read: "docs/operations/troubleshooting.md#messages-are-late"
       - alert: BatonChannelPaused
         expr: max by (job, cluster, channel) (baton_channel_paused) > 0
         labels: {severity: critical}
         annotations:
           summary: "Channel {{ $labels.channel }} is paused because of bounces or complaints: run `baton cluster kill-switch` for details"
-          read: "docs/operations.md#a-channel-has-paused"
+          read: "docs/operations/troubleshooting.md#a-channel-is-paused"
       - alert: BatonRuleFails
         expr: max by (job, cluster, document) (baton_rule_failing) > 0
         labels: {severity: warning}
         annotations:
           summary: "A rule in {{ $labels.document }} is too expensive, so messages that depend on it are not sent"
-          read: "docs/operations.md#a-rule-is-too-expensive"
+          read: "docs/operations/troubleshooting.md#a-rule-is-too-expensive"
       - alert: BatonSourceFails
         expr: max by (job, cluster, source) (baton_source_failing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Source {{ $labels.source }} is failing: run `baton source show` to see why"
-          read: "docs/operations.md#a-source-fails"
+          read: "docs/operations/troubleshooting.md#a-source-fails"
       - alert: BatonSourceLostRecords
         expr: sum by (job, cluster, source) (baton_source_lost_records) > 0
         labels: {severity: critical}
         annotations:
           summary: "The broker deleted records before source {{ $labels.source }} had read them"
-          read: "docs/operations.md#a-source-fails"
+          read: "docs/operations/troubleshooting.md#a-source-fails"
       - alert: BatonMessagesWait
         expr: max by (job, cluster) (baton_outbox_oldest_age_seconds) > 3600
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "A message has been waiting for delivery for more than an hour"
-          read: "docs/operations.md#a-message-did-not-arrive"
+          read: "docs/operations/messages.md#find-out-why-a-message-did-not-arrive"
       - alert: BatonTimersLate
         expr: >
           sum by (job, cluster) (rate(baton_timers_late_total[10m])) > 0.05 * sum by (job, cluster) (rate(baton_timers_fired_total[10m]))
@@ -221,16 +221,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "More than 5% of timers are firing over a second late: the cluster is overloaded"
-          read: "docs/operations.md#the-cluster-needs-more-room"
+          read: "docs/operations/cluster.md#add-a-node"
       - alert: BatonEnrolmentsAsleep
         expr: increase(baton_wake_source_violations_total[1d]) > 0
         labels: {severity: warning}
         annotations:
           summary: "Some enrolments are stuck with nothing to wake them: please report this as a bug"
-          read: "docs/operations.md#metrics"
+          read: "docs/operations/troubleshooting.md#collect-diagnostics-for-support"
       - alert: BatonCertificateEnds
         expr: (baton_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: "A node's TLS certificate expires within 14 days"
-          read: "docs/operations.md#the-cluster"
+          read: "docs/operations/security.md#renew-a-certificate"

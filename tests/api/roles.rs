@@ -50,7 +50,7 @@ fn the_table_has_every_method_of_the_protos_and_no_other() {
     assert_eq!(listed.symmetric_difference(&described()).collect::<Vec<_>>(), [] as [&(String, bool); 0]);
 }
 
-/// The table of roles in `docs/security.md`.
+/// The table of roles in `docs/operations/security.md`.
 fn role_table() -> String {
     let names = |is_listed: &dyn Fn(Need) -> bool| {
         let mut services: BTreeMap<&str, Vec<String>> = BTreeMap::new();
@@ -85,14 +85,14 @@ fn role_table() -> String {
 #[test]
 fn the_manual_has_the_role_table_of_the_code() {
     const BEGIN: &str = "<!-- Generated: BATON_GOLDEN=write cargo test -p tests --test api -- role_table -->\n\n";
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/security.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operations/security.md");
     let page = std::fs::read_to_string(path).unwrap();
     let (before, rest) = page.split_once(BEGIN).unwrap();
     let (table, after) = rest.split_once("\n\n").unwrap();
     if std::env::var("BATON_GOLDEN").is_ok_and(|value| value == "write") {
         return std::fs::write(path, format!("{before}{BEGIN}{}\n\n{after}", role_table())).unwrap();
     }
-    assert_eq!(table, role_table(), "docs/security.md is out of date: run this test with BATON_GOLDEN=write");
+    assert_eq!(table, role_table(), "the manual is out of date: run this test with BATON_GOLDEN=write");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -172,6 +172,6 @@ async fn who_sends_events_learns_who_leads_and_of_no_customer() {
     assert!(routes.contains("\"leader\": 1") && !routes.contains("grace"), "{routes}");
     let backup = format!("backup {}", cluster.folder().join("backups").display());
     let staff = admin.with_key("create staff --role ingest,author,approver,operator").await;
-    assert!(staff.tries(&backup).await.unwrap_err().contains("it takes the role admin"));
+    assert!(staff.tries(&backup).await.unwrap_err().contains("requires the role admin"));
     admin.does(&backup).await;
 }

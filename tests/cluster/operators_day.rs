@@ -1,6 +1,6 @@
-//! The operator's day of `docs/operations.md`: each command in it is typed, and says what is written there.
+//! The example session of `docs/operations/cluster.md`: each command in it is run, and must print what the page shows.
 //!
-//! With `BATON_GOLDEN=write` what the commands say is written there.
+//! With `BATON_GOLDEN=write` the page is updated with the commands' output.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -14,7 +14,7 @@ use tests::binary::baton;
 use tests::caller::Caller;
 
 /// Where the day is told.
-const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operations.md");
+const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operations/cluster.md");
 
 /// What commands and their output stand in.
 const OPENING: &str = "```console\n";

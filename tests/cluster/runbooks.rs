@@ -13,14 +13,15 @@ use tests::waiting::eventually;
 use crate::arena::turn;
 use shell::Shell;
 
-const OPERATIONS: &str = "docs/operations.md";
+const CLUSTER: &str = "docs/operations/cluster.md";
+const SECURITY: &str = "docs/operations/security.md";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_secured_cluster_is_set_up_and_repaired_as_the_manual_says() {
     let _turn = turn().await;
     let shell = Shell::new();
     let output = shell.set_up();
-    assert!(output.contains("healthy: 3 nodes are ready") && !output.contains("open:"), "{output}");
+    assert!(output.contains("healthy: 3 nodes are ready") && !output.contains("unsecured:"), "{output}");
     assert!(output.contains(&format!("seeds = [\"{}.1:7401\"]", shell.network)), "{output}");
     for secret in ["ada.key", "join.env"] {
         let mode = shell.path(secret).metadata().unwrap().permissions().mode();
@@ -28,7 +29,7 @@ async fn a_secured_cluster_is_set_up_and_repaired_as_the_manual_says() {
     }
 
     shell.lose_disk(1);
-    shell.runbook(OPERATIONS, "A disk is lost").run_blocks();
+    shell.runbook(CLUSTER, "Replace a lost disk").run_blocks();
     shell.until("baton cluster health", "healthy: 3 nodes are ready").await;
 }
 
@@ -36,8 +37,8 @@ async fn a_secured_cluster_is_set_up_and_repaired_as_the_manual_says() {
 async fn one_node_starts_as_the_manual_says() {
     let _turn = turn().await;
     let shell = Shell::new();
-    let manual = page::read("docs/deployment.md");
-    let [(_, configuration), (_, script)] = page::blocks(page::section(&manual, "One node"))[..] else {
+    let manual = page::read("docs/operations/deployment.md");
+    let [(_, configuration), (_, script)] = page::blocks(page::section(&manual, "Run one node"))[..] else {
         panic!("a configuration and a script are expected");
     };
     let host = format!("{}.1", shell.network);

@@ -29,7 +29,7 @@ const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/observabil
 const OFTEN: &str = "global: {scrape_interval: 1s, evaluation_interval: 1s}\n";
 
 /// The panels that show nothing while all is well.
-const QUIET: [&str; 3] = ["What stands in the way", "Calls that fail", "Warnings to senders of events"];
+const QUIET: [&str; 3] = ["Readiness problems", "API errors", "Event warnings"];
 
 /// Between two batches of events, and after each question to Prometheus.
 const LOAD_EVERY: Duration = Duration::from_millis(200);
@@ -96,8 +96,9 @@ struct Prometheus {
 impl Prometheus {
     /// With the configuration of the manual, but for the addresses of the nodes.
     fn start(cluster: &LocalCluster) -> Self {
-        let manual = page::read("docs/operations.md");
-        let written = page::blocks(page::section(&manual, "Metrics")).into_iter().find(|(kind, _)| *kind == "yaml");
+        let manual = page::read("docs/operations/monitoring.md");
+        let blocks = page::blocks(page::section(&manual, "Set up Prometheus"));
+        let written = blocks.into_iter().find(|(kind, _)| *kind == "yaml");
         let mut config = written.expect("the manual says how nodes are scraped").1.to_owned();
         for node in cluster.nodes() {
             let named = format!("node-{}:7402", node.number());

@@ -3,9 +3,11 @@
 use baton_providers::sink::MailSink;
 use tests::waiting::eventually;
 
-use super::OPERATIONS;
 use super::shell::Shell;
 use crate::arena::turn;
+
+const MESSAGES: &str = "docs/operations/messages.md";
+const TROUBLESHOOTING: &str = "docs/operations/troubleshooting.md";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_are_held_retried_and_resent_as_the_manual_says() {
@@ -17,7 +19,7 @@ async fn messages_are_held_retried_and_resent_as_the_manual_says() {
     for number in 0..20 {
         order(&shell, &format!("customer-{number}"), 1);
     }
-    shell.until(shell.runbook(OPERATIONS, "A provider fails").command("health"), "provider relay: ").await;
+    shell.until(shell.runbook(TROUBLESHOOTING, "A provider fails").command("health"), "provider relay: ").await;
     let relay = shell.start_relay().await;
     received(&relay, 20).await;
 
@@ -28,22 +30,22 @@ async fn messages_are_held_retried_and_resent_as_the_manual_says() {
         shell.run(&format!("baton event send {customer} --trait parts=2"));
     }
     let failed = newest_message(&shell, "ada");
-    let mut runbook = shell.runbook(OPERATIONS, "A message did not arrive");
+    let mut runbook = shell.runbook(MESSAGES, "Find out why a message did not arrive");
     assert!(runbook.run("message list").contains(&failed));
     assert!(runbook.fill(" ID", &format!(" {failed}")).run("explain").contains("receipt"));
 
-    let mut runbook = shell.runbook(OPERATIONS, "Retry failed messages");
+    let mut runbook = shell.runbook(MESSAGES, "Retry failed messages");
     runbook.fill(" ID", &format!(" {failed}"));
     runbook.fill("--state failed", "--state render_error").run_blocks();
     received(&relay, 22).await;
 
-    let mut runbook = shell.runbook(OPERATIONS, "What support can do");
+    let mut runbook = shell.runbook(MESSAGES, "Support tasks");
     runbook.fill("CUSTOMER", "ada");
     shell.until("baton message list --customer ada", "accepted").await;
     runbook.fill("MESSAGE", &newest_message(&shell, "ada")).run("resend");
     received(&relay, 23).await;
 
-    let switch = shell.runbook(OPERATIONS, "Something wrong goes out");
+    let switch = shell.runbook(MESSAGES, "Pause sending with a kill switch");
     switch.run("wrong price");
     shell.run("sleep 2; baton event send ada 'Cart Abandoned'");
     order(&shell, "cem", 1);
@@ -58,7 +60,7 @@ async fn messages_are_held_retried_and_resent_as_the_manual_says() {
     let timeline = runbook.fill("customer timeline", "customer timeline ada").run("timeline");
     assert!(["it never came", "she called", "on holiday"].iter().all(|reason| timeline.contains(reason)), "{timeline}");
 
-    shell.runbook(OPERATIONS, "Ask for support").run("diagnose");
+    shell.runbook(TROUBLESHOOTING, "Collect diagnostics for support").run("diagnose");
     assert!(shell.run("tar -tzf baton-diagnose.tar.gz").contains("metrics"));
 }
 

@@ -2,7 +2,7 @@
 
 use tests::waiting::eventually;
 
-use super::OPERATIONS;
+use super::CLUSTER;
 use super::shell::Shell;
 use crate::arena::turn;
 
@@ -26,7 +26,7 @@ async fn nodes_are_restarted_added_and_removed_as_the_manual_says() {
     let shell = Shell::new();
     shell.set_up();
 
-    let runbook = shell.runbook(OPERATIONS, "A node is worked on");
+    let runbook = shell.runbook(CLUSTER, "Restart a node");
     runbook.run("--wait");
     let status = shell.json("baton cluster status");
     let node = status["nodes"].as_array().unwrap().iter().find(|node| node["id"] == 2).unwrap();
@@ -35,25 +35,26 @@ async fn nodes_are_restarted_added_and_removed_as_the_manual_says() {
     runbook.run("--off");
     shell.until("baton cluster health", "healthy: 3 nodes are ready").await;
 
-    let runbook = shell.runbook(OPERATIONS, "The cluster needs more room");
+    let runbook = shell.runbook(CLUSTER, "Add a node");
+    let moves = shell.runbook(CLUSTER, "Control replica moves");
     shell.run(FOURTH_HOST);
     shell.until("baton cluster health", "healthy: 4 nodes are ready").await;
-    runbook.run("throttle");
+    moves.run("throttle");
     eventually("a plan is applied before the cluster changes", async || {
         let version = &shell.json(runbook.command("cluster plan"))["version"];
         shell.try_run(&runbook.command("apply-plan").replace(" N", &format!(" {version}"))).ok()
     })
     .await;
-    assert!(runbook.run("watch").contains("done"));
-    runbook.run("pause-balancer");
+    assert!(moves.run("watch").contains("done"));
+    moves.run("pause-balancer");
 
-    let runbook = shell.runbook(OPERATIONS, "A node is to go");
+    let runbook = shell.runbook(CLUSTER, "Remove a node");
     assert!(runbook.run("--dry-run").contains("would leave node 4"));
     runbook.run("--wait");
     runbook.run("remove");
     shell.run("ssh root@node-4.example.internal systemctl stop baton");
 
-    let mut runbook = shell.runbook(OPERATIONS, "One shard is busier than others");
+    let mut runbook = shell.runbook(CLUSTER, "Relieve a busy shard");
     runbook.fill("SHARD --to NODE", "5 --to 1").run("transfer");
     runbook.run("pin");
     shell.until("baton cluster health", "healthy: 3 nodes are ready").await;

@@ -1,11 +1,12 @@
 //! The runbooks that take a backup and restore it.
 
+use super::SECURITY;
 use super::messages::{order, publish, received};
 use super::shell::Shell;
 use crate::arena::turn;
 
-const BACKUP: &str = "docs/backup.md";
-const RESTORE: &str = "Restore it into a new cluster";
+const BACKUP: &str = "docs/operations/backup.md";
+const RESTORE: &str = "Restore a backup";
 
 /// What happened after the backup: Bob's order, and Ada's second one after she had opted out.
 const EVENTS: &str = r#"
@@ -25,15 +26,17 @@ async fn a_lost_cluster_is_restored_as_the_manual_says() {
 
     shell.runbook(BACKUP, "Take a backup").fill(" /backups", " backups").run("backup backups");
     let mut runbook = shell.runbook(BACKUP, RESTORE);
+    let opt_outs = shell.runbook(BACKUP, "Restore recent opt-outs");
     shell.run("baton suppression add ada@example.com --reason 'she called'; cp ada.key old.key");
-    runbook.run("suppression export");
+    opt_outs.run("suppression export");
     replace_cluster(&shell);
 
     std::fs::write(shell.path("events-since-backup.jsonl"), EVENTS).unwrap();
     runbook.fill(" /backups", " backups");
-    for step in ["--reason restored", "restore backups --keys", "event import", "source list", "import opt-outs.csv"] {
+    for step in ["--reason restored", "restore backups --keys", "event import", "source list"] {
         runbook.run(step);
     }
+    opt_outs.run("import opt-outs.csv");
     runbook.fill("2026-12-24T14:30:00Z", "2020-01-01T00:00:00Z");
     assert!(runbook.run("catch-up --drop-before").contains("receipt"));
     assert_eq!(relay.receipts().sends(), 1);
@@ -62,5 +65,5 @@ async fn a_lost_cluster_is_restored_as_the_manual_says() {
 fn replace_cluster(shell: &Shell) {
     (1..=3).for_each(|host| shell.lose_disk(host));
     shell.run("for n in 1 2 3; do ssh root@node-$n.example.internal rm /etc/baton/join.env; done");
-    shell.runbook("docs/security.md", "Set up a secured cluster").begin_at("**2. ").run_blocks();
+    shell.runbook(SECURITY, "Set up a secured cluster").begin_at("**2. ").run_blocks();
 }

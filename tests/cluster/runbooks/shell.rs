@@ -11,6 +11,8 @@ use tests::binary::baton;
 use tests::page;
 use tests::waiting::eventually;
 
+use super::SECURITY;
+
 /// The operator's shell, in a checkout.
 pub(super) struct Shell {
     directory: tempfile::TempDir,
@@ -37,7 +39,7 @@ impl Shell {
 
     /// Starts a secured cluster of three nodes, and connects to it.
     pub(super) fn set_up(&self) -> String {
-        self.runbook("docs/security.md", "Set up a secured cluster").run_blocks()
+        self.runbook(SECURITY, "Set up a secured cluster").run_blocks()
     }
 
     /// Starts the mail relay that the nodes are configured with.

@@ -467,15 +467,15 @@ fn the_plain_format_has_the_same_series() {
 
 #[test]
 fn the_manual_names_every_metric() {
-    let manual = include_str!("../../../../docs/operations.md");
+    let manual = include_str!("../../../../docs/operations/monitoring.md");
     for (name, kind, ..) in FAMILIES {
         let total = if kind == "counter" { "_total" } else { "" };
         let name = format!("`baton_{name}{total}");
         let is_named = |end: char| manual.contains(&format!("{name}{end}"));
-        assert!(is_named('`') || is_named('{'), "docs/operations.md does not explain {name}`");
+        assert!(is_named('`') || is_named('{'), "docs/operations/monitoring.md does not explain {name}`");
     }
     for name in PROCESS {
-        assert!(manual.contains(&format!("`{name}`")), "docs/operations.md does not explain {name}");
+        assert!(manual.contains(&format!("`{name}`")), "docs/operations/monitoring.md does not explain {name}");
     }
 }
 
