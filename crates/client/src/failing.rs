@@ -1,9 +1,9 @@
 //! What a failed call says about itself: whether it may have happened, and whether the same call may succeed later.
 
-use std::error::Error;
 use std::time::Duration;
 
-use tonic::{Code, ConnectError, Status};
+use baton_net::was_not_sent;
+use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
 /// How a call failed.
@@ -66,17 +66,6 @@ impl Failing {
             Self::NotSent | Self::Broken | Self::ForGood => Duration::ZERO,
         }
     }
-}
-
-fn was_not_sent(status: &Status) -> bool {
-    let mut cause = status.source();
-    while let Some(error) = cause {
-        if error.is::<ConnectError>() {
-            return true;
-        }
-        cause = error.source();
-    }
-    false
 }
 
 #[cfg(test)]

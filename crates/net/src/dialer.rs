@@ -1,6 +1,7 @@
 //! How the connections of a gRPC channel are opened.
 
 use std::io;
+use std::iter::successors;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +18,7 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
 use tonic::codegen::Service;
 use tonic::transport::{Channel, Endpoint, Error, Uri};
+use tonic::{ConnectError, Status};
 
 use crate::certificates::{Certificates, Chain, explain, host_of};
 use crate::connection::{Connection, Origin, Review};
@@ -175,4 +177,10 @@ impl Service<Uri> for Connector {
             (format!("{}:{port}", uri.host().unwrap_or_default()), self.dialer.clone(), self.within);
         Box::pin(async move { Ok(TokioIo::new(tokio::time::timeout(within, dialer.dial(&address)).await??)) })
     }
+}
+
+/// Whether a call failed because there was no connection to send it on, so that it certainly had no effect.
+pub fn was_not_sent(status: &Status) -> bool {
+    successors(std::error::Error::source(status), |&error| error.source())
+        .any(<dyn std::error::Error>::is::<ConnectError>)
 }

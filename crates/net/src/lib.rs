@@ -22,7 +22,7 @@ mod socket;
 pub use authority::{Authority, IssueError, Issued};
 pub use certificates::{CertificateFiles, Certificates, Chain, Protocol, host_of};
 pub use connection::{Connection, Origin, Review};
-pub use dialer::{Dialer, PeerTls, Trust};
+pub use dialer::{Dialer, PeerTls, Trust, was_not_sent};
 pub use listener::{Incoming, Listening};
 pub use pem::TlsError;
 pub use socket::listen_on_socket;

@@ -1,14 +1,14 @@
 //! Another node, asked once: it gets the remaining time, and its answer comes back unchanged.
 
-use std::error::Error;
 use std::fmt;
 use std::future::Future;
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
+use baton_net::was_not_sent;
 use baton_ports::routing::PeerNode;
 use tonic::transport::Channel;
-use tonic::{Code, ConnectError, Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 use crate::deadline::Deadline;
 use crate::peer::{PeerChannels, reason};
@@ -113,18 +113,6 @@ impl Peer {
         let PeerNode { node, peer_address, .. } = &self.node;
         PeerError::NotReached { node: *node, address: peer_address.clone(), reason: reason.to_string() }
     }
-}
-
-/// Whether there was no connection to send the call on.
-fn was_not_sent(status: &Status) -> bool {
-    let mut cause = status.source();
-    while let Some(error) = cause {
-        if error.is::<ConnectError>() {
-            return true;
-        }
-        cause = error.source();
-    }
-    false
 }
 
 #[cfg(test)]
