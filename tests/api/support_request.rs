@@ -60,7 +60,7 @@ secret = \"whsec_YmF0b24gdGVzdHMsIG5vdCBhIHNlY3JldCBhdCBhbGw=\"
             assert!(!text.contains(secret), "{name} has {secret}: {text}");
         }
     }
-    assert!(read("node-1/log.jsonl").contains("the node serves"));
+    assert!(read("node-1/log.jsonl").contains("the node is listening"));
     assert!(read("node-1/metrics.txt").contains("baton_events_total{result=\"accepted\"} 2"));
     let settings = said(read("node-1/configuration.json").as_bytes());
     assert_eq!(settings["delivery"]["providers"]["hook"]["url"], "https://hooks.example/…");

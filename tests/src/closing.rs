@@ -1,4 +1,4 @@
-//! An open cluster of three nodes is closed as `docs/security.md` says, while a service sends events.
+//! An open cluster of three nodes is closed as `docs/operations/security.md` says, while a service sends events.
 
 use std::fs;
 use std::time::Duration;

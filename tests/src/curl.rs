@@ -48,6 +48,6 @@ pub async fn curl(words: &[&str], input: &[u8]) -> Reply {
 pub fn public_address(log: &Path) -> SocketAddr {
     let log = std::fs::read_to_string(log).unwrap();
     let mut lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let served = lines.rfind(|line| line["message"] == "the node serves").unwrap();
+    let served = lines.rfind(|line| line["message"] == "the node is listening").unwrap();
     served["public"].as_str().unwrap().parse().unwrap()
 }

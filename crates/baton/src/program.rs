@@ -16,6 +16,7 @@ use crate::help;
 pub(crate) struct Program {
     /// Output format
     #[arg(short, long, value_name = "FORMAT", global = true, value_enum, ignore_case = true, default_value_t)]
+    #[arg(help_heading = "Global options")]
     output: Format,
     #[command(flatten)]
     endpoints: Endpoints,

@@ -33,7 +33,8 @@ pub struct Endpoints {
         env = "BATON_ENDPOINT",
         hide_env_values = true,
         value_delimiter = ',',
-        global = true
+        global = true,
+        help_heading = "Global options"
     )]
     pub urls: Vec<String>,
 }

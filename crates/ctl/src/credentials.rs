@@ -17,12 +17,15 @@ const KEY_VARIABLE: &str = "BATON_KEY";
 pub struct Credentials {
     /// Context to use instead of the current one, for the endpoints, CA and API key
     #[arg(long, value_name = "NAME", env = "BATON_CONTEXT", hide_env_values = true, global = true)]
+    #[arg(help_heading = "Global options")]
     use_context: Option<String>,
     /// CA certificate to verify the nodes with [default: the system's trusted CAs]
     #[arg(long, value_name = "FILE", env = "BATON_CA", hide_env_values = true, global = true)]
+    #[arg(help_heading = "Global options")]
     ca: Option<PathBuf>,
     /// File with the API key, or `-` for standard input; alternatively, set `BATON_KEY` to the key itself
     #[arg(long, value_name = "FILE", env = "BATON_KEY_FILE", hide_env_values = true, global = true)]
+    #[arg(help_heading = "Global options")]
     key_file: Option<PathBuf>,
 }
 

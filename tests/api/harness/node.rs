@@ -195,7 +195,7 @@ impl Process {
     async fn start(folder: &Path, launcher: &[String]) -> Self {
         let written = std::fs::read(folder.join(LOG)).map_or(0, |log| log.len());
         let (mut child, log_path) = launch(folder, launcher);
-        let (grpc, http) = eventually("the node serves", async || {
+        let (grpc, http) = eventually("the node is listening", async || {
             let log = std::fs::read(&log_path).unwrap();
             let served = String::from_utf8_lossy(&log[written..]).lines().find_map(addresses);
             if let (None, Some(status)) = (served, child.try_wait().unwrap()) {
@@ -237,6 +237,6 @@ async fn connect(endpoint: &str) -> Connection {
 fn addresses(line: &str) -> Option<(SocketAddr, SocketAddr)> {
     let line: Value = serde_json::from_str(line).ok()?;
     let address = |field: &str| line[field].as_str()?.parse().ok();
-    (line["message"] == "the node serves").then_some(())?;
+    (line["message"] == "the node is listening").then_some(())?;
     Some((address("grpc")?, address("http")?))
 }

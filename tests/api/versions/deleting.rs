@@ -127,7 +127,7 @@ async fn customers_finish_a_deleted_journey_and_its_statistics_remain() {
     has(&operator.does("journey stats course --by step").await, "tell");
     has(&operator.does("customer explain ada --journey course").await, "completed");
     has(&operator.tries("get journey course").await.unwrap_err(), "was deleted in version 2");
-    has(&operator.does("cluster audit").await, "deleted by version 2, enrolments finish");
+    has(&operator.does("cluster audit").await, "deleted in version 2, enrolments finish");
 
     // A rollback publishes the old texts again.
     let mut texts = Vec::new();

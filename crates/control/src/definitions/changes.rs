@@ -62,8 +62,8 @@ pub(super) fn for_audit(change: &DocumentChange, next: DefinitionsVersion, exit:
     let before = change.before.as_ref().map_or_else(String::new, |before| format!("as of version {}", before.version));
     let after = match (change.text.is_empty(), change.name.starts_with("Journey/")) {
         (false, _) => format!("as of version {next}"),
-        (true, false) => format!("deleted by version {next}"),
-        (true, true) => format!("deleted by version {next}, enrolments {}", if exit { "exit" } else { "finish" }),
+        (true, false) => format!("deleted in version {next}"),
+        (true, true) => format!("deleted in version {next}, enrolments {}", if exit { "exit" } else { "finish" }),
     };
     Change { what: change.name.clone(), before, after }
 }

@@ -103,7 +103,7 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
 
     let (cluster, node, grpc, http) = (context.cluster(), context.node(), servers.grpc, servers.http);
     let public = servers.public.map(tracing::field::display);
-    tracing::info!(%cluster, %node, %grpc, %http, public, "the node serves");
+    tracing::info!(%cluster, %node, %grpc, %http, public, "the node is listening");
     let Context { metrics, background, config, .. } = context;
     let failures = disk.failures(&raft.groups);
     let (readiness, Raft { threads, groups, .. }) = (disk.readiness, raft);

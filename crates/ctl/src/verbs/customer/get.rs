@@ -103,7 +103,7 @@ fn text(customer: &pb::Customer, traits: &Value, pseudonym: Pseudonym) -> String
         let pb::Parking { since, definitions_version, stored_events, .. } = parking;
         let waiting =
             if *stored_events > 0 { format!("; {} waiting", counted(stored_events, "event")) } else { String::new() };
-        let why = format!("since {}: decisions failed under version {definitions_version}{waiting}", when(*since));
+        let why = format!("since {}: processing failed under version {definitions_version}{waiting}", when(*since));
         facts.push(["parked".to_owned(), parking.dead_letter.clone(), why]);
     }
     if customer.next_deadline.is_some() {
