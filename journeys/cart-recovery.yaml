@@ -1,4 +1,5 @@
-# Reminds of a cart that was left behind. Each cart is an enrolment of its own, told apart by its id.
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+# Reminds customers of an abandoned cart. The cart ID is the correlation key, so each cart has its own enrolment.
 kind: Journey
 id: cart-recovery
 owner: lifecycle-team
@@ -46,8 +47,11 @@ text: |
 
   things worth {{ vars.value }} are waiting in your cart.
 html: |
-  <p>Hello {{ vars.first_name }},</p>
-  <p>things worth <b>{{ vars.value }}</b> are waiting in your cart.</p>
+  {% capture body %}
+    <p>Hello {{ vars.first_name }},</p>
+    <p>Items worth <b>{{ vars.value }}</b> are waiting in your cart.</p>
+  {% endcapture %}
+  {% render "layout", title: "Your cart is waiting", body: body, button: "View your cart", path: "cart" %}
 vars: {first_name: {default: dear customer}, value: {}}
 ---
 kind: Template

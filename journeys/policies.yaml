@@ -1,4 +1,5 @@
-# What holds for all messages of a customer, whichever journey they come from.
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+# Frequency caps across all journeys: four messages in seven days, and one message a day on each channel.
 kind: Policy
 id: shared-caps
 applies_to: all
@@ -6,28 +7,28 @@ checks:
   - frequency_cap: {scope: global, limit: 4, window: rolling 7d}
   - frequency_cap: {scope: channel, limit: 1, window: calendar day}
 ---
-# Two messages never come within an hour of each other, on whatever channel. One that goes to two channels is one message.
+# Keeps messages at least an hour apart, across all channels. A message that is sent on two channels counts as one.
 kind: Policy
 id: breathing-space
 applies_to: all
 checks:
   - min_gap: {gap: 1h, together: true}
 ---
-# The night belongs to the customer. What becomes due meanwhile waits for the morning.
+# Defers messages that are due at night until the morning, in the customer's time zone.
 kind: Policy
 id: quiet-hours
 applies_to: all
 checks:
   - quiet_hours: {from: "21:00", to: "08:00"}
 ---
-# Nobody wants an offer while a complaint is open, or on the day after it was settled.
+# Suppresses messages while the customer has an open support ticket, and for 24 hours after it is resolved.
 kind: Policy
 id: open-ticket
 applies_to: all
 checks:
   - suppress_while: {when: {ticket: {open: true}}, resume: 24h}
 ---
-# For journeys that sell: offers also keep a distance from each other.
+# Allows two offers a month. This policy applies only to the journeys that list it under `policies`.
 kind: Policy
 id: few-offers
 checks:

@@ -1,5 +1,6 @@
-# A promotion that knows when to be silent: customers with an open ticket hear nothing until it is settled (policy
-# `open-ticket`), and those with a serious one are left out altogether.
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+# Sends a promotion to customers who keep viewing products. The `open-ticket` policy defers the message while a support
+# ticket is open, and a ticket of high or critical severity ends the enrolment.
 kind: Journey
 id: promo
 owner: campaign-team
@@ -15,6 +16,7 @@ reentry: {policy: after_exit, min_interval: 30d}
 exit:
   - {when: {ticket: {open: true, severity: [high, critical]}}, reason: serious_ticket}
   - {event: Order Completed, as: goal}
+goal: {event: Order Completed, within: 7d, value: event.properties.total}
 policies: [few-offers]
 max_defer: 7d
 steps:
@@ -36,10 +38,20 @@ id: promo_thanks
 subject: For our best customers first
 text: |
   Before everybody else hears of it: the sale starts tomorrow, for you today.
+html: |
+  {% capture body %}
+    <p>Our sale starts tomorrow. As one of our best customers, you can shop it <b>today</b>.</p>
+  {% endcapture %}
+  {% render "layout", title: "Early access", body: body, button: "Shop the sale", path: "sale" %}
 ---
 kind: Template
 id: promo_offer
 subject: Still thinking about {{ vars.product }}?
 text: |
   {{ vars.product }} is 10 % cheaper until Sunday.
+html: |
+  {% capture body %}
+    <p>Get {{ vars.product }} for <b>10% less</b> until Sunday.</p>
+  {% endcapture %}
+  {% render "layout", title: "Still interested?", body: body, button: "See the offer", path: "offers" %}
 vars: {product: {default: it}}

@@ -1,7 +1,8 @@
-# Welcomes a customer and shows the way around, one message at a time.
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+# Welcomes a new customer, and sends tips a few days later unless they have ordered again.
 #
-# A customer of this shop comes into being with the first order, which is also all that the purchase history of the demo
-# knows of it. A shop where people sign up first writes `entry: {event: Signed Up}`.
+# Customers enter with their first order, because the demo's purchase history has no sign-ups. If your customers sign up
+# before they order, use `entry: {event: Signed Up}`.
 kind: Journey
 id: welcome
 owner: lifecycle-team
@@ -15,6 +16,7 @@ entry:
 reentry: {policy: never}
 exit:
   - {when: {not: {subscribed: getting_started}}, reason: not_interested}
+goal: {event: Order Completed, within: 30d, value: event.properties.total}
 limits: {max_age: 60d}
 steps:
   - {id: settle, delay: {for: 1h}}
@@ -33,7 +35,7 @@ steps:
       strategy: first_reachable
       template: welcome_tips
       vars: {first_name: customer.traits.first_name}
-  - {id: done, exit: {reason: welcomed, as: goal}}
+  - {id: done, exit: welcomed}
 ---
 kind: Template
 id: welcome_hello
@@ -42,6 +44,12 @@ text: |
   Hello {{ vars.first_name }},
 
   thank you for your first order. Your account keeps your orders, your invoices and everything you wish for.
+html: |
+  {% capture body %}
+    <p>Hello {{ vars.first_name }},</p>
+    <p>Thank you for your first order. Your orders, invoices and wish list are in your account.</p>
+  {% endcapture %}
+  {% render "layout", title: "Welcome", body: body, button: "Open your account", path: "account" %}
 vars: {first_name: {default: dear customer}}
 ---
 kind: Template
@@ -51,4 +59,14 @@ text: |
   Hello {{ vars.first_name }},
 
   you can return anything within 30 days, follow artists you like, and tell us at any time what you want to hear of.
+html: |
+  {% capture body %}
+    <p>Hello {{ vars.first_name }},</p>
+    <ul>
+      <li>You can return anything within 30 days.</li>
+      <li>You can follow the artists you like.</li>
+      <li>You can choose at any time which emails you get.</li>
+    </ul>
+  {% endcapture %}
+  {% render "layout", title: "Three tips", body: body, button: "Find your artists", path: "artists" %}
 vars: {first_name: {default: dear customer}}

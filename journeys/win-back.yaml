@@ -1,7 +1,8 @@
-# Asks customers back who have not ordered for 60 days.
+# yaml-language-server: $schema=../docs/reference/baton.schema.json
+# Wins back customers who have not ordered for 60 days.
 #
-# A customer is in this journey from the first order on. Each further order starts the 60 days anew, so no clock has to be
-# asked: the timer fires for those who stay away, and for nobody else.
+# Customers enter with an order, and each further order restarts the 60-day wait. The timer therefore fires only for
+# customers who have lapsed, and no scheduled scan of all customers is needed.
 kind: Journey
 id: win-back
 owner: retention-team
@@ -11,6 +12,13 @@ purpose: personalised_marketing
 priority: 40
 entry: {event: Order Completed}
 reentry: {policy: after_exit, on_duplicate_key: update}
+# One customer in ten never enters, so that Baton can measure the journey's lift against this hold-out.
+holdout: {share: 0.1}
+# Only an order after a break of 60 days is a conversion.
+goal:
+  event: Order Completed
+  where: {did: {event: Order Completed, times: {exactly: 1}, within: 60d}}
+  value: event.properties.total
 policies: [few-offers]
 steps:
   - {id: lapse, wait_for: {event: Order Completed, on_repeat: reset}, timeout: 60d}
@@ -23,7 +31,7 @@ steps:
   - id: answer
     wait_for: {when: {did: {event: Order Completed, within: 60d}}, then: returned}
     timeout: 14d
-  # One half gets a voucher, the other half a second letter: which brings more of them back?
+  # An A/B test: half of the customers get a second email, and the other half get a voucher.
   - id: which-offer
     split:
       experiment: win-back-offer
@@ -59,6 +67,12 @@ text: |
   Hello {{ vars.first_name }},
 
   we have not heard from you for two months. This is what is new since your last order.
+html: |
+  {% capture body %}
+    <p>Hello {{ vars.first_name }},</p>
+    <p>We have not seen you for two months, and plenty of new records have arrived since your last order.</p>
+  {% endcapture %}
+  {% render "layout", title: "We miss you", body: body, button: "See what is new", path: "new" %}
 vars: {first_name: {default: dear customer}}
 ---
 kind: Template
@@ -66,10 +80,20 @@ id: win_back_letter
 subject: What could we do better?
 text: |
   You ordered from us and did not come back. A line about why would help us a lot: just reply to this message.
+html: |
+  {% capture body %}
+    <p>You have not ordered from us for a while, and we would like to know why. Just reply to this email.</p>
+  {% endcapture %}
+  {% render "layout", title: "Tell us what you think", body: body %}
 ---
 kind: Template
 id: win_back_voucher
 subject: "{{ vars.percent }} % for your next order"
 text: |
   Your next order is {{ vars.percent }} % cheaper. The voucher is in your account and waits for you for 30 days.
+html: |
+  {% capture body %}
+    <p>Get <b>{{ vars.percent }}% off</b> your next order. The voucher is in your account and valid for 30 days.</p>
+  {% endcapture %}
+  {% render "layout", title: "A voucher for you", body: body, button: "Use your voucher", path: "vouchers" %}
 vars: {percent: {}}

@@ -128,6 +128,7 @@ async function aMarketerAsksWhetherItWorks() {
   await find(page, "win-back");
   await sees(page.locator("#steps text"), `${entered} entered`);
   await sees(page.locator("#experiments"), "too early");
+  await sees(page.locator("#experiments"), "Hold-out comparison");
   await look(page);
   await follow(page.locator("#steps"), "miss-you");
   await sees(page.locator("#detail .letter"), "It has been a while");

@@ -31,6 +31,21 @@ fn the_examples_are_published() {
 }
 
 #[test]
+fn every_journey_has_a_goal_with_a_value() {
+    let definitions = publish_texts(FILES).unwrap();
+    for (id, journey) in &definitions.journeys {
+        assert!(journey.goal.as_ref().is_some_and(|goal| goal.value.is_some()), "{}", id.as_str());
+    }
+}
+
+#[test]
+fn every_file_names_the_schema() {
+    for (name, text) in FILES {
+        assert!(text.starts_with("# yaml-language-server: $schema=../docs/reference/baton.schema.json\n"), "{name}");
+    }
+}
+
+#[test]
 fn no_example_is_forgotten() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../journeys");
     let names = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
