@@ -1,8 +1,9 @@
 //! The main job, on a few customers: `baton demo` ends with a report that holds together, decides the same twice, and logs nobody.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use serde_json::Value;
+use tokio::io::{AsyncBufReadExt, BufReader};
 
 use crate::harness::baton;
 use crate::personal_data::{EVERYTHING, assert_nobody_in};
@@ -31,6 +32,7 @@ fn count(report: &Value, field: &str) -> u64 {
 fn the_demo_decides_the_same_on_every_run() {
     let (first, second) = (demo("error"), demo(EVERYTHING));
     let same = [
+        "results",
         "decisions_digest",
         "events_accepted",
         "duplicates_refused",
@@ -52,4 +54,62 @@ fn the_demo_decides_the_same_on_every_run() {
         assert!(first["timer_lateness_ms"][told].is_number(), "timer_lateness_ms.{told}");
     }
     assert!(first["events_per_second"].as_f64().unwrap() > 0.0);
+    the_results_add_up(&first);
+}
+
+/// The statistics agree with the messages that arrived, and each journey has conversions with a value.
+fn the_results_add_up(report: &Value) {
+    let journeys = report["results"]["journeys"].as_array().unwrap();
+    let total = |field: &str| journeys.iter().map(|journey| count(journey, field)).sum::<u64>();
+    assert_eq!(total("messages"), count(report, "messages"));
+    assert_eq!(total("enrolments"), count(report, "enrolments"));
+    let [post_purchase, welcome, win_back] = ["post-purchase", "welcome", "win-back"]
+        .map(|id| journeys.iter().find(|journey| journey["journey"] == id).unwrap());
+    for journey in [post_purchase, welcome, win_back] {
+        assert!(count(journey, "conversions") > 0 && journey["revenue"].as_f64().unwrap() > 0.0, "{journey}");
+    }
+    assert!(welcome["holdout"].is_null(), "{welcome}");
+    assert_eq!(win_back["holdout"]["finding"], "too_early");
+    assert_eq!(win_back["ab_tests"][0]["arm"], "voucher");
+}
+
+#[test]
+fn the_report_fits_on_one_screen() {
+    let output = Command::new(baton()).args(["demo", "--customers", "3"]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let report = String::from_utf8(output.stdout).unwrap();
+    let lines: Vec<&str> = report.lines().collect();
+    assert!(lines.len() <= 24 && lines.iter().all(|line| line.chars().count() <= 100), "{report}");
+    assert!(lines[0].starts_with("Baton sent ") && lines[0].ends_with(" 7 orders from 3 customers."), "{report}");
+    assert!(["MESSAGES", "CONVERSIONS", "REVENUE", "LIFT"].iter().all(|word| lines[2].contains(word)), "{report}");
+    assert!(report.ends_with("BATON_ENDPOINT to use, run:\n  baton demo --keep\n"), "{report}");
+    assert!(!report.contains("Timeline of"), "{report}");
+}
+
+#[tokio::test]
+async fn a_verbose_report_ends_with_the_addresses_of_the_kept_cluster() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut command = tokio::process::Command::new(baton());
+    command.args(["demo", "--customers", "3", "--keep", "-v"]).env("TMPDIR", directory.path());
+    let mut running = command.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    let mut stderr = BufReader::new(running.stderr.take().unwrap()).lines();
+    let mut lines: Vec<String> = Vec::new();
+    let endpoint = loop {
+        let line = stderr.next_line().await.unwrap().expect("the demo prints its endpoint");
+        if let Some(endpoint) = line.strip_prefix("export BATON_ENDPOINT=") {
+            break endpoint.to_owned();
+        }
+        lines.push(line);
+    };
+    let report = lines.join("\n");
+    let link = lines.last().unwrap();
+    assert!(link.starts_with("Console   http://127.0.0.1:") && link.ends_with("/console"), "{report}");
+    assert!(report.contains("digest") && report.contains("Timeline of cdnow-"), "{report}");
+
+    let mut stats = tokio::process::Command::new(baton());
+    stats.args(["journey", "stats", "--by", "version", "-o", "json"]).env("BATON_ENDPOINT", endpoint);
+    let stats: Value = serde_json::from_slice(&stats.output().await.unwrap().stdout).unwrap();
+    let sent: u64 = stats["rows"].as_array().unwrap().iter().filter_map(|row| row["sent"].as_u64()).sum();
+    assert!(report.contains(&format!("Baton sent {sent} messages")), "{stats}\n{report}");
+    running.kill().await.unwrap();
 }

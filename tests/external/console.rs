@@ -66,7 +66,7 @@ async fn demo(folder: &Path) -> (Child, String) {
     let mut lines = BufReader::new(demo.stderr.as_mut().unwrap()).lines();
     loop {
         let line = timeout(WAIT_MAX, lines.next_line()).await.unwrap().unwrap().expect("the demo prints a link");
-        if let Some(link) = line.strip_prefix("console ") {
+        if let Some(link) = line.strip_prefix("Console ") {
             return (demo, link.trim().to_owned());
         }
     }

@@ -1,9 +1,9 @@
-//! The main job, start to finish: a node in a temporary folder, the example journeys, 18 months of real purchases, a
-//! built-in webhook receiver and mail catcher, and a report.
+//! `baton demo`: starts a temporary cluster with a webhook receiver and an SMTP server, publishes the example journeys,
+//! replays 18 months of real purchases and prints a report.
 //!
-//! Customer time is stepped, so the decisions are the same on every run and every machine. What the report counts is read
-//! back from the decision records and from the sinks, never from what was sent; only the repeats of the last act are
-//! counted by their answers.
+//! Customer time advances in fixed steps, so the decisions are the same on every run and every machine. The report is
+//! built from the statistics API, the decision records and the messages that the two receivers got. Only the duplicates
+//! at the end are counted from the responses to the demo's own requests.
 
 mod customers;
 mod documents;
@@ -12,6 +12,7 @@ mod findings;
 mod orders;
 mod replay;
 mod report;
+mod results;
 mod stage;
 mod story;
 
@@ -21,11 +22,13 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail};
 use baton_ctl::{Answer, Exit};
+use baton_model::plural::counted;
 use tokio::time::Instant;
 
 use findings::Findings;
 use orders::Order;
 use report::Report;
+use results::Results;
 use stage::Stage;
 
 /// The 1-in-10 sample of the CDNOW purchases; `data/README.md` names the source.
@@ -44,52 +47,55 @@ pub(crate) struct Plan {
     pub nodes: usize,
     /// When the node that leads the most is killed.
     pub kill_leader_at: Option<Percent>,
-    /// The nodes run on until somebody stops them.
+    /// Keep the nodes running until the user stops them.
     pub keep: bool,
+    /// Print the details after the summary.
+    pub verbose: bool,
 }
 
 /// Runs the demo.
 pub(crate) async fn run(plan: &Plan) -> anyhow::Result<Answer> {
     let text = match &plan.orders {
-        Some(path) => fs::read_to_string(path).with_context(|| format!("{} cannot be read", path.display()))?,
+        Some(path) => fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?,
         None => SAMPLE.to_owned(),
     };
-    let mut orders = orders::parse(&text)?;
+    let mut orders = orders::parse(&text).context("invalid purchases file")?;
     let shoppers = customers::shoppers(&orders, plan.customers_max.unwrap_or(usize::MAX));
     orders.retain(|order| shoppers.contains_key(&order.customer));
-    let Some(start) = orders.iter().map(|order| order.date).min() else { bail!("there are no orders") };
-    tell(&format!("{} orders of {} customers", orders.len(), shoppers.len()));
+    let Some(start) = orders.iter().map(|order| order.date).min() else { bail!("there are no orders to replay") };
+    tell(&format!("Starting a temporary cluster with {}", counted(plan.nodes, "node")));
     let stage = Stage::start(start, plan.nodes).await?;
     let report = play(&stage, &orders, &shoppers, plan).await;
     if let (Ok(report), true) = (&report, plan.keep) {
-        tell(&format!(
-            "\n{}\n\n{}\nCtrl-C ends it and throws everything away.",
-            report.text().trim_end(),
-            stage.addresses().await
-        ));
+        let addresses = stage.addresses().await;
+        tell(&report.text(plan.verbose, Some(&addresses)));
         crate::commands::until_asked_to_stop().await?;
     }
     stage.end().await?;
     let report = report?;
     let exit = if report.is_sound() { Exit::Done } else { Exit::Violations };
-    let text = if plan.keep { String::new() } else { report.text() };
+    let text = if plan.keep { String::new() } else { report.text(plan.verbose, None) };
     Ok(Answer { exit, ..Answer::new(serde_json::to_value(&report)?, text) })
 }
 
 async fn play(stage: &Stage, orders: &[Order], shoppers: &customers::Shoppers, plan: &Plan) -> anyhow::Result<Report> {
     let began = Instant::now();
     let version = stage.publish().await?;
-    tell(&format!("example journeys published as version {version}"));
+    tell(&format!("Published the example journeys as version {version}"));
+    tell(&format!("Replaying {} from {}", counted(orders.len(), "order"), counted(shoppers.len(), "customer")));
     let replayed = replay::replay(stage, orders, shoppers, plan.kill_leader_at).await?;
-    tell("reading every decision back");
+    tell("Reading the statistics and the decision records");
+    let results = Results::read(stage, orders.len(), shoppers.len()).await?;
     let findings = Findings::read(stage, shoppers).await?;
     let check = stage.check().await?;
     let story = story::tell(stage, &findings).await?;
-    tell("sending every order again, with the same message id");
+    tell("Sending every order again to check that duplicates are ignored");
     let repeated = replay::repeat(stage, orders, shoppers).await?;
     let again = Findings::read(stage, shoppers).await?;
     let unchanged = again.digest == findings.digest && again.received == findings.received;
-    Ok(Report::new(&findings, replayed, repeated, &check, story).with_repeat(unchanged, began.elapsed()))
+    // A blank line separates the progress from the report.
+    tell("");
+    Ok(Report::new(&findings, results, replayed, repeated, &check, story).with_repeat(unchanged, began.elapsed()))
 }
 
 /// Says on standard error what happens now.

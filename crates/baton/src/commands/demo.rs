@@ -26,9 +26,14 @@ pub(crate) struct Demo {
     /// Requires more than one node.
     #[arg(long, value_name = "PERCENT")]
     kill_leader_at: Option<demo::Percent>,
-    /// Keep the cluster running afterwards, so that you can explore the console; press Ctrl-C to stop it
+    /// Keep the cluster running afterwards, and print its console link and endpoint
+    ///
+    /// Press Ctrl-C to stop the cluster and delete its data.
     #[arg(long)]
     keep: bool,
+    /// Show all counts, the checks, the timings and one customer's timeline
+    #[arg(short, long)]
+    verbose: bool,
     /// Log filter
     #[arg(long, value_name = "FILTER", default_value = "error")]
     log: String,
@@ -47,6 +52,7 @@ impl Demo {
             nodes: usize::try_from(self.nodes).unwrap_or(1),
             kill_leader_at: self.kill_leader_at,
             keep: self.keep,
+            verbose: self.verbose,
         };
         demo::run(&plan)
             .await

@@ -1,5 +1,6 @@
 //! The CDNOW purchases: lines of `customer yyyymmdd quantity dollars`; the sample has its own number behind the customer's.
 
+use baton_model::plural::counted;
 use jiff::civil::Date;
 
 /// One purchase.
@@ -21,7 +22,7 @@ pub(crate) struct Order {
 
 /// A line that is no purchase. Nothing is replayed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: {message}: write `customer yyyymmdd quantity dollars`")]
+#[error("line {line}: {message}: expected `customer yyyymmdd quantity dollars`")]
 pub(crate) struct OrderError {
     line: usize,
     message: String,
@@ -53,16 +54,16 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Order>, OrderError> {
 
 fn parse_line(words: &[&str]) -> Result<Order, String> {
     let ([customer, date, quantity, total] | [customer, _, date, quantity, total]) = words else {
-        return Err(format!("{} words instead of 4", words.len()));
+        return Err(format!("found {}", counted(words.len(), "field")));
     };
     if customer.parse::<u32>().is_err() {
-        return Err(format!("`{customer}` is no customer's number"));
+        return Err(format!("invalid customer number `{customer}`"));
     }
-    let date = Date::strptime("%Y%m%d", date).map_err(|_| format!("`{date}` is no day"))?;
-    let quantity = quantity.parse().map_err(|_| format!("`{quantity}` is no quantity"))?;
-    let dollars: f64 = total.parse().map_err(|_| format!("`{total}` is no amount"))?;
+    let date = Date::strptime("%Y%m%d", date).map_err(|_| format!("invalid date `{date}`"))?;
+    let quantity = quantity.parse().map_err(|_| format!("invalid quantity `{quantity}`"))?;
+    let dollars: f64 = total.parse().map_err(|_| format!("invalid amount `{total}`"))?;
     if !dollars.is_finite() || dollars < 0.0 {
-        return Err(format!("`{total}` is no amount"));
+        return Err(format!("invalid amount `{total}`"));
     }
     Ok(Order { customer: (*customer).to_owned(), number: 1, number_of_day: 0, date, quantity, total: dollars })
 }
@@ -104,14 +105,14 @@ mod tests {
     fn a_bad_line_is_named() {
         let check = |line: &str, expected: &str| {
             let text = format!("1 19970101 1 1.00\n{line}\n");
-            assert_eq!(told(&text), [format!("line 2: {expected}: write `customer yyyymmdd quantity dollars`")]);
+            assert_eq!(told(&text), [format!("line 2: {expected}: expected `customer yyyymmdd quantity dollars`")]);
         };
-        check("1 19970101 1", "3 words instead of 4");
-        check("x 19970101 1 1.00", "`x` is no customer's number");
-        check("1 19970231 1 1.00", "`19970231` is no day");
-        check("1 19970101 many 1.00", "`many` is no quantity");
-        check("1 19970101 1 $5", "`$5` is no amount");
-        check("1 19970101 1 inf", "`inf` is no amount");
+        check("1 19970101 1", "found 3 fields");
+        check("x 19970101 1 1.00", "invalid customer number `x`");
+        check("1 19970231 1 1.00", "invalid date `19970231`");
+        check("1 19970101 many 1.00", "invalid quantity `many`");
+        check("1 19970101 1 $5", "invalid amount `$5`");
+        check("1 19970101 1 inf", "invalid amount `inf`");
     }
 
     #[test]

@@ -31,7 +31,7 @@ impl std::str::FromStr for Percent {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let number = text.strip_suffix('%').and_then(|number| number.parse().ok()).filter(|number| *number <= 100);
-        number.map(Self).ok_or_else(|| "write a percentage such as 50%".to_owned())
+        number.map(Self).ok_or_else(|| "expected a percentage from 0% to 100%, such as `50%`".to_owned())
     }
 }
 
@@ -72,7 +72,7 @@ pub(super) async fn replay(
         if kill_at == Some(number) {
             let (advanced, killed) = tokio::join!(stage.advance(at), stage.kill_leader());
             advanced?;
-            bar.println(format!("node {} was killed and started again", killed?));
+            bar.println(format!("Killed and restarted node {}", killed?));
         } else {
             stage.advance(at).await?;
         }

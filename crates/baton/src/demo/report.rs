@@ -1,19 +1,23 @@
-//! What the demo ends with.
+//! The report of the demo: its fields and its checks.
+
+mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use baton_ctl::table;
 use baton_wire::pb::admin::v1 as admin;
 use serde::Serialize;
 
 use super::findings::Findings;
 use super::replay::Replayed;
+use super::results::Results;
 use super::story::Story;
 
 /// The report. The fields are the contract of `baton demo -o json`.
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct Report {
+    /// Messages, conversions, revenue and lift of each journey.
+    results: Results,
     /// Events in the customers' histories.
     events_accepted: u64,
     /// Events that were sent, the repeats at the end not counted.
@@ -70,6 +74,7 @@ impl Report {
     /// What was found before the repeat, and how many repeats were refused.
     pub fn new(
         findings: &Findings,
+        results: Results,
         replayed: Replayed,
         duplicates_refused: usize,
         check: &admin::CheckResponse,
@@ -88,6 +93,7 @@ impl Report {
         let at_sinks: usize = findings.received.values().map(BTreeSet::len).sum();
         let ingest = replayed.ingest.as_secs_f64();
         Self {
+            results,
             events_accepted: findings.events,
             events_sent: replayed.events,
             duplicates_refused,
@@ -115,53 +121,23 @@ impl Report {
         Self { repeat_changed_nothing: changed_nothing, seconds, ..self }
     }
 
-    /// Whether everything is as it must be.
+    /// Whether every check passed.
     pub fn is_sound(&self) -> bool {
-        let all_taken = u64::try_from(self.events_sent).is_ok_and(|sent| sent == self.events_accepted);
-        all_taken
-            && self.repeat_changed_nothing
-            && self.messages_agree
-            && self.messages_without_consent == 0
-            && self.wake_source_violations == 0
-            && !self.dropped.contains_key("render_error")
+        self.checks().iter().all(|(_, passed)| *passed)
     }
 
-    /// The report for people.
-    pub fn text(&self) -> String {
-        let yes = |holds: bool| if holds { "yes" } else { "NO" }.to_owned();
-        let Lateness { p50, p99, max } = self.timer_lateness_ms;
-        let Seconds { replay, total, .. } = self.seconds;
-        let facts = [
-            ("events accepted", self.events_accepted.to_string()),
-            ("repeats refused as duplicates", self.duplicates_refused.to_string()),
-            ("the repeat changed nothing", yes(self.repeat_changed_nothing)),
-            ("records and sinks agree on messages", yes(self.messages_agree)),
-            ("messages without consent", self.messages_without_consent.to_string()),
-            ("enrolments without a wake source", self.wake_source_violations.to_string()),
-            ("timers late by (p50, p99, max)", format!("{p50} ms, {p99} ms, {max} ms of customer time")),
-            ("events taken durably in a second", format!("{:.0}", self.events_per_second)),
-            ("digest of all decisions", self.decisions_digest.clone()),
-            ("machine time", format!("{replay:.1} s for 18 months, {total:.1} s in all")),
-        ];
-        let journeys = self.journeys.iter().flat_map(|(journey, outcomes)| {
-            outcomes.iter().map(move |(outcome, count)| [journey.clone(), outcome.clone(), count.to_string()])
-        });
-        let messages = self.messages.iter().map(|(channel, count)| [channel.clone(), count.to_string()]);
-        let mut parts = vec![
-            table(["WHAT", ""], facts.map(|(what, value)| [what.to_owned(), value])),
-            table(["JOURNEY", "OUTCOME", "ENROLMENTS"], journeys),
-            table(["ENTRY REFUSED", "TIMES"], counted(&self.entries_refused)),
-            table(["CHANNEL", "MESSAGES"], messages),
-            table(["HELD BY", "MESSAGES"], counted(&self.held)),
-            table(["NOT SENT FOR", "MESSAGES"], counted(&self.dropped)),
-        ];
-        parts.extend(self.story.iter().map(|story| story.text.clone()));
-        parts.join("\n\n")
+    /// Each requirement, and whether it was met.
+    fn checks(&self) -> [(&'static str, bool); 6] {
+        let all_recorded = u64::try_from(self.events_sent).is_ok_and(|sent| sent == self.events_accepted);
+        [
+            ("every event must be recorded exactly once", all_recorded),
+            ("sending every order again must change nothing", self.repeat_changed_nothing),
+            ("the messages received must match the decision records", self.messages_agree),
+            ("no message may be sent without consent", self.messages_without_consent == 0),
+            ("the cluster check must find no violations", self.wake_source_violations == 0),
+            ("every message must render", !self.dropped.contains_key("render_error")),
+        ]
     }
-}
-
-fn counted(counts: &BTreeMap<String, u64>) -> impl Iterator<Item = [String; 2]> {
-    counts.iter().map(|(name, count)| [name.clone(), count.to_string()])
 }
 
 /// From ascending values.
@@ -196,7 +172,7 @@ mod tests {
     fn report(findings: &Findings) -> Report {
         let replayed = Replayed { events: 0, ingest: Duration::ZERO, elapsed: Duration::ZERO };
         let check = admin::CheckResponse::default();
-        Report::new(findings, replayed, 0, &check, None).with_repeat(true, Duration::from_secs(1))
+        Report::new(findings, Results::default(), replayed, 0, &check, None).with_repeat(true, Duration::from_secs(1))
     }
 
     #[test]
@@ -233,6 +209,7 @@ mod tests {
     fn the_fields_are_the_contract() {
         let value = serde_json::to_value(report(&Findings::default())).unwrap();
         for field in [
+            "results",
             "events_accepted",
             "duplicates_refused",
             "enrolments",

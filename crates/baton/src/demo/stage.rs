@@ -37,6 +37,14 @@ const CHANNELS: [&str; 2] = ["app", "email"];
 /// On this machine, on a free port.
 const ANY_PORT: ([u8; 4], u16) = ([127, 0, 0, 1], 0);
 
+/// Where the running cluster can be reached.
+pub(super) struct Addresses {
+    /// URL of the first node's console.
+    pub console: String,
+    /// gRPC endpoint of each node.
+    pub endpoints: Vec<String>,
+}
+
 /// Running nodes with their sinks.
 pub(super) struct Stage {
     pub connection: Connection,
@@ -52,8 +60,8 @@ impl Stage {
         let folder = throwaway_folder("demo")?;
         let address = SocketAddr::from(ANY_PORT);
         let secret = Secret::new(WEBHOOK_SECRET);
-        let app = HttpSink::start(address, &secret).await.context("the webhook receiver does not start")?;
-        let mail = MailSink::start(address).await.context("the mail catcher does not start")?;
+        let app = HttpSink::start(address, &secret).await.context("cannot start the webhook receiver")?;
+        let mail = MailSink::start(address).await.context("cannot start the SMTP server")?;
         let config = Config {
             node: NodeConfig { grpc: address, peer: address, http: address, ..NodeConfig::default() },
             cluster: ClusterConfig {
@@ -115,9 +123,9 @@ impl Stage {
     }
 
     /// Where people and services reach the nodes.
-    pub async fn addresses(&self) -> String {
-        let (http, grpc) = (self.nodes.http().await, self.nodes.endpoints().await);
-        format!("console   http://{}/console\ngRPC      {}", http[0], grpc.join(","))
+    pub async fn addresses(&self) -> Addresses {
+        let (http, endpoints) = (self.nodes.http().await, self.nodes.endpoints().await);
+        Addresses { console: format!("http://{}/console", http[0]), endpoints }
     }
 
     /// Ends the nodes and throws their folder away.

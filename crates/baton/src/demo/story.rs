@@ -36,7 +36,7 @@ pub(super) async fn tell(stage: &Stage, findings: &Findings) -> anyhow::Result<O
     let sent = explain(stage, &customer, sent).await?;
     let not_sent = explain(stage, &customer, not_sent).await?;
     let text = format!(
-        "The life of {customer}\n\n{}\n\nWhy this message was sent\n\n{}\n\nWhy this one was not\n\n{}",
+        "Timeline of {customer}\n\n{}\n\nWhy one message was sent\n\n{}\n\nWhy another was not sent\n\n{}",
         reading::timeline(&timeline),
         reading::explanation(&sent, true),
         reading::explanation(&not_sent, true),
@@ -56,5 +56,5 @@ async fn explain(stage: &Stage, customer: &str, send: String) -> anyhow::Result<
         pb::ExplainRequest { workspace: 0, customer_id: customer.to_owned(), subject, stale: false, as_of: None };
     let client = stage.connection.client();
     let explained = client.ask(request, async |node, request| node.customers().explain(request).await).await;
-    explained.map_err(baton_ctl::Failure::from).context("a decision cannot be explained")
+    explained.map_err(baton_ctl::Failure::from).context("cannot get the explanation of a decision")
 }

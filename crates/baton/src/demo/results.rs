@@ -1,0 +1,95 @@
+//! What each journey achieved, read from the statistics API that `baton journey stats` and the console use.
+
+use anyhow::Context;
+use baton_wire::pb::v1 as pb;
+use serde::Serialize;
+
+use super::stage::Stage;
+
+/// The business results of the replay.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(super) struct Results {
+    /// Orders that were replayed.
+    pub orders: usize,
+    /// Customers who placed them.
+    pub customers: usize,
+    /// The journeys that have statistics, sorted by ID.
+    pub journeys: Vec<JourneyResult>,
+}
+
+/// The totals of one journey.
+#[derive(Debug, Clone, Serialize)]
+pub(super) struct JourneyResult {
+    pub journey: String,
+    pub enrolments: u64,
+    /// Messages that a provider accepted.
+    pub messages: u64,
+    /// Enrolments that reached the goal.
+    pub conversions: u64,
+    /// Total value of the conversions, in dollars.
+    pub revenue: f64,
+    /// Customers who entered, compared with the hold-out. `None` if the journey has no hold-out.
+    pub holdout: Option<Comparison>,
+    /// Each variant of an A/B test, compared with its control.
+    pub ab_tests: Vec<Comparison>,
+}
+
+/// One arm of an experiment, compared with its control. The last three fields are those of [`pb::ExperimentArm`].
+#[derive(Debug, Clone, Serialize)]
+pub(super) struct Comparison {
+    pub arm: String,
+    pub control: String,
+    pub finding: String,
+    pub lift: Option<f64>,
+    pub margin: Option<f64>,
+}
+
+impl Results {
+    /// Reads the statistics of every journey.
+    pub async fn read(stage: &Stage, orders: usize, customers: usize) -> anyhow::Result<Self> {
+        let mut journeys = Vec::new();
+        for totals in stats(stage, "").await?.rows {
+            // A response contains experiments only if the request names a journey.
+            let experiments = stats(stage, &totals.journey).await?.experiments;
+            journeys.push(JourneyResult::new(&totals, &experiments));
+        }
+        Ok(Self { orders, customers, journeys })
+    }
+}
+
+impl JourneyResult {
+    pub fn new(totals: &pb::Figures, experiments: &[pb::Experiment]) -> Self {
+        let (holdouts, ab_tests): (Vec<&pb::Experiment>, Vec<&pb::Experiment>) =
+            experiments.iter().partition(|experiment| experiment.split.is_empty());
+        Self {
+            journey: totals.journey.clone(),
+            enrolments: totals.entered,
+            messages: totals.sent,
+            conversions: totals.goals,
+            // Rounded to cents, so that the order in which the values were added makes no difference.
+            revenue: (totals.goal_value * 100.0).round() / 100.0,
+            holdout: holdouts.into_iter().flat_map(comparisons).next(),
+            ab_tests: ab_tests.into_iter().flat_map(comparisons).collect(),
+        }
+    }
+}
+
+fn comparisons(experiment: &pb::Experiment) -> Vec<Comparison> {
+    let Some((control, arms)) = experiment.arms.split_first() else { return Vec::new() };
+    let compared = arms.iter().map(|arm| Comparison {
+        arm: arm.name.clone(),
+        control: control.name.clone(),
+        finding: arm.finding.clone(),
+        lift: arm.lift,
+        margin: arm.margin,
+    });
+    compared.collect()
+}
+
+/// The all-time statistics of one journey, or of all journeys if `journey` is empty.
+async fn stats(stage: &Stage, journey: &str) -> anyhow::Result<pb::StatsResponse> {
+    let request = pb::StatsRequest { journey: journey.to_owned(), ..pb::StatsRequest::default() };
+    let client = stage.connection.client();
+    let response = client.ask(request, async |node, request| node.journeys().stats(request).await).await;
+    response.map_err(baton_ctl::Failure::from).context("cannot read the journey statistics")
+}
