@@ -1,5 +1,5 @@
-//! The programs of `docs/events.md`, as they stand there: installed, run, and run again, against a node that does not take all
-//! events at once.
+//! Installs the programs of `docs/guides/send-events.md` exactly as they are written, and runs them twice against a
+//! node that does not accept all events at once.
 
 use std::path::Path;
 use std::process::Output;
@@ -33,7 +33,7 @@ struct Language {
 }
 
 pub(crate) async fn node_js() -> Result<String, Skipped> {
-    check(Language { name: "Node", programs: &["node", "npm"], customer: "nora" }).await
+    check(Language { name: "Node.js", programs: &["node", "npm"], customer: "nora" }).await
 }
 
 pub(crate) async fn python() -> Result<String, Skipped> {
@@ -45,9 +45,9 @@ async fn check(Language { name, programs, customer }: Language) -> Result<String
         let asked = Command::new(program).arg("--version").output().await;
         asked.map_err(|error| Skipped(format!("{program} does not run: {error}")))?;
     }
-    let text = page::read("docs/events.md");
-    let [("sh", prepare)] = page::blocks(page::beginning(&text))[..] else {
-        panic!("it begins with the way to the programs' folder")
+    let text = page::read("docs/guides/send-events.md");
+    let [("sh", prepare)] = page::blocks(page::section(&text, "Prerequisites"))[..] else {
+        panic!("the prerequisites create the directory for the programs")
     };
     let [("sh", install), (language, program), ("sh", run), ("text", output)] =
         page::blocks(page::section(&text, name))[..]
@@ -93,7 +93,7 @@ async fn close(shop: &Path, file: &str, (language, program): (&str, &str), text:
     std::fs::copy(cluster.authority().unwrap(), shop.join("ca.pem")).unwrap();
     std::fs::write(shop.join("shop.key"), Caller::admin(&cluster, 1).does("key create shop --role ingest").await)
         .unwrap();
-    let blocks = page::blocks(page::section(text, "With TLS and a key"));
+    let blocks = page::blocks(page::section(text, "TLS and API keys"));
     let (_, with_a_key) = blocks.iter().find(|(of, _)| *of == language).unwrap();
     let open = program.lines().find(|line| line.contains("127.0.0.1:7400")).unwrap();
     let address = format!("localhost:{}", cluster.node(1).grpc().port());

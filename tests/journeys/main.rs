@@ -8,12 +8,16 @@ use std::process::ExitCode;
 use baton_journey::document::step::TYPE_KEYS;
 use baton_journey::text::Source;
 use baton_testkit::scenario::{Scenario, play};
+use tests::page;
 
 /// Says for each word of the language where it is played.
 const README: &str = include_str!("README.md");
 
-/// Says how each of them is written.
-const LANGUAGE: &str = include_str!("../../docs/journeys.md");
+/// Has an example of every step.
+const JOURNEYS: &str = "docs/reference/journeys.md";
+
+/// Has the examples of `running`.
+const VERSIONS: &str = "docs/guides/versions.md";
 
 /// The name under which nextest runs all scenarios as one test.
 const ALL: &str = "all_scenarios";
@@ -58,8 +62,7 @@ fn check_readme() -> anyhow::Result<()> {
         let is_there = |row: &str| row.starts_with("| ") && row.contains(&format!("`{word}`")) && row.contains(".txt)");
         anyhow::ensure!(README.lines().any(is_there), "README.md has no scenario of `{word}`");
     }
-    let is_row =
-        |line: &&str| line.starts_with("| ") && !line.ends_with("| scenario |") && !line.ends_with("| scenarios |");
+    let is_row = |line: &&str| line.starts_with("| ") && !line.ends_with("| Scenarios |");
     for row in README.lines().filter(is_row) {
         anyhow::ensure!(row.contains(".txt)"), "this row of README.md has no scenario: {row}");
     }
@@ -80,7 +83,7 @@ fn words() -> anyhow::Result<Vec<String>> {
     let mut words = Vec::new();
     for text in unknown {
         let errors = baton_journey::parse(&Source::new("unknown.yaml", text)).err().unwrap_or_default();
-        let listed = errors.iter().find_map(|error| Some(error.to_string().split_once("write ")?.1.to_owned()));
+        let listed = errors.iter().find_map(|error| Some(error.to_string().split_once("expected ")?.1.to_owned()));
         let listed = listed.ok_or_else(|| anyhow::anyhow!("{errors:?} lists no words"))?;
         let listed = listed.trim_start_matches("one of ").replace(" or ", ", ");
         words.extend(listed.split(", ").map(|word| word.trim_matches('`').to_owned()));
@@ -88,40 +91,70 @@ fn words() -> anyhow::Result<Vec<String>> {
     Ok(words)
 }
 
-/// Every step is written somewhere, and every example is read as the part of a document that its table is about.
+/// Every step has an example in the manual, and every example parses.
 fn check_language() -> anyhow::Result<()> {
-    let journey = "kind: Journey\nid: a\ncategory: service\n";
-    let (steps, entry) = ("steps: [{id: x, exit: done}]", "entry: {api: true}");
-    let mut table = "";
-    for line in LANGUAGE.lines() {
-        let mut cells = line.split(" | ").map(|cell| cell.trim_start_matches("| ").trim());
-        let (Some(first), Some(_)) = (cells.next(), cells.next()) else {
-            table = if line.starts_with('|') { table } else { "" };
-            continue;
-        };
-        let Some(example) = first.strip_prefix('`').and_then(|first| first.strip_suffix('`')) else {
-            table = first;
-            continue;
-        };
-        let text = match table {
-            "" => {
-                table = example;
-                continue;
-            }
-            "entry" => format!("{journey}entry: {example}\n{steps}"),
-            "running" => format!("{journey}{entry}\nrunning: {example}\n{steps}"),
-            "step" => format!("{journey}{entry}\nsteps:\n  - id: x\n    {example}"),
-            "rule" => format!("kind: Segment\nid: a\nrule: {example}"),
-            "check" => format!("kind: Policy\nid: a\nchecks:\n  - {example}"),
-            _ => continue,
-        };
-        let parsed = baton_journey::parse(&Source::new("docs/journeys.md", &text));
-        parsed.map_err(|errors| anyhow::anyhow!("{text}\n{}", errors[0]))?;
-    }
+    check_examples(JOURNEYS, journey)?;
+    check_examples("docs/reference/rules.md", |fields| format!("kind: Segment\nid: a\n{fields}"))?;
+    check_examples("docs/reference/policies.md", |checks| format!("kind: Policy\nid: a\nchecks:\n{checks}"))?;
+    check_examples("docs/reference/templates.md", str::to_owned)?;
+    check_examples("docs/guides/catalogs.md", str::to_owned)?;
+    check_running()?;
+    let steps: Vec<String> = examples(JOURNEYS).into_iter().filter(|example| example.starts_with("- ")).collect();
     for step in TYPE_KEYS {
-        anyhow::ensure!(LANGUAGE.contains(&format!("| `{step}: ")), "docs/journeys.md does not say what `{step}` does");
+        let is_shown = steps.iter().any(|example| has_line(example, &format!("  {step}:")));
+        anyhow::ensure!(is_shown, "{JOURNEYS} has no example of the step `{step}`");
     }
     Ok(())
+}
+
+/// Parses the YAML examples of a page. `complete` turns an example without a `kind` into a whole document.
+fn check_examples(path: &str, complete: impl Fn(&str) -> String) -> anyhow::Result<()> {
+    let examples = examples(path);
+    anyhow::ensure!(!examples.is_empty(), "{path} has no YAML examples");
+    for example in examples {
+        let document = if has_line(&example, "kind:") { example } else { complete(&example) };
+        parse(path, &document)?;
+    }
+    Ok(())
+}
+
+/// Parses the examples of `running`, which are code blocks or inline code such as `{policy: pin}`.
+fn check_running() -> anyhow::Result<()> {
+    let text = page::read(VERSIONS);
+    let inline = text.split('`').map(|code| code.trim_start_matches("running: "));
+    let inline = inline.filter(|code| code.starts_with("{policy: ")).map(|code| format!("running: {code}"));
+    let blocks = examples(VERSIONS).into_iter().filter(|example| has_line(example, "running:"));
+    let all: Vec<String> = inline.chain(blocks).collect();
+    anyhow::ensure!(!all.is_empty(), "{VERSIONS} has no example of `running`");
+    for example in all {
+        let document = if has_line(&example, "kind:") { example } else { journey(&example) };
+        parse(VERSIONS, &document)?;
+    }
+    Ok(())
+}
+
+/// The YAML code blocks of a page, split at `---`.
+fn examples(path: &str) -> Vec<String> {
+    let text = page::read(path);
+    let yaml = page::blocks(&text).into_iter().filter(|(language, _)| *language == "yaml");
+    yaml.flat_map(|(_, block)| block.split("\n---\n")).map(str::to_owned).collect()
+}
+
+/// A whole journey with the given fields, or with the given list of steps.
+fn journey(fragment: &str) -> String {
+    let given = if fragment.starts_with("- ") { format!("steps:\n{fragment}") } else { fragment.to_owned() };
+    let entry = if has_line(&given, "entry:") { "" } else { "entry: {api: true}\n" };
+    let steps = if has_line(&given, "steps:") { "" } else { "steps: [{id: x, exit: done}]\n" };
+    format!("kind: Journey\nid: a\ncategory: service\n{entry}{steps}{given}")
+}
+
+fn has_line(text: &str, start: &str) -> bool {
+    text.lines().any(|line| line.starts_with(start))
+}
+
+fn parse(path: &str, document: &str) -> anyhow::Result<()> {
+    let parsed = baton_journey::parse(&Source::new(path, document));
+    parsed.map(drop).map_err(|errors| anyhow::anyhow!("{document}\n{}", errors[0]))
 }
 
 /// The scenario files, by name.

@@ -6,6 +6,7 @@
 //! * `api` tests one real node through its public API, and kills it at random moments.
 //! * `cluster` injects process and network faults into a three-node cluster.
 //! * `compatibility` reads the stored bytes of every released data format.
+//! * `limits` checks that memory and work stay bounded for generated input.
 //! * `external` needs additional software on the machine, and reports the tests that it skipped.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
@@ -24,7 +25,7 @@ pub mod stand_in;
 pub mod troubles;
 pub mod waiting;
 
-/// The Rust program of the page on events compiles.
+/// The Rust program in the guide to sending events compiles.
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/events.md")]
+#[doc = include_str!("../../docs/guides/send-events.md")]
 pub struct EventsPage;

@@ -1,18 +1,27 @@
-//! The commands of the pages on events, typed as they stand there, say what the pages say. Their programs are run by the external tests.
+//! Runs the commands of the pages on events as they are written, and compares their output with the pages. The external
+//! tests run the programs.
 
 use tests::page;
 
 use super::Hands;
 
+/// The page whose commands create API keys, which needs the node's socket.
+const LIBRARIES: &str = "guides/analytics-libraries";
+
 /// The sections with commands for a running node.
-const SECTIONS: [(&str, &str); 7] = [
-    ("events", "Command line"),
-    ("events", "Files"),
-    ("events", "Special events"),
-    ("http", "Calls"),
-    ("http", "Errors"),
-    ("segment", "From a server"),
-    ("segment", "From a page or an app"),
+const SECTIONS: [(&str, &str); 12] = [
+    ("guides/send-events", "Command line"),
+    ("guides/import-events", "Import a JSON file"),
+    ("guides/import-events", "Import a CSV file or a spreadsheet"),
+    ("guides/import-events", "Preview an import"),
+    ("reference/events", "Special events"),
+    ("reference/events", "Devices"),
+    ("reference/events", "Time zones"),
+    ("reference/http-api", "Requests"),
+    ("reference/http-api", "OpenAPI"),
+    ("reference/http-api", "Errors"),
+    (LIBRARIES, "Send from a server"),
+    (LIBRARIES, "Send from a browser or an app"),
 ];
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,7 +31,7 @@ async fn the_commands_of_the_pages_on_events_say_what_they_say() {
         let text = page::read(&format!("docs/{name}.md"));
         let text =
             text.replace("http://127.0.0.1:7400", &hands.endpoint).replace("http://127.0.0.1:7403", &hands.public);
-        let endpoint = if name == "segment" { &hands.socket } else { &hands.endpoint };
+        let endpoint = if name == LIBRARIES { &hands.socket } else { &hands.endpoint };
         let mut said = String::new();
         for (language, block) in page::blocks(page::section(&text, heading)) {
             match language {

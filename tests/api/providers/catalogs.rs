@@ -14,7 +14,7 @@ use super::stage::{Stage, fate, fresh};
 use crate::harness::{FILE_SINK, Node, accepted, apply, baton, eventually, identify, track};
 
 fn documents(channel: &str) -> String {
-    let manual = page::read("docs/catalogs.md");
+    let manual = page::read("docs/guides/catalogs.md");
     let message =
         format!("{{channel: {channel}, template: left-behind, vars: {{product: context.sku, others: context.skus}}}}");
     let journey = format!(
@@ -64,7 +64,7 @@ async fn each_attempt_shows_the_items_as_they_were_before_the_first() {
     leave(&stage, resend, "ben", json!({"sku": {"id": 7}})).await;
     let message = stage.ended("ben").await;
     assert!(
-        fate(&message) == "render_error render" && message.detail.contains("`vars.product` is no id"),
+        fate(&message) == "render_error render" && message.detail.contains("`vars.product` is not a valid item id"),
         "{message:?}"
     );
 }
@@ -84,14 +84,14 @@ async fn uploads_merge_or_replace_say_what_is_wrong_and_are_in_a_backup() {
 
     let wrong = format!("id,name\n,Nameless\nc,{}\nb,Bancha\n", "c".repeat(17_000));
     let said = upload(operator, &wrong, "--replace").await.unwrap_err();
-    let expected = "1 taken, 2 rejected, 0 removed; items of products: 2\nline 2: `id` names no item";
-    assert!(said.starts_with(expected) && said.contains("line 3: the item would have 170"), "{said}");
+    let expected = "1 accepted, 2 rejected, 0 removed; catalog products has 2 items\nline 2: `id` has no valid item ID";
+    assert!(said.starts_with(expected) && said.contains("line 3: the item would be 170"), "{said}");
     let many: Vec<Value> = (0..2_500).map(|id| json!({"id": id, "text": "a".repeat(600)})).collect();
     let said = upload(operator, &json!(many).to_string(), "--replace").await.unwrap();
-    assert_eq!(said, "2500 taken, 0 rejected, 2 removed; items of products: 2500");
+    assert_eq!(said, "2500 accepted, 0 rejected, 2 removed; catalog products has 2500 items");
     let said = upload(operator, r#"[{"id": 9, "tags": ["green"]}, {"id": 10}]"#, "--replace").await.unwrap();
-    assert_eq!(said, "2 taken, 0 rejected, 2498 removed; items of products: 2");
-    assert_eq!(operator.does("catalog remove products 10 11").await, "items of products: 1");
+    assert_eq!(said, "2 accepted, 0 rejected, 2498 removed; catalog products has 2 items");
+    assert_eq!(operator.does("catalog remove products 10 11").await, "catalog products has 1 item");
 
     let folder = tempfile::tempdir().unwrap();
     operator.does(&format!("backup {}/all", folder.path().display())).await;
@@ -142,7 +142,7 @@ async fn a_service_is_asked_once_and_something_stands_in_while_it_fails() {
     stage.operator.applies(&catalog("items", "timeout: 1s", "")).await;
     leave(&stage, resend, "f", json!({"sku": "new"})).await;
     let waits = eventually("it waits", async || stage.newest("f").await.attempts.pop()).await;
-    assert_eq!(waits.answer, "the service of catalog `products` gives no item: no answer within 1s");
+    assert_eq!(waits.answer, "cannot fetch an item from the service of catalog `products`: no response within 1s");
     *is_slow.lock().unwrap() = false;
     assert_eq!(fate(&stage.ended("f").await), "accepted");
 }
