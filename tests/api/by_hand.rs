@@ -1,4 +1,4 @@
-//! `docs/tour.md`, carried out as it is written; and further verbs, each once.
+//! The README, the tutorials and some guides, carried out as they are written; and further verbs, each once.
 
 mod events_page;
 
@@ -12,9 +12,9 @@ use tests::page;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 
-use crate::harness::{accepted, baton, identify, track};
+use crate::harness::{accepted, baton, eventually, identify, track};
 
-/// The sources, where the tour and its journeys are.
+/// The sources, where the example journeys are.
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 /// A node of `baton dev`, and a folder in which commands are typed.
@@ -45,6 +45,60 @@ impl Hands {
         Self { folder, endpoint, public, socket, _node: node }
     }
 
+    /// Starts the node with the `baton dev` command of a page.
+    async fn start_for(path: &str) -> Self {
+        let text = page::read(path);
+        Self::start(text.lines().find(|line| line.starts_with("baton dev")).unwrap()).await
+    }
+
+    /// Follows a page block by block, and returns how many delivered messages its `cat` command shows.
+    ///
+    /// A YAML block that begins with `# NAME` is saved under that name, and a text block quotes the last command's
+    /// output. `<ID>` stands for the first message of the last `baton message list`.
+    async fn follow(&self, path: &str) -> usize {
+        let text = page::read(path);
+        let (mut output, mut listed, mut delivered) = (String::new(), String::new(), 0);
+        for (language, block) in page::blocks(&text) {
+            if language == "text" {
+                assert_quoted(path, &output, block);
+            } else if let ("yaml", Some(named)) = (language, block.strip_prefix("# ")) {
+                std::fs::write(self.folder.path().join(named.lines().next().unwrap()), format!("{block}\n")).unwrap();
+            } else if language == "sh" {
+                for command in commands(block) {
+                    output = self.carry_out(&command, &listed).await;
+                    if command.starts_with("baton message list") {
+                        listed.clone_from(&output);
+                    } else if command.starts_with("cat ") {
+                        delivered = output.lines().count();
+                    }
+                }
+            }
+        }
+        delivered
+    }
+
+    /// Types one command of a page, unless it builds or starts Baton; returns its output.
+    async fn carry_out(&self, command: &str, listed: &str) -> String {
+        match command.split(' ').next().unwrap() {
+            "grpcurl" if command.ends_with("/Ingest") => {
+                self.ingest(command).await;
+                String::new()
+            }
+            "cargo" | "grpcurl" => String::new(),
+            _ if command.starts_with("baton dev") => String::new(),
+            "cat" => {
+                // Without a test clock, no earlier command waits for the delivery.
+                eventually("a message is delivered", async || {
+                    self.run("baton message list --state accepted").await.contains("accepted").then_some(())
+                })
+                .await;
+                self.run(command).await
+            }
+            _ if command.contains("<ID>") => self.run(&command.replace("<ID>", &id(listed))).await,
+            _ => self.run(command).await,
+        }
+    }
+
     /// Types a command, which must succeed; returns what it says.
     async fn run(&self, command: &str) -> String {
         let ended = shell(self.folder.path(), command).env("BATON_ENDPOINT", &self.endpoint).output().await.unwrap();
@@ -53,7 +107,7 @@ impl Hands {
         String::from_utf8(ended.stdout).unwrap()
     }
 
-    /// What grpcurl sends in the tour, for which it need not be installed here.
+    /// What grpcurl sends in the manual, for which it need not be installed here.
     async fn ingest(&self, command: &str) {
         let request: Value = serde_json::from_str(command.split('\'').nth(1).unwrap()).unwrap();
         let event = |event: &Value| {
@@ -80,17 +134,10 @@ fn shell(folder: &Path, command: &str) -> Command {
     shell
 }
 
-/// The blocks of the tour in that language, one text.
-fn blocks(language: &str) -> String {
-    let tour = page::read("docs/tour.md");
-    let blocks = page::blocks(&tour).into_iter().filter(|(known, _)| *known == language);
-    blocks.flat_map(|(_, text)| [text, "\n"]).collect()
-}
-
-/// The commands of the tour. One goes on in the next line after a backslash and within quotes.
-fn commands() -> Vec<String> {
+/// The commands of a shell block. One continues on the next line after a backslash and within quotes.
+fn commands(block: &str) -> Vec<String> {
     let (mut commands, mut open) = (Vec::new(), String::new());
-    for line in blocks("sh").lines() {
+    for line in block.lines().filter(|line| !line.is_empty()) {
         open.push_str(line);
         if open.ends_with('\\') || open.matches('\'').count() % 2 == 1 {
             open.push('\n');
@@ -101,35 +148,41 @@ fn commands() -> Vec<String> {
     commands
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_tour_goes_as_it_is_written() {
-    let commands = commands();
-    let hands = Hands::start(commands.iter().find(|command| command.starts_with("baton dev")).unwrap()).await;
-    let mut of_bob = String::new();
-    for command in &commands {
-        match command.split(' ').next().unwrap() {
-            "grpcurl" if command.ends_with("/Ingest") => hands.ingest(command).await,
-            "cargo" | "export" | "grpcurl" => {}
-            _ if command.starts_with("baton dev") => {}
-            "cat" => {
-                let messages = hands.run(command).await;
-                assert_eq!(messages.lines().count(), 1, "{messages}");
-                assert!(messages.contains("ada@example.com"), "{messages}");
-            }
-            _ if command.ends_with("<ID>") => {
-                let said = hands.run(&command.replace("<ID>", &id(&of_bob))).await;
-                assert!(said.contains(blocks("text").trim_end()), "{said}");
-            }
-            _ => {
-                let said = hands.run(command).await;
-                if command.starts_with("baton message list") {
-                    of_bob = said;
-                }
-            }
-        }
+/// Checks that the output contains what a page quotes of it. Column widths do not matter, and `…` marks an omission.
+fn assert_quoted(path: &str, output: &str, quoted: &str) {
+    let plain = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let plain_output = plain(output);
+    for part in quoted.split(['\n', '…']).map(|part| plain(part.trim_matches(','))) {
+        assert!(plain_output.contains(&part), "{path}: `{part}` is not in\n{output}");
     }
-    assert!(!of_bob.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_quickstart_goes_as_it_is_written() {
+    let path = "docs/getting-started/quickstart.md";
+    let hands = Hands::start_for(path).await;
+    assert_eq!(hands.follow(path).await, 1);
     the_other_verbs(&hands).await;
+    // These pages use the journeys and customers of the quickstart.
+    hands.follow("docs/guides/statistics.md").await;
+    hands.follow("docs/guides/privacy.md").await;
+    let erased = hands.run("baton customer get ada").await;
+    assert!(!erased.contains("ada@example.com"), "{erased}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_readme_and_the_tutorials_deliver_their_messages() {
+    let pages = [
+        ("README.md", 1),
+        ("docs/getting-started/first-journey.md", 3),
+        ("docs/guides/transactional-message.md", 1),
+        ("docs/guides/newsletter.md", 1),
+        ("docs/guides/ab-test.md", 2),
+    ];
+    for (path, delivered) in pages {
+        let hands = Hands::start_for(path).await;
+        assert_eq!(hands.follow(path).await, delivered, "{path}");
+    }
 }
 
 /// The id of the first message of a table.
@@ -148,14 +201,14 @@ async fn the_other_verbs(hands: &Hands) {
     check("baton list Journey", "win-back").await;
 
     check("baton customer get ada", "ada@example.com").await;
-    check("baton customer pause ada --reason holiday", "ada is held").await;
+    check("baton customer pause ada --reason holiday", "ada is paused").await;
     check("baton customer get ada", "by ops").await;
-    check("baton customer resume ada", "ada is resumed").await;
+    check("baton customer resume ada", "ada was resumed").await;
     check("baton customer timeline ada", "ops resumed the customer").await;
 
     let sent = hands.run("baton message list --customer ada --state accepted").await;
-    check(&format!("baton message report ada {} opened", id(&sent)), "the report is taken").await;
-    check("baton customer timeline ada", "was reported opened").await;
+    check(&format!("baton message report ada {} opened", id(&sent)), "report accepted").await;
+    check("baton customer timeline ada", "was reported as opened").await;
     check("baton cluster status", "ready").await;
     check("baton cluster settings", "fallback_zone").await;
 }
