@@ -18,7 +18,7 @@ use tests::caller::Caller;
 use tests::events::{identify, track};
 use xxhash_rust::xxh3::xxh3_128;
 
-/// The constants of the formula in `docs/retention.md`, in bytes.
+/// The constants of the formula in `docs/operations/retention.md`, in bytes.
 const CUSTOMER: u64 = 250;
 const EVENT: u64 = 140;
 const MESSAGE: u64 = 450;
@@ -123,7 +123,7 @@ async fn main() -> anyhow::Result<()> {
         )?;
         is_confirmed &= formula.abs_diff(rows) <= rows / 5;
     }
-    ensure!(is_confirmed, "the formula is off by more than a fifth: correct it here and in docs/retention.md");
+    ensure!(is_confirmed, "the formula is off by over a fifth: correct it here and in docs/operations/retention.md");
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! What `docs/replication.md` promises, over made-up clusters.
+//! The guarantees of `docs/internals/replication.md`, checked on generated clusters.
 
 use std::collections::BTreeSet;
 
