@@ -5,7 +5,7 @@ use std::path::Path;
 /// The sources, where the documents are.
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// Reads a page by its path in the sources, such as `docs/events.md`.
+/// Reads a page by its path in the sources, such as `docs/reference/events.md`.
 pub fn read(path: &str) -> String {
     std::fs::read_to_string(Path::new(SOURCES).join(path)).unwrap()
 }

@@ -1,5 +1,5 @@
 //! The one table of what each gRPC method and HTTP route needs. `tests/api/roles.rs` holds it against the protos and a real node,
-//! and generates the role table of `docs/security.md` from it.
+//! and generates the role table of `docs/operations/security.md` from it.
 
 use std::collections::BTreeSet;
 
