@@ -69,14 +69,15 @@ pub enum Strategy {
     All,
 }
 
-/// What a "no" means to a message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+/// What happens to a message that a check blocks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "SuppressionAction")]
 pub enum OnRefusal {
-    /// It waits until it may go.
+    /// The message waits until it is allowed, for at most its journey's `max_defer`.
     Defer,
-    /// The next channel that reaches the customer is tried, as another send; after the last it is dropped.
+    /// The next reachable channel of the message step is tried. After the last one, the message is dropped.
     Alternate,
-    /// It is not sent. Where the enrolment goes then is its step's affair.
+    /// The message is not sent.
     Drop,
 }

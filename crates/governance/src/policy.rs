@@ -104,14 +104,14 @@ pub(crate) fn reaches_back_to(policies: &Policies, send: &Send, counted: Timesta
     })
 }
 
-/// What a check that waits for a better time does with a message meanwhile.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+/// What happens to a message that a check blocks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DeferOrDrop {
-    /// It waits.
+    /// The message waits until it is allowed, for at most its journey's `max_defer`.
     #[default]
     Defer,
-    /// It is not sent.
+    /// The message is not sent.
     Drop,
 }
 

@@ -1,7 +1,5 @@
 //! A day that comes every year, such as a birthday.
 
-use std::str::FromStr;
-
 use jiff::civil::Date;
 
 /// A month and a day. What a text says of its year, and of a time, does not count.
@@ -10,11 +8,6 @@ pub(crate) struct AnnualDay {
     month: i8,
     day: i8,
 }
-
-/// A text that names no day of the year.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("expected a date such as `1990-03-10`, or `03-10` if the year is unknown")]
-pub(crate) struct ParseAnnualDayError;
 
 /// A year that has every day.
 const LEAP_YEAR: i16 = 2024;
@@ -25,21 +18,17 @@ impl AnnualDay {
         let day = |day| Date::new(year, self.month, day).ok();
         day(self.day).or_else(|| day(self.day - 1))
     }
-}
-
-impl FromStr for AnnualDay {
-    type Err = ParseAnnualDayError;
 
     /// Reads `1990-03-10` with or without a time, `03-10`, and `--03-10` or `--0310` as address books write it.
-    fn from_str(text: &str) -> Result<Self, ParseAnnualDayError> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let date = text.trim().split(['T', ' ']).next().unwrap_or("");
         let after_year = || date.split_once('-').filter(|(year, _)| year.len() == 4).map(|(_, day)| day);
         let day = date.strip_prefix("--").or_else(after_year).unwrap_or(date);
         let parts = day.split_once('-').or_else(|| day.split_at_checked(2).filter(|(_, rest)| rest.len() == 2));
         let number = |digits: &str| digits.parse().ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_digit()));
-        let (month, day) = parts.and_then(|(month, day)| number(month).zip(number(day))).ok_or(ParseAnnualDayError)?;
+        let (month, day) = parts.and_then(|(month, day)| number(month).zip(number(day)))?;
         let exists = Date::new(LEAP_YEAR, month, day).is_ok();
-        exists.then_some(Self { month, day }).ok_or(ParseAnnualDayError)
+        exists.then_some(Self { month, day })
     }
 }
 
@@ -49,7 +38,7 @@ mod tests {
 
     #[track_caller]
     fn check(text: &str, year: i16, expected: &str) {
-        let found = text.parse::<AnnualDay>().ok().and_then(|day| day.in_year(year));
+        let found = AnnualDay::parse(text).and_then(|day| day.in_year(year));
         assert_eq!(found.map_or_else(String::new, |date| date.to_string()), expected, "{text}");
     }
 

@@ -29,6 +29,9 @@ use segment::SegmentDocument;
 use template::TemplateDocument;
 use topic::TopicDocument;
 
+/// The most bytes of names, reasons and roles, because they stand in records.
+pub(crate) const WORD_BYTES_MAX: usize = 256;
+
 /// The schema that documents of this release follow. It is kept with their text, and every later release reads it.
 pub const SCHEMA_VERSION: u32 = 1;
 

@@ -63,7 +63,7 @@ impl DueDate {
 
     /// The instants around `from`, in their order.
     fn every_year(&self, date: &Value, from: Timestamp, zone: &TimeZone) -> Option<impl Iterator<Item = Timestamp>> {
-        let day: AnnualDay = date.as_str()?.parse().ok()?;
+        let day = AnnualDay::parse(date.as_str()?)?;
         let of_date = self.offset.map_or(from, |offset| offset.before(from, zone));
         let year = zone.to_datetime(of_date).year();
         let years = YEARS.filter_map(move |later| day.in_year(year.checked_add(later)?));

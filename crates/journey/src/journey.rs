@@ -153,16 +153,16 @@ pub struct Running {
     pub drain_by: Option<Moment>,
 }
 
-/// What becomes of enrolments when a newer version is published.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+/// Which version active enrolments continue on after a journey is published again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RunningPolicy {
-    /// They finish on their version.
+    /// They finish on the version that they are on.
     #[default]
     Pin,
-    /// They go on under the new one: on their step if it is still there, else where a redirect leads, else they end.
+    /// They move to the new version, at their redirect or at the step with the same id. If there is neither, they end.
     Follow,
-    /// They go where the map leads that names every step.
+    /// They move to the new version, and `redirects` must list every step of the old one.
     Migrate,
 }
 
@@ -190,27 +190,27 @@ pub struct Reentry {
     pub on_duplicate_key: OnDuplicateKey,
 }
 
-/// Whether a key may enter again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+/// Whether a customer can enter a journey again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReentryPolicy {
-    /// One run for ever.
+    /// A customer enters only once.
     Never,
-    /// A new run when none is live.
+    /// A customer can enter again once the previous enrolment has ended.
     #[default]
     AfterExit,
 }
 
-/// What an entry does while an enrolment with its key is live.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+/// What a trigger does while an enrolment with the same correlation key is active.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OnDuplicateKey {
-    /// Nothing; the refusal is recorded.
+    /// The enrolment continues, and the new entry is recorded as refused.
     #[default]
     Ignore,
-    /// The live one exits `restarted`, and a new run starts.
+    /// The enrolment ends with the reason `restarted`, and a new one starts.
     Restart,
-    /// The live one takes the new event as its context and keeps its position.
+    /// The enrolment stays at its step, and the new event replaces its `event` and `context`.
     Update,
 }
 

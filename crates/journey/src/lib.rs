@@ -11,6 +11,7 @@
 //! compiles them into [`Definitions`](definitions::Definitions). Both report problems as [`DocumentError`]s. Compiled
 //! definitions never refer to a step, template, segment or policy that they do not contain. A
 //! [`Library`](library::Library) provides the current version and loads older ones on demand.
+//! [`schema`] describes the documents as a JSON Schema, for editors.
 //!
 //! This crate does not run journeys: `baton-customer` moves enrolments through their steps. It is pure, and must not
 //! depend on an async runtime, a clock, randomness or I/O.
@@ -32,6 +33,7 @@ pub mod outline;
 pub mod parse;
 pub mod publish;
 pub mod schedule;
+pub mod schema;
 pub mod segment;
 mod selectors;
 pub mod step;

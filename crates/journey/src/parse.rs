@@ -87,7 +87,8 @@ fn kind(tree: &Node, reporter: &mut Reporter<'_>) -> Option<Kind> {
         return None;
     };
     let Some(name) = tree.get("kind").and_then(Node::as_str) else {
-        reporter.add(&path, format!("the document has no `kind`: {all}"));
+        let fault = if tree.get("kind").is_some() { "`kind` must be a string" } else { "the document has no `kind`" };
+        reporter.add(&path, format!("{fault}: {all}"));
         return None;
     };
     let found = Kind::named(name);

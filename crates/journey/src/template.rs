@@ -10,6 +10,9 @@ use baton_model::text_id::{CatalogId, TemplateId};
 use baton_model::tracking::Tracking;
 use baton_model::value::Value;
 
+/// The most parameters of a provider template, each of which is rendered separately. Providers approve far fewer.
+pub(crate) const PARAMETERS_MAX: usize = 100;
+
 /// One template. Its clones share their contents.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Template {
@@ -51,16 +54,18 @@ pub struct Texts {
     pub held: Option<Held>,
 }
 
-/// A template that a provider holds and has approved.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
+/// A template that is stored at a provider and approved by it. Providers without such templates send `text` instead.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "ProviderTemplate")]
 pub struct Held {
-    /// As the provider calls it.
+    /// The name of the template at the provider.
     pub name: String,
-    /// As the provider writes it, such as `en_US`.
+    /// The language code that the provider uses, such as `en_US`.
     pub language: String,
-    /// The texts for its places, in their order.
+    /// The values of the template's placeholders, in order. Each is written in Liquid.
     #[serde(default)]
+    #[schemars(length(max = PARAMETERS_MAX))]
     pub parameters: Vec<String>,
 }
 

@@ -10,13 +10,14 @@ use crate::value::{Fields, Value};
 /// The longest address that is indexed. A mail address has at most 254 bytes (RFC 5321 §4.5.3.1.3).
 const BYTES_MAX: usize = 254;
 
-/// A trait that is an address.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+/// A trait by which customers can be looked up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "AddressTrait")]
 pub enum AddressKind {
-    /// `email`.
+    /// The email address, ignoring case.
     Email,
-    /// `phone`.
+    /// The phone number, of which only the digits are compared.
     Phone,
 }
 

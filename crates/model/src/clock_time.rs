@@ -4,8 +4,9 @@ use jiff::civil::Time;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-/// A time on some wall clock.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A time of day from `"00:00"` to `"23:59"`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, schemars::JsonSchema)]
+#[schemars(rename = "TimeOfDay", with = "String", extend("pattern" = "^([01][0-9]|2[0-3]):[0-5][0-9]$"))]
 pub struct ClockTime(pub Time);
 
 impl<'de> Deserialize<'de> for ClockTime {

@@ -12,21 +12,23 @@ use std::fmt;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 use crate::address::AddressHash;
 use crate::ids::{DefinitionsVersion, EnrolmentId, Epoch, SendId, Visit};
 use crate::reason::Reason;
 use crate::text_id::{ChannelId, JourneyId, PurposeId, StepId, TemplateId, TopicId};
 
-/// Which checks apply to a message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+/// The category of a message, which determines the checks that it must pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Category {
-    /// Every check.
+    /// Must pass every check, including consent, the topic subscription, quiet hours and frequency caps.
     Marketing,
-    /// Reachability, suppression list, topic, quiet hours.
+    /// Must pass the checks for transactional messages, the topic subscription and quiet hours.
     Service,
-    /// Reachability and the suppression list.
+    /// Only needs a reachable address that is not on the suppression list.
     Transactional,
 }
 
@@ -223,33 +225,33 @@ impl Engagement {
     }
 }
 
-/// A status of a message that rules and waits name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+/// A status that a message has reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum MessageStatus {
-    /// Any send that was decided, whatever became of it.
+    /// Baton has decided about the message, whatever the outcome.
     Decided,
-    /// A provider took it.
+    /// A provider accepted the message.
     Accepted,
-    /// It arrived.
+    /// The message was delivered.
     Delivered,
-    /// It was opened.
+    /// The customer opened the message.
     Opened,
-    /// A link was clicked.
+    /// The customer clicked a link in the message.
     Clicked,
-    /// It was answered.
+    /// The customer replied to the message.
     Replied,
-    /// It bounced.
+    /// The message bounced.
     Bounced,
-    /// The customer complained.
+    /// The customer reported the message as spam.
     Complained,
-    /// A provider refused it for good.
+    /// The message failed permanently.
     Failed,
-    /// It was dropped, cancelled, or expired, or its guard was false.
+    /// The message was dropped or cancelled, it expired, or its guard was false.
     NotSent,
-    /// The provider took it and gave up on it.
+    /// A provider accepted the message, but could not deliver it.
     Undelivered,
-    /// The customer unsubscribed by it.
+    /// The customer unsubscribed through the message.
     Unsubscribed,
 }
 

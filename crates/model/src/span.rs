@@ -10,8 +10,12 @@ use jiff::fmt::friendly::{Designator, Spacing, SpanPrinter};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, SpanRelativeTo, Timestamp};
 
-/// A span of calendar and clock units. May be zero or negative.
-#[derive(Debug, Clone, Copy)]
+/// A length of time, such as `30m`, `48h`, `1d 12h`, `2w` or `1mo`, or in ISO 8601, such as `PT48H`. Days, weeks,
+/// months and years follow the customer's calendar, so `1d` differs from `24h` when the clocks change. Offsets can be
+/// negative: `-7d`.
+#[derive(Debug, Clone, Copy, schemars::JsonSchema)]
+#[schemars(rename = "Duration")]
+#[schemars(with = "String", extend("pattern" = r"^\s*[-+]?[Pp]?[Tt]?[0-9]", "examples" = ["30m", "4h", "2d"]))]
 pub struct Span {
     units: jiff::Span,
     /// The hours and what is shorter.

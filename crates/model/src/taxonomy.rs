@@ -4,6 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
 use crate::profile::{Profile, Subscription};
 use crate::text_id::{ChannelId, PurposeId, TopicId};
 use crate::value::Value;
@@ -56,23 +59,24 @@ pub struct Channel {
     pub at_most_once: Option<bool>,
 }
 
-/// What address a channel needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+/// The type of a channel, which determines the address that a customer needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "ChannelType")]
 pub enum ChannelKind {
-    /// The trait `email`.
+    /// Sends to the trait `email`.
     Email,
-    /// The trait `phone`.
+    /// Sends to the trait `phone`.
     Sms,
-    /// The trait `phone`.
+    /// Sends to the trait `phone`.
     Whatsapp,
-    /// The token of the device that was seen last.
+    /// Sends to the token of the customer's most recently seen device.
     Push,
-    /// A trait that the channel names, unless an unsigned event set it.
+    /// Sends to the trait that the channel names, unless an unsigned event set that trait.
     Chat,
-    /// None: the customer keeps the message, for an app to show.
+    /// Stores the message in the customer's in-app inbox. Needs no address.
     Inbox,
-    /// None: the receiver knows the customer by id.
+    /// Sends to a service that identifies the customer by id. Needs no address.
     Webhook,
 }
 

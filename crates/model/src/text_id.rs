@@ -56,6 +56,11 @@ pub(crate) fn check(kind: &'static str, bytes_max: usize, text: &str) -> Result<
     }
 }
 
+/// The JSON Schema of an identifier. It counts characters, not bytes, so it may allow a little more than [`check`].
+fn schema(kind: &str, bytes_max: usize) -> schemars::Schema {
+    schemars::json_schema!({"title": kind, "type": "string", "minLength": 1, "maxLength": bytes_max})
+}
+
 /// Declares one textual identifier: a newtype that can only be made from a text that passes [`TextIdError`]'s checks.
 /// A fourth argument makes of the text what `Debug` prints.
 macro_rules! text_id {
@@ -111,6 +116,20 @@ macro_rules! text_id {
 
             fn from_str(text: &str) -> Result<Self, Self::Err> {
                 Self::new(text)
+            }
+        }
+
+        impl schemars::JsonSchema for $name {
+            fn inline_schema() -> bool {
+                true
+            }
+
+            fn schema_name() -> std::borrow::Cow<'static, str> {
+                stringify!($name).into()
+            }
+
+            fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+                schema($kind, Self::BYTES_MAX)
             }
         }
 

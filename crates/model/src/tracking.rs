@@ -2,16 +2,16 @@
 
 use crate::text_id::PurposeId;
 
-/// What a template asks to be tracked.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
+/// Open and click tracking for an email. Enable at least one of `opens` and `clicks`.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Tracking {
-    /// By an image of one pixel.
+    /// If `true`, opens are tracked with a one-pixel image.
     #[serde(default)]
     pub opens: bool,
-    /// By links that lead through the cluster.
+    /// If `true`, clicks are tracked by redirecting links through Baton.
     #[serde(default)]
     pub clicks: bool,
-    /// What the customer has to have granted, both when the mail is sent and when it is read.
+    /// The purpose that the customer must have consented to, both when the email is sent and when it is read.
     pub consent: PurposeId,
 }

@@ -21,7 +21,8 @@ pub use packed::{Packed, Packer};
 pub type Fields = SmallMap<String, Value>;
 
 /// One JSON value. It may be about a person, so `Debug` masks texts and numbers.
-#[derive(Clone, PartialEq, Default)]
+#[derive(Clone, PartialEq, Default, schemars::JsonSchema)]
+#[schemars(inline, with = "serde_json::Value", description = "")]
 pub enum Value {
     /// Nothing was said.
     #[default]

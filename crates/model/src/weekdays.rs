@@ -15,8 +15,10 @@ const NAMES: [(&str, Weekday); 7] = [
     ("sun", Weekday::Sunday),
 ];
 
-/// Some of the seven days.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A list of days of the week (`mon`, `tue`, `wed`, `thu`, `fri`, `sat`, `sun`) or ranges of them, such as
+/// `[mon..fri, sun]`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, schemars::JsonSchema)]
+#[schemars(schema_with = "list_of_days")]
 pub struct Weekdays(u8);
 
 /// A text that is no day and no range of days.
@@ -60,6 +62,13 @@ impl Weekdays {
         let after_first = first.cycle_forward().take_while(|day| *day != last).take(NAMES.len());
         Ok(after_first.fold(self, Self::with).with(first).with(last))
     }
+}
+
+/// The JSON Schema of what [`Weekdays::with_text`] accepts, as a list.
+fn list_of_days(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+    let day = format!(r"\s*({})\s*", NAMES.map(|(name, _)| name).join("|"));
+    let pattern = format!(r"^{day}(\.\.{day})?$");
+    schemars::json_schema!({"type": "array", "items": {"type": "string", "pattern": pattern}})
 }
 
 /// Monday is the lowest bit.

@@ -23,156 +23,176 @@ pub use one_or_many::OneOrMany;
 use crate::moment::Moment;
 use crate::number::Number;
 
-/// One node of a rule.
-#[derive(Debug, Clone, PartialEq)]
+/// The fewest events of a `sequence`.
+pub(crate) const STEPS_MIN: usize = 2;
+/// The most steps: one bit each, and a longer story is better told by a journey.
+pub(crate) const STEPS_MAX: usize = 16;
+/// How many events a `did` without `times` needs.
+pub(crate) const AT_LEAST_DEFAULT: u32 = 1;
+/// The status that a `message` rule without `status` looks for.
+pub(crate) const STATUS_DEFAULT: MessageStatus = MessageStatus::Accepted;
+
+/// A condition on a customer: a CEL expression, or a map with exactly one field. In the `where` of a `did`, `aggregate`
+/// or `sequence` rule, only expressions, `all`, `any` and `not` are allowed.
+#[derive(Debug, Clone, PartialEq, schemars::JsonSchema)]
+#[schemars(rename = "Rule", rename_all = "snake_case", transform = rule::allow_expression)]
 pub enum RuleDocument {
-    /// Every part holds; an empty list holds.
+    /// True if all of these rules are true, or if the list is empty.
     All(Vec<RuleDocument>),
-    /// Some part holds; an empty list does not hold.
+    /// True if at least one of these rules is true.
     Any(Vec<RuleDocument>),
-    /// The part does not hold.
+    /// True if this rule is false.
     Not(Box<RuleDocument>),
-    /// An expression in CEL.
+    /// True if this CEL expression is true.
     Expr(String),
-    /// Events of one name were seen so many times.
+    /// True if an event occurred a certain number of times.
     Did(DidDocument),
-    /// A number computed over events is within bounds.
+    /// True if a value that is computed from events is within bounds.
     Aggregate(AggregateDocument),
-    /// The customer is in a segment.
+    /// True if the customer is in this segment.
     Segment(SegmentId),
-    /// The customer wants a topic.
+    /// True if the customer is subscribed to this topic.
     Subscribed(TopicId),
-    /// The customer allows a purpose.
+    /// True if the customer has consented to this purpose.
     Consent(PurposeId),
-    /// A channel has an address of the customer, and may use it.
+    /// True if the customer has a usable address on this channel.
     Reachable(ChannelId),
-    /// Support tickets are open, or none is.
+    /// True if the customer has an open support ticket, or has none.
     Ticket(TicketDocument),
-    /// A message reached a status.
+    /// True if a message to the customer reached a certain status.
     Message(MessageDocument),
-    /// The customer is in a journey.
+    /// True if the customer has an active enrolment in this journey.
     InJourney(JourneyId),
-    /// Events came one after the other.
+    /// True if events occurred in a certain order.
     Sequence(SequenceDocument),
-    /// The customer is one of a share of all.
+    /// True for a fixed random sample of all customers.
     Random(RandomDocument),
 }
 
-/// `did`: events of one name, counted in a window. Without a window all of them count.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// Counts a customer's events. Set at most one of `within`, `since` and `between`. Without them, the whole retained
+/// history counts.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "DidRule")]
 pub struct DidDocument {
-    /// The name of the events.
+    /// The name of the event.
     pub event: EventName,
-    /// Which of them count: `expr`, `all`, `any` and `not` over the variable `event`.
+    /// A rule that each event must match, such as `event.properties.total > 100`.
     #[serde(rename = "where", default)]
     pub filter: Option<Box<RuleDocument>>,
-    /// How many there must be; by default one or more.
+    /// How many events there must be.
     #[serde(default)]
+    #[schemars(extend("default" = {"at_least": AT_LEAST_DEFAULT}))]
     pub times: Option<Times>,
-    /// Those of the last so long: `(at - within, at]`.
+    /// Only counts events from this period before now.
     #[serde(default)]
     pub within: Option<Span>,
-    /// Those from then on.
+    /// Only counts events from this time on.
     #[serde(default)]
     pub since: Option<Moment>,
-    /// Those from the first moment on and before the second.
+    /// Only counts events from the first time on and before the second.
     #[serde(default)]
     pub between: Option<[Moment; 2]>,
 }
 
-/// `sequence`: an event of each step, each later than the one before it.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// Requires events to have occurred in a certain order.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "SequenceRule")]
 pub struct SequenceDocument {
-    /// What must have come, in this order.
+    /// The events, in the order in which they must have occurred.
+    #[schemars(length(min = STEPS_MIN, max = STEPS_MAX))]
     pub steps: Vec<SequenceStepDocument>,
-    /// All of them in the last so long: `(at - within, at]`; without it at any time.
+    /// Only counts events from this period before now. By default the whole retained history counts.
     #[serde(default)]
     pub within: Option<Span>,
-    /// No other event came in between.
+    /// If `true`, no other event may have occurred between them.
     #[serde(default)]
     pub strict: bool,
 }
 
-/// A step of a `sequence`.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// One event of a sequence.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "SequenceEvent")]
 pub struct SequenceStepDocument {
     /// The name of the event.
     pub event: EventName,
-    /// Which of them count: `expr`, `all`, `any` and `not` over the variable `event`.
+    /// A rule that the event must match.
     #[serde(rename = "where", default)]
     pub filter: Option<Box<RuleDocument>>,
 }
 
-/// `random`: a share of all customers, drawn once and for all by the seed.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// Selects a random sample of customers. The same seed always selects the same customers.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "RandomRule")]
 pub struct RandomDocument {
-    /// Another seed draws others.
+    /// Any string. A different seed selects a different sample.
     pub seed: String,
-    /// How many of all, more than 0 and less than 1.
+    /// The fraction of customers to select, such as `0.1` for 10%.
+    #[schemars(extend("exclusiveMinimum" = 0, "exclusiveMaximum" = 1))]
     pub below: f64,
 }
 
-/// How many events there must be. Both bounds may stand together.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+/// A number of events. Set `exactly`, or one or both of `at_least` and `at_most`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Times {
-    /// So many or more.
+    /// The minimum number of events.
     #[serde(default)]
     pub at_least: Option<u32>,
-    /// So many or fewer.
+    /// The maximum number of events.
     #[serde(default)]
     pub at_most: Option<u32>,
-    /// So many and no other number.
+    /// The exact number of events.
     #[serde(default)]
     pub exactly: Option<u32>,
 }
 
-/// `aggregate`: one value computed over events, compared with bounds.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// Computes a value from a customer's events and compares it with bounds.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "AggregateRule")]
 pub struct AggregateDocument {
-    /// The name of the events.
+    /// The name of the event.
     pub event: EventName,
-    /// The field of `event.properties` to look at, such as `total` or `cart.total`. Only `count` does without.
+    /// The event property to aggregate, such as `total` or `cart.total`. Required unless `fn` is `count`.
     #[serde(default)]
     pub property: Option<String>,
-    /// What to compute.
+    /// The function to compute.
     #[serde(rename = "fn")]
     pub function: Function,
-    /// Which of the events count: `expr`, `all`, `any` and `not` over the variable `event`.
+    /// A rule that each event must match.
     #[serde(rename = "where", default)]
     pub filter: Option<Box<RuleDocument>>,
-    /// Those of the last so long: `(at - within, at]`; without it all of them.
+    /// Only uses events from this period before now. By default the whole retained history is used.
     #[serde(default)]
     pub within: Option<Span>,
-    /// What the value must be.
+    /// The bounds that the result must satisfy.
     pub is: Bounds,
 }
 
-/// What an `aggregate` computes. Events without the property are passed over; what is no number as well, except by
-/// `count`, `distinct`, `first` and `last`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+/// An aggregate function. Events without the property are skipped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "AggregateFunction")]
 pub enum Function {
-    /// How many events there are (that have the property, if one is named).
+    /// The number of events, or of those that have the property if one is set.
     Count,
-    /// The sum; 0 of nothing.
+    /// The sum of the numeric values, or 0 if there are none.
     Sum,
-    /// The mean; of nothing there is none, and the rule is false.
+    /// The mean of the numeric values. The rule is false if there are none.
     Avg,
-    /// The smallest; of nothing there is none.
+    /// The smallest numeric value. The rule is false if there is none.
     Min,
-    /// The largest; of nothing there is none.
+    /// The largest numeric value. The rule is false if there is none.
     Max,
-    /// How many different values there are.
+    /// The number of different values.
     Distinct,
-    /// The value of the oldest event that has it.
+    /// The value in the oldest event that has the property.
     First,
-    /// The value of the newest event that has it.
+    /// The value in the newest event that has the property.
     Last,
 }
 
@@ -192,55 +212,58 @@ impl Function {
     }
 }
 
-/// Bounds that must all hold. A value of another type than its bound is outside.
-#[derive(Debug, Clone, PartialEq, Default, Deserialize)]
+/// One or more comparisons, all of which must be true. A comparison between different types is false.
+#[derive(Debug, Clone, PartialEq, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Bounds {
-    /// Greater than.
+    /// The result must be greater than this.
     #[serde(default)]
     pub gt: Option<Number>,
-    /// Greater than or equal to.
+    /// The result must be greater than or equal to this.
     #[serde(default)]
     pub gte: Option<Number>,
-    /// Less than.
+    /// The result must be less than this.
     #[serde(default)]
     pub lt: Option<Number>,
-    /// Less than or equal to.
+    /// The result must be less than or equal to this.
     #[serde(default)]
     pub lte: Option<Number>,
-    /// Equal to: a number, or for `first` and `last` any text, `true` or `false`.
+    /// The result must equal this number. With `first` and `last`, it can also be a string or a boolean.
     #[serde(default)]
     pub eq: Option<Value>,
 }
 
-/// `ticket`: `{open: true}` holds while some support ticket is open, `{open: false}` while none is.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// Tests whether a customer has an open support ticket.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "TicketRule")]
 pub struct TicketDocument {
-    /// Whether one must be open, or none.
+    /// If `true`, a ticket must be open. If `false`, none may be open.
     pub open: bool,
-    /// Only tickets of these severities; by default all.
+    /// Only counts tickets with one of these severities. By default all tickets count.
     #[serde(default)]
     pub severity: OneOrMany<String>,
 }
 
-/// `message`: some message of the customer that fits all that is said reached one of the statuses in the window.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// True if any message to the customer matches all of the fields that are set.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "MessageRule")]
 pub struct MessageDocument {
-    /// Of this journey.
+    /// The journey that sent the message.
     #[serde(default)]
     pub journey: Option<JourneyId>,
-    /// Of this step.
+    /// The step that sent the message.
     #[serde(default)]
     pub step: Option<StepId>,
-    /// On this channel.
+    /// The channel of the message.
     #[serde(default)]
     pub channel: Option<ChannelId>,
-    /// The statuses that count; by default `accepted`.
+    /// The statuses that count, any one of which is enough.
     #[serde(default)]
+    #[schemars(extend("default" = STATUS_DEFAULT))]
     pub status: OneOrMany<MessageStatus>,
-    /// Reached in the last so long: `(at - within, at]`; by default at any time.
+    /// Only counts a status that was reached in this period before now. By default it counts at any time.
     #[serde(default)]
     pub within: Option<Span>,
 }

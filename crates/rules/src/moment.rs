@@ -9,9 +9,10 @@ use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 
-/// An instant such as `2026-01-31T09:00:00Z`, or a local date (its first moment) or date and time in the customer's zone,
-/// such as `2026-01-31` or `2026-01-31T09:00`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A point in time. A date such as `2026-01-31`, or a date and time such as `2026-01-31T09:00`, is in the customer's
+/// time zone. A timestamp such as `2026-01-31T09:00:00Z` is the same instant for all customers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, schemars::JsonSchema)]
+#[schemars(rename = "DateOrTime", with = "String")]
 pub enum Moment {
     /// The same for everybody.
     Instant(Timestamp),

@@ -6,8 +6,9 @@ use std::fmt;
 use baton_model::value::Value;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 
-/// A number of a value or a document.
-#[derive(Debug, Clone, Copy)]
+/// A number in an event or a document.
+#[derive(Debug, Clone, Copy, schemars::JsonSchema)]
+#[schemars(inline, with = "f64")]
 pub enum Number {
     /// A whole one.
     Whole(i64),

@@ -4,15 +4,12 @@ use baton_model::text_id::EventName;
 use baton_model::value::{Kind, Value};
 use baton_rules::{Formula, RuleError};
 
-use crate::document::{LineDocument, LookupDocument, NameDocument, SourceDocument, TextOr, WebhookDocument};
+use crate::document::{LINES_MAX, LineDocument, LookupDocument, NameDocument, SourceDocument, TextOr, WebhookDocument};
 use crate::line::{Line, LookupFormula, Name};
 use crate::mapping::{DEPTH_MAX, variables};
 use crate::shape::Shape;
 use crate::signature::Scheme;
 use crate::source::{BodyFormat, BrokerKind, Origin, Signature, Source, Start, Topic};
-
-/// The most lines of one source: each is asked about every item.
-const LINES_MAX: usize = 200;
 
 /// The longest name of a topic in Kafka.
 const NAME_BYTES_MAX: usize = 249;

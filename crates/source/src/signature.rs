@@ -18,7 +18,10 @@ use over::Piece;
 pub use over::header_name;
 
 /// What Stripe and Standard Webhooks allow between a timestamp and our clock.
-const TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
+pub(crate) const TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
+
+/// What is signed if a custom scheme does not specify it.
+pub(crate) const OVER_DEFAULT: &str = "{body}";
 
 /// The most signatures of one header that are tried.
 const SIGNATURES_MAX: usize = 16;
@@ -42,8 +45,10 @@ pub struct Scheme {
     is_secret_encoded: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+/// The hash function of an HMAC.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(rename = "HashFunction")]
 pub(crate) enum Hash {
     Sha1,
     Sha256,
@@ -51,12 +56,15 @@ pub(crate) enum Hash {
     Sha512,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize)]
+/// The encoding of a signature.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(rename = "SignatureEncoding")]
 pub(crate) enum Encoding {
+    /// Hexadecimal.
     #[default]
     Hex,
-    /// In either alphabet.
+    /// Base64, in the standard or the URL-safe alphabet.
     Base64,
 }
 
@@ -164,7 +172,7 @@ impl Scheme {
     /// One that a document describes; the error names its field.
     pub fn of(document: &SchemeDocument) -> Result<Self, (&'static str, String)> {
         let SchemeDocument { hmac, header, over, prefix, encoding, timestamp, tolerance } = document;
-        let over = over::parse(over.as_deref().unwrap_or("{body}")).map_err(|message| ("over", message))?;
+        let over = over::parse(over.as_deref().unwrap_or(OVER_DEFAULT)).map_err(|message| ("over", message))?;
         if (tolerance.is_some() || timestamp.is_some()) && !over.contains(&Piece::Timestamp) {
             let message = "`over` must contain `{timestamp}`, because an unsigned timestamp proves nothing: add it, or \
                            remove `timestamp` and `tolerance`";

@@ -79,24 +79,38 @@ impl BrokerKind {
     }
 }
 
-/// Where a partition is begun.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+/// Where a source starts reading a topic or stream for the first time.
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    serde::Deserialize,
+    serde::Serialize,
+    schemars::JsonSchema,
+)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "StartPosition")]
 pub enum Start {
-    /// At its oldest record.
+    /// At the oldest record.
     #[default]
     Earliest,
-    /// Behind its newest.
+    /// After the newest record.
     Latest,
 }
 
-/// What a payload is.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize)]
+/// The format of a source's payloads.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(rename = "PayloadFormat")]
 pub(crate) enum BodyFormat {
-    /// Any JSON, or a form.
+    /// JSON, newline-delimited JSON or a URL-encoded form.
     #[default]
     Json,
-    /// One or several `CloudEvents`.
+    /// `CloudEvents` 1.0 in binary, structured or batched mode.
     CloudEvents,
 }

@@ -5,13 +5,14 @@ use serde::Deserialize;
 
 use super::{Policy, PolicyCheck};
 
-/// `channel_role: {channel: whatsapp, roles: [urgent]}`.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// Reserves a channel for messages with certain roles, in addition to the channel's own `roles`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChannelRole {
-    /// The channel.
+    /// The channel to restrict.
     pub(crate) channel: ChannelId,
-    /// The roles of the messages that it carries.
+    /// The roles that are allowed on the channel.
+    #[schemars(length(min = 1))]
     pub(crate) roles: Vec<String>,
 }
 

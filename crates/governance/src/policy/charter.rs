@@ -4,17 +4,18 @@ use serde::Deserialize;
 
 use super::frequency_cap::FrequencyCap;
 
-/// `charter: {max_per_week: 3, banned_terms: [last chance], tone: friendly}`.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// The promises that a company makes about its messages.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Charter {
-    /// The most messages in seven days.
+    /// The maximum number of marketing messages that a customer receives in any seven days.
     #[serde(default)]
     pub(crate) max_per_week: Option<u32>,
-    /// Words that no template may have. Whoever publishes one is told.
+    /// Terms that the templates of the policy's journeys must not contain, ignoring case. They are checked when
+    /// documents are published.
     #[serde(default)]
     pub banned_terms: Vec<String>,
-    /// How messages are to sound, for those who write them.
+    /// A note for authors on the tone of messages. Baton does not check it.
     #[serde(default)]
     pub(crate) tone: Option<String>,
 }

@@ -18,53 +18,57 @@ use super::spacing::SpacingDocument;
 use super::suppress_while::{RequireBeforeDocument, Silence, SuppressWhile, SuppressWhileDocument};
 use super::{Policy, PolicyCheck};
 
-/// A policy.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// A set of checks, such as frequency caps and quiet hours, that apply across journeys. The latest published version
+/// applies to all enrolments.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Policy")]
 pub struct PolicyDocument {
-    /// Its id.
+    /// The policy's id, unique among policies.
     pub id: PolicyId,
-    /// Whose messages pass it.
+    /// Which journeys the policy applies to.
     #[serde(default)]
     pub applies_to: AppliesTo,
-    /// What it checks, each in the row of its kind.
+    /// The checks. Baton runs them in a fixed order by type, whatever their order here.
+    #[schemars(length(min = 1))]
     pub checks: Vec<CheckDocument>,
 }
 
-/// Whose messages pass a policy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+/// Which journeys a policy applies to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AppliesTo {
-    /// Those of every journey.
+    /// Every journey.
     All,
-    /// Those of journeys that name it.
+    /// Only journeys that list the policy in `policies`.
     #[default]
     Named,
 }
 
-/// One check.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// One check of a policy: a map with exactly one field.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "Check")]
 pub enum CheckDocument {
-    /// Silence while a rule holds.
+    /// Blocks marketing messages while a rule is true.
     SuppressWhile(Box<SuppressWhileDocument>),
-    /// A distance between messages of a scope.
+    /// Keeps a minimum time between messages.
     MinGap(MinGapDocument),
-    /// A distance from channel to channel.
+    /// Keeps a minimum time between messages on certain channels.
     Spacing(SpacingDocument),
-    /// A quiet stretch of the day.
+    /// Blocks marketing and service messages during part of the customer's day.
     QuietHours(QuietHours),
-    /// At most so many within a window.
+    /// Limits the number of messages in a period.
     FrequencyCap(FrequencyCap),
-    /// Silence until a rule holds.
+    /// Blocks marketing messages until a rule is true.
     RequireBefore(Box<RequireBeforeDocument>),
-    /// Only messages of some roles on a channel.
+    /// Reserves a channel for messages with certain roles.
     ChannelRole(ChannelRole),
-    /// One of some journeys at a time.
+    /// Allows a customer in only one of several journeys at a time.
     ExclusiveGroup(ExclusiveGroup),
-    /// So many journeys at a time.
+    /// Limits the number of journeys that a customer is in at a time.
     JourneyConcurrency(JourneyConcurrency),
-    /// What a company promises.
+    /// Sets a weekly message limit and bans terms from templates.
     Charter(Charter),
 }
 

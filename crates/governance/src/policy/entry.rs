@@ -8,19 +8,23 @@ use serde::Deserialize;
 
 use super::{Policies, Policy, PolicyCheck};
 
-/// `exclusive_group: {journeys: [welcome, win-back]}`: a customer is in one of them at a time.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// A group of journeys of which a customer can be in only one at a time. It is checked at entry, whatever the policy's
+/// `applies_to`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ExclusiveGroup {
-    /// The journeys.
+    /// The journeys in the group.
+    #[schemars(length(min = 2))]
     pub journeys: Vec<JourneyId>,
 }
 
-/// `journey_concurrency: {limit: 2}`: of the journeys to which the policy applies, a customer is in so many at a time.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// Limits the number of journeys that a customer is in at a time. It is checked at entry, and only counts journeys that
+/// the policy applies to.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JourneyConcurrency {
-    /// The most.
+    /// The maximum number of journeys.
+    #[schemars(range(min = 1))]
     pub limit: usize,
 }
 

@@ -4,19 +4,20 @@ use baton_model::send::{Category, Send};
 use baton_model::text_id::{ChannelId, JourneyId, TopicId};
 use serde::Deserialize;
 
-/// `exempt: {roles: [urgent], journeys: [outage-notice]}`: a message that is in any of the lists passes.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize)]
+/// Messages that a check does not apply to. A message is exempt if it matches any entry of any list.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
+#[schemars(rename = "Exemptions")]
 pub struct Exempt {
-    /// Messages of these journeys.
+    /// Exempts the messages of these journeys.
     pub journeys: Vec<JourneyId>,
-    /// Messages of these topics.
+    /// Exempts messages with these topics.
     pub topics: Vec<TopicId>,
-    /// Messages on these channels.
+    /// Exempts messages on these channels.
     pub channels: Vec<ChannelId>,
-    /// Messages of these roles.
+    /// Exempts messages with these roles.
     pub roles: Vec<String>,
-    /// Messages of these categories.
+    /// Exempts messages in these categories.
     pub categories: Vec<Category>,
 }
 

@@ -8,23 +8,27 @@ use serde::Deserialize;
 use super::scope::{Scope, counts};
 use super::window::Window;
 
-/// One cap.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// Limits the number of marketing messages that a customer receives in a period. A step's `on_capped` determines what
+/// happens to a message over the limit.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FrequencyCap {
     /// Which messages are counted together.
     pub(crate) scope: Scope,
-    /// The most of them within the window.
+    /// The maximum number of messages within the window.
     pub(crate) limit: u32,
-    /// The window.
+    /// The period in which messages are counted.
     pub(crate) window: Window,
-    /// A place is kept free for a message of higher priority that is due within that time; by default none is.
+    /// Reserves room under the cap for messages with a higher priority that are due within this time. By default
+    /// nothing is reserved.
     #[serde(default)]
     pub(crate) look_ahead: Option<Span>,
-    /// Categories that count besides marketing.
+    /// Set to `[service]` to count service messages too. Marketing messages always count, and transactional ones never
+    /// do.
     #[serde(default)]
+    #[schemars(extend("items" = {"const": Category::Service}))]
     pub(crate) count: Vec<Category>,
-    /// It keeps the promise of a `charter`.
+    /// Whether the cap is the `max_per_week` of a charter.
     #[serde(skip)]
     pub(crate) is_promise: bool,
 }

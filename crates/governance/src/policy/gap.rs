@@ -9,8 +9,9 @@ use jiff::tz::TimeZone;
 
 use super::window::{Unit, Window};
 
-/// A gap, written as a duration such as `4h`, or `local day`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A positive duration such as `4h`, or `local day` to require different days in the customer's time zone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, schemars::JsonSchema)]
+#[schemars(with = "String", extend("examples" = ["4h", "local day"]))]
 pub(crate) struct Gap(Window);
 
 /// A text that is no gap.

@@ -7,22 +7,26 @@ use super::DeferOrDrop;
 use super::gap::Gap;
 use super::scope::Scope;
 
-/// A gap between messages, as written.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// Keeps a marketing message a minimum time after the customer's other messages.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "MinGap")]
 pub struct MinGapDocument {
-    /// The distance.
+    /// The minimum time between two messages.
     pub(crate) gap: Gap,
-    /// Between which messages; by default all of the customer.
+    /// Which messages must keep the gap from each other.
     #[serde(default)]
     pub(crate) scope: Scope,
-    /// Categories that count besides marketing.
+    /// Set to `[service]` to let service messages start a gap too. Marketing messages always do, and transactional ones
+    /// never do.
     #[serde(default)]
+    #[schemars(extend("items" = {"const": Category::Service}))]
     pub(crate) count: Vec<Category>,
-    /// What a message does that comes too early.
+    /// What happens to a message that comes too early.
     #[serde(default)]
     pub(crate) action: DeferOrDrop,
-    /// A message that goes to several channels goes to all of them at once; by default they keep the distance, too.
+    /// If `true`, a message with `strategy: all` is sent on all its channels at once. Otherwise they keep the gap too.
     #[serde(default)]
+    #[schemars(extend("default" = bool::default()))]
     pub(crate) together: Option<bool>,
 }

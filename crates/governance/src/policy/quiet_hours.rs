@@ -13,27 +13,28 @@ use serde::Deserialize;
 use super::DeferOrDrop;
 use super::exempt::Exempt;
 
-/// A quiet stretch: `[from, to)` on the customer's wall clock; `from` = `to` is a whole day.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// A part of the day, in the customer's time zone, in which marketing and service messages are not sent.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct QuietHours {
-    /// Where it begins.
+    /// The time at which quiet hours begin.
     pub(crate) from: ClockTime,
-    /// Where it ends: on the same day if later than `from`, else on the next.
+    /// The time at which quiet hours end. If it is not later than `from`, they end on the next day.
     pub(crate) to: ClockTime,
-    /// The local days on which it begins.
+    /// The days of the week on which quiet hours begin. Defaults to every day.
     #[serde(default = "every_day")]
     pub(crate) days: Weekdays,
-    /// The channels that are quiet; by default all.
+    /// The channels that quiet hours apply to. Defaults to all channels.
     #[serde(default)]
     pub(crate) channels: Vec<ChannelId>,
-    /// The countries (ISO 3166-1 alpha-2) in which it holds; by default all. It holds for a customer of unknown country.
+    /// The countries that quiet hours apply in, as two-letter ISO 3166-1 codes such as `DE`. Defaults to all countries.
+    /// They always apply to customers whose country is unknown.
     #[serde(default)]
     pub(crate) countries: Vec<String>,
-    /// What goes out all the same.
+    /// Messages that this check does not apply to.
     #[serde(default)]
     pub(crate) exempt: Exempt,
-    /// What a message does meanwhile.
+    /// What happens to a message during quiet hours.
     #[serde(default)]
     pub(crate) action: DeferOrDrop,
 }

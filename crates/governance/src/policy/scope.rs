@@ -4,41 +4,42 @@ use baton_model::send::{Category, Send};
 use baton_model::text_id::{ChannelId, TopicId};
 use serde::Deserialize;
 
-/// A scope, written `global`, `channel`, `category`, `topic`, `{channel: sms}` or `{topic: offers}`.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// Which of a customer's messages a frequency cap or a gap considers together.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(
     untagged,
     expecting = "invalid scope: expected `global`, `channel`, `category`, `topic`, `{channel: <id>}` or `{topic: <id>}`"
 )]
 pub(crate) enum Scope {
-    /// Messages that have something in common.
     Same(Same),
-    /// Messages of one channel or topic; others are not concerned.
     Only(Only),
 }
 
-/// What messages have in common.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+/// What the messages of a scope have in common.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(inline)]
 pub(crate) enum Same {
-    /// The customer.
+    /// All messages.
     Global,
-    /// The channel of the message at hand.
+    /// The messages of each channel separately.
     Channel,
-    /// Its category.
+    /// The messages of each category separately.
     Category,
-    /// Its topic.
+    /// The messages of each topic separately.
     Topic,
 }
 
-/// The one channel or topic that is concerned.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// The one channel or topic that a scope is restricted to.
+// The schema allows a missing id, because the parser reads `{topic: null}` as `topic`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(inline)]
 pub(crate) enum Only {
-    /// This channel.
-    Channel(ChannelId),
-    /// This topic.
-    Topic(TopicId),
+    /// Only the messages on this channel.
+    Channel(#[schemars(with = "Option<ChannelId>")] ChannelId),
+    /// Only the messages with this topic.
+    Topic(#[schemars(with = "Option<TopicId>")] TopicId),
 }
 
 impl Default for Scope {

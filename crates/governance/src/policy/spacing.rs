@@ -9,24 +9,28 @@ use super::gap::Gap;
 use super::min_gap::MinGapDocument;
 use super::scope::{Scope, counts};
 
-/// `spacing`: one row of the matrix channel × channel, as written.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// Keeps a marketing message on one channel a minimum time after messages on certain channels.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Spacing")]
 pub struct SpacingDocument {
-    /// The channel of the message at hand.
+    /// The channel whose messages must keep the gap.
     pub(crate) channel: ChannelId,
-    /// The channels of the messages from which it keeps the distance.
+    /// The channels whose messages start the gap.
     pub(crate) after: Vec<ChannelId>,
-    /// The distance.
+    /// The minimum time between the messages.
     pub(crate) gap: Gap,
-    /// Categories that count besides marketing.
+    /// Set to `[service]` to let service messages start a gap too. Marketing messages always do, and transactional ones
+    /// never do.
     #[serde(default)]
+    #[schemars(extend("items" = {"const": Category::Service}))]
     pub(crate) count: Vec<Category>,
-    /// What a message does that comes too early.
+    /// What happens to a message that comes too early.
     #[serde(default)]
     pub(crate) action: DeferOrDrop,
-    /// A message that goes to several channels goes to all of them at once; by default they keep the distance, too.
+    /// If `true`, a message with `strategy: all` is sent on all its channels at once. Otherwise they keep the gap too.
     #[serde(default)]
+    #[schemars(extend("default" = bool::default()))]
     pub(crate) together: Option<bool>,
 }
 

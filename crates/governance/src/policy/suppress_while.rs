@@ -8,33 +8,35 @@ use serde::Deserialize;
 use super::exempt::Exempt;
 use crate::message::OnRefusal;
 
-/// A suppression, as written.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// Blocks marketing messages while a rule is true, for example while a support ticket is open.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "SuppressWhile")]
 pub struct SuppressWhileDocument {
-    /// The rule.
+    /// The rule that blocks messages while it is true.
     pub(crate) when: RuleDocument,
-    /// What goes out all the same.
+    /// Messages that this check does not apply to.
     #[serde(default)]
     pub(crate) exempt: Exempt,
-    /// What a message does meanwhile; by default what its step's `on_suppressed` says.
+    /// What happens to a blocked message. Defaults to its step's `on_suppressed`.
     #[serde(default)]
     pub(crate) action: Option<OnRefusal>,
-    /// How long it stays silent after the rule held last; by default not at all.
+    /// How long messages stay blocked after the rule was last true. Only one check in a policy can set it.
     #[serde(default)]
     pub(crate) resume: Option<Span>,
 }
 
-/// The other way round, as written.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+/// Blocks marketing messages unless a rule is true, for example until the first order.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "RequireBefore")]
 pub struct RequireBeforeDocument {
-    /// The rule.
+    /// The rule that must be true for messages to be sent.
     pub(crate) rule: RuleDocument,
-    /// What goes out all the same.
+    /// Messages that this check does not apply to.
     #[serde(default)]
     pub(crate) exempt: Exempt,
-    /// What a message does until then; by default what its step's `on_suppressed` says.
+    /// What happens to a blocked message. Defaults to its step's `on_suppressed`.
     #[serde(default)]
     pub(crate) action: Option<OnRefusal>,
 }

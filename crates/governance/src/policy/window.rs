@@ -9,8 +9,12 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ToSpan};
 
-/// A window, written `rolling 7d`, `calendar day`, `calendar week` (from Monday) or `calendar month`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The period of a frequency cap: `rolling` and a duration, such as `rolling 7d`, or `calendar day`, `calendar week` or
+/// `calendar month` in the customer's time zone. Weeks start on Monday.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, schemars::JsonSchema)]
+#[schemars(rename = "CapWindow")]
+#[schemars(with = "String", extend("pattern" = r"^\s*(rolling \s*\S|calendar \s*(day|week|month)\s*$)"))]
+#[schemars(extend("examples" = ["rolling 7d", "calendar day", "calendar week", "calendar month"]))]
 pub(crate) enum Window {
     /// `(at - span, at]`.
     Rolling(Span),

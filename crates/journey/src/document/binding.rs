@@ -1,18 +1,34 @@
 //! A value: a text is an expression, anything else stands for itself, and `{value: ..}` stands for whatever it holds.
 
 use baton_model::value::Value;
+use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
 use crate::text::digits::names_something;
 
-/// `event.properties.total`, `5`, or `{value: a text}`.
-#[derive(Debug, Clone, PartialEq)]
+/// A value that is either computed or literal.
+#[derive(Debug, Clone, PartialEq, schemars::JsonSchema)]
+#[schemars(rename = "Value", schema_with = "forms")]
 pub enum BindingDocument {
     /// In CEL.
     Expression(String),
     /// As it is.
     Literal(Value),
+}
+
+/// The schema of the forms in which a value can be written.
+fn forms(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({"anyOf": [
+        {"type": "string", "description": "A CEL expression, such as `customer.traits.first_name`."},
+        {"type": ["number", "boolean", "array", "null"], "description": "A literal value."},
+        {
+            "type": "object",
+            "properties": {"value": {"description": "A literal value of any type, such as `{value: some text}`."}},
+            "required": ["value"],
+            "additionalProperties": false,
+        },
+    ]})
 }
 
 impl<'de> Deserialize<'de> for BindingDocument {

@@ -1,41 +1,55 @@
 //! `kind: Catalog`.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use baton_model::span::Span;
 use baton_model::text_id::{CatalogId, ItemId, Owner};
 use baton_model::value::Value;
 
+/// What holds where a document says nothing.
+pub(crate) const CACHE: Duration = Duration::from_mins(1);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest wait for a service: a message has a place among the attempts of its shard meanwhile.
+pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(10);
+
 /// The fields of an item.
 pub type ItemDocument = BTreeMap<String, Value>;
 
-/// Items that messages show.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// A collection of items, such as products, that templates look up by id. An item's fields come from this document,
+/// from uploads and from an HTTP service. Later ones in that order override earlier ones.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Catalog")]
 pub struct CatalogDocument {
-    /// Its id.
+    /// The catalog's id, unique among catalogs.
     pub id: CatalogId,
-    /// Who answers for it.
+    /// The person or team responsible for the catalog.
     pub owner: Option<Owner>,
-    /// By id.
+    /// The fields of each item, by item id.
     #[serde(default)]
     pub items: BTreeMap<ItemId, ItemDocument>,
-    /// Who is asked for each item.
+    /// An HTTP service from which items are fetched.
     pub http: Option<ServiceDocument>,
-    /// What stands for an item that nobody knows.
+    /// The fields to use for an unknown item id.
     pub fallback: Option<ItemDocument>,
 }
 
-/// `http`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// An HTTP service that responds to a GET request with an item as a JSON object, or with 404 or 410 for an unknown
+/// item.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "CatalogService")]
 pub struct ServiceDocument {
-    /// `{id}` stands for the id of the item.
+    /// The URL of an item, with a fixed host and `{id}` in place of the item id.
     pub url: String,
-    /// The provider that asks; without one, those of the channel `call`.
+    /// The provider of type `call` that makes the requests. Defaults to the providers of the channel `call`.
     pub provider: Option<String>,
-    /// For how long an answer is used.
+    /// How long each node caches a response.
+    #[schemars(extend("default" = format!("{CACHE:?}")))]
     pub cache: Option<Span>,
-    /// How long an answer may take.
+    /// How long to wait for a response.
+    #[schemars(description = format!("How long to wait for a response, up to `{TIMEOUT_MAX:?}`."))]
+    #[schemars(extend("default" = format!("{TIMEOUT:?}")))]
     pub timeout: Option<Span>,
 }

@@ -3,24 +3,28 @@
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::ChannelId;
 
-/// A way to customers.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// A way to reach customers, such as email or SMS. Providers deliver its messages.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Channel")]
 pub struct ChannelDocument {
-    /// Such as `email`.
+    /// The channel's id, such as `email`, unique among channels.
     pub id: ChannelId,
-    /// What address it needs.
+    /// The type of the channel, which determines the address that a customer needs.
     #[serde(rename = "type")]
     pub address: ChannelKind,
-    /// The trait that has the address of a chat.
+    /// The trait that contains the customer's id in a chat service, such as `telegram_id`. Required with `type: chat`,
+    /// and not allowed with other types.
     #[serde(rename = "trait")]
     pub chat_trait: Option<String>,
-    /// The roles of messages it carries; none means all.
+    /// Restricts the channel to messages with one of these roles. By default it carries all messages.
     #[serde(default)]
     pub roles: Vec<String>,
-    /// The providers to try, in order; none means those that the nodes' configuration gives the channel.
+    /// The providers to try, in order, by their names in the node configuration. Defaults to the providers that the
+    /// configuration assigns to the channel.
     #[serde(default)]
     pub providers: Vec<String>,
-    /// An attempt is recorded before it is made and never repeated. If it is left out, the providers decide.
+    /// If `true`, a message whose outcome is unknown is not retried, so it may be lost. If `false`, it is retried, so
+    /// it may arrive twice. By default it is only retried if its providers support idempotency keys.
     pub at_most_once: Option<bool>,
 }

@@ -6,7 +6,9 @@ use baton_model::send::Category;
 use baton_model::span::Span;
 use baton_model::text_id::{EventName, JourneyId, Owner, PolicyId, PurposeId, StepId, TopicId};
 use baton_rules::{Moment, RuleDocument};
+use jiff::civil::DateTime;
 
+use crate::document::WORD_BYTES_MAX;
 use crate::document::clock_time::ClockTime;
 use crate::document::local_date_time::LocalDateTime;
 use crate::document::step::StepDocument;
@@ -14,257 +16,308 @@ use crate::document::step::delay::Every;
 use crate::document::step::wait_for::SegmentChange;
 use crate::journey::{OnDuplicateKey, ReentryPolicy, RunningPolicy};
 
-/// A journey, without its steps: they are read one by one, so that each tells its own errors.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most steps of a journey: more than people can follow, and every version in use is in memory on every node.
+pub(crate) const STEPS_MAX: usize = 200;
+/// The most ways out, because each is tested on every input.
+pub(crate) const EXITS_MAX: usize = 32;
+/// The most policies a journey may name, because each is asked about every message.
+pub(crate) const POLICIES_MAX: usize = 32;
+/// The priority of a journey that names none: the middle.
+pub(crate) const PRIORITY_DEFAULT: i64 = 50;
+pub(crate) const PRIORITY_MAX: i64 = 100;
+/// How long a message may wait where the journey does not say.
+pub(crate) const MAX_DEFER_DEFAULT: &str = "48h";
+/// From when a recurrence rule counts that does not say: a Monday.
+pub(crate) const RULE_FROM: DateTime = DateTime::constant(2024, 1, 1, 0, 0, 0, 0);
+
+/// A sequence of steps that Baton runs for each customer who enters it. One customer's run through a journey is called
+/// an enrolment.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Journey")]
 pub struct JourneyDocument {
-    /// Its id.
+    /// The journey's id, unique among journeys.
     pub id: JourneyId,
-    /// Who answers for it.
+    /// The person or team responsible for the journey.
     #[serde(default)]
     pub owner: Option<Owner>,
-    /// Which checks apply to its messages.
+    /// The category of the journey's messages, which determines the checks that they must pass.
     pub category: Category,
-    /// The topic of its messages.
+    /// The subscription topic of the journey's messages. Marketing messages need a topic, either here or on their step.
     #[serde(default)]
     pub topic: Option<TopicId>,
-    /// The purpose of its messages.
+    /// The purpose that a customer must have consented to. Required if a marketing journey sends messages, and not
+    /// allowed in other categories.
     #[serde(default)]
     pub purpose: Option<PurposeId>,
-    /// 0–100.
+    /// The rank of the journey's marketing messages under a frequency cap. When the cap is full, a message takes the
+    /// place of a waiting message with a lower priority.
     #[serde(default)]
-    pub priority: Option<u8>,
-    /// What lets a customer in.
+    #[schemars(range(min = 0, max = PRIORITY_MAX), extend("default" = PRIORITY_DEFAULT))]
+    pub priority: Option<i64>,
+    /// The trigger that enrols a customer.
     pub entry: EntryDocument,
-    /// Who may enter at all.
+    /// A rule that a customer must match to enter. It is only evaluated at entry.
     #[serde(default)]
     pub audience: Option<RuleDocument>,
-    /// Who is kept out, to compare with.
+    /// A control group of customers who are kept out of the journey, so that you can measure its lift.
     #[serde(default)]
     pub holdout: HoldoutDocument,
-    /// Who may come back.
+    /// Whether and how often a customer can enter again.
     #[serde(default)]
     pub reentry: ReentryDocument,
-    /// What ends an enrolment early.
+    /// Events and rules that end an enrolment early, at any step. The first one that matches applies.
     #[serde(default)]
+    #[schemars(length(max = EXITS_MAX))]
     pub exit: Vec<ExitRuleDocument>,
-    /// What the journey is for.
+    /// The event that counts as a conversion.
     #[serde(default)]
     pub goal: Option<GoalDocument>,
-    /// Policies on top of those that apply to all.
+    /// The policies that apply to this journey, in addition to those with `applies_to: all`.
     #[serde(default)]
+    #[schemars(length(max = POLICIES_MAX))]
     pub policies: Vec<PolicyId>,
-    /// How long and how often.
+    /// Limits on the length of an enrolment and on loops.
     #[serde(default)]
     pub limits: LimitsDocument,
-    /// When customers may enter.
+    /// The period in which customers can enter.
     #[serde(default)]
     pub valid: ValidityDocument,
-    /// The zone of customers whose own is not known.
+    /// The IANA time zone, such as `Europe/Berlin`, for customers whose own time zone is unknown. Defaults to the
+    /// cluster's fallback time zone.
     #[serde(default)]
     pub timezone: Option<String>,
-    /// How long a message may wait.
+    /// How long a message can wait, for example for quiet hours, a frequency cap or a provider. After that it expires
+    /// unsent, and its step's `on_failed` applies.
     #[serde(default)]
+    #[schemars(extend("default" = MAX_DEFER_DEFAULT))]
     pub max_defer: Option<Span>,
-    /// What this version means for enrolments of the versions before.
+    /// What happens to the active enrolments of earlier versions when this version is published.
     #[serde(default)]
     pub running: RunningDocument,
-    /// The steps.
+    /// The steps. An enrolment starts at the first one and runs them in order, unless a step names another to continue
+    /// at.
     #[serde(skip)]
+    #[schemars(!skip, length(min = 1, max = STEPS_MAX))]
     pub steps: Vec<StepDocument>,
 }
 
-/// `entry`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The trigger of a journey. Set exactly one of `event`, `segment`, `schedule` and `api`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Entry")]
 pub struct EntryDocument {
-    /// The event.
+    /// Enrols a customer when an event with this name arrives. Its properties become the enrolment's `context`.
     #[serde(default)]
     pub event: Option<EventName>,
-    /// Or whoever asks for it: an event `Journey Started` that names the journey.
+    /// If `true`, enrols a customer when a `Journey Started` event or a `start_journey` step names this journey.
     #[serde(default)]
     pub api: Option<bool>,
-    /// Or the segment that the customer enters or leaves.
+    /// Enrols a customer who enters or leaves a segment.
     #[serde(default)]
     pub segment: Option<SegmentChange>,
-    /// Or the calendar.
+    /// Enrols customers at scheduled times.
     #[serde(default)]
     pub schedule: Option<ScheduleDocument>,
-    /// Whether those enter, too, who are in the segment when the journey is published.
+    /// Also enrols the customers who are already in the segment when the journey is published. Requires `segment` with
+    /// `enters`.
     #[serde(default)]
     pub existing: Option<Existing>,
-    /// Over how long their entries are spread.
+    /// The period over which the entries of existing members are spread. Requires `existing`. By default they all enter
+    /// at once.
     #[serde(default)]
     pub spread: Option<Span>,
-    /// Which of its events.
+    /// A rule that must be true for the trigger to count, such as `event.properties.value > 20`.
     #[serde(rename = "where", default)]
     pub filter: Option<RuleDocument>,
-    /// The correlation key, in CEL.
+    /// A CEL expression for the correlation key, such as `event.properties.cart_id`. A customer can have one active
+    /// enrolment for each key, or only one if there is no key.
     #[serde(default)]
     pub key: Option<String>,
 }
 
-/// `entry.schedule`: on the customer's own clock.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The times at which customers enter, in each customer's own time zone. Set exactly one of `cron`, `rrule` and `at`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Schedule")]
 pub struct ScheduleDocument {
-    /// Five fields, as in a crontab.
+    /// A cron expression with five fields, such as `0 9 * * mon`.
     #[serde(default)]
     pub cron: Option<String>,
-    /// Or a rule of RFC 5545, without `DTSTART`.
+    /// An RFC 5545 recurrence rule without `DTSTART`, such as `FREQ=MONTHLY;BYMONTHDAY=-1;BYHOUR=9`.
     #[serde(default)]
     pub rrule: Option<String>,
-    /// From when the rule counts, on the customer's clock.
+    /// The start of the recurrence rule, in place of `DTSTART`. Requires `rrule`.
     #[serde(default)]
+    #[schemars(extend("default" = RULE_FROM.to_string()))]
     pub from: Option<LocalDateTime>,
-    /// Or a date of the customer, in CEL.
+    /// A fixed date or timestamp, or a CEL expression that returns one, such as `customer.traits.birthday`.
     #[serde(default)]
     pub at: Option<String>,
-    /// Whether that date comes again.
+    /// Repeats the date. Requires `at`. By default a customer enters once for each date.
     #[serde(default)]
     pub every: Option<Every>,
-    /// Added to the date.
+    /// A duration that is added to the date, such as `-7d` for a week earlier. Requires `at`.
     #[serde(default)]
     pub offset: Option<Span>,
-    /// The time of that day.
+    /// The time of day on that date. Requires `at`. Defaults to the date's own time, or midnight if it has none.
     #[serde(default)]
     pub local_time: Option<ClockTime>,
-    /// Who enters; everybody without one.
+    /// A rule that selects the customers who enter. By default all customers do.
     #[serde(default)]
     pub audience: Option<RuleDocument>,
 }
 
-/// `entry.existing`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+/// What happens to customers who are already in the segment when a journey is published.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "ExistingMembers")]
 pub enum Existing {
-    /// They enter.
+    /// They enter the journey.
     Enter,
 }
 
-/// `running`.
-#[derive(Debug, Clone, Default, serde::Deserialize)]
+/// What happens to the active enrolments of earlier versions when a journey is published again.
+#[derive(Debug, Clone, Default, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Running")]
 pub struct RunningDocument {
-    /// What becomes of them.
+    /// Which version active enrolments continue on.
     #[serde(default)]
     pub policy: RunningPolicy,
-    /// For steps of the versions before, where their enrolments go.
+    /// Maps step ids of earlier versions to the steps of this version at which their enrolments continue. Requires the
+    /// policy `follow` or `migrate`.
     #[serde(default)]
     pub redirects: BTreeMap<StepId, StepId>,
-    /// When those that stay on their version end.
+    /// The time at which enrolments that are still on an earlier version are ended. Requires the policy `pin`.
     #[serde(default)]
     pub drain_by: Option<Moment>,
 }
 
-/// `holdout`.
-#[derive(Debug, Clone, Default, serde::Deserialize)]
+/// A control group that is kept out of a journey. Customers stay in the group as long as its share does not shrink.
+#[derive(Debug, Clone, Default, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Holdout")]
 pub struct HoldoutDocument {
-    /// The share of customers, 0–1.
+    /// The fraction of customers to keep out, such as `0.05` for 5%.
+    #[schemars(range(min = 0, max = 1))]
     pub share: f64,
 }
 
-/// `reentry`.
-#[derive(Debug, Clone, Default, serde::Deserialize)]
+/// Whether and how often a customer can enter a journey again. If the entry has a `key`, each correlation key is
+/// treated separately.
+#[derive(Debug, Clone, Default, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Reentry")]
 pub struct ReentryDocument {
-    /// Whether a key may enter again.
+    /// Whether a customer can enter again after an enrolment has ended.
     #[serde(default)]
     pub policy: ReentryPolicy,
-    /// The least time between two entries of one key.
+    /// The minimum time between two entries. By default there is none.
     #[serde(default)]
     pub min_interval: Option<Span>,
-    /// The most live enrolments of one customer.
+    /// The maximum number of active enrolments that one customer can have in this journey, across all correlation keys.
     #[serde(default)]
+    #[schemars(range(min = 1))]
     pub max_concurrent: Option<u32>,
-    /// What an entry does while one with its key is live.
+    /// What happens when the trigger fires while the customer has an active enrolment with the same correlation key, or
+    /// has any active enrolment in a journey without a key.
     #[serde(default)]
     pub on_duplicate_key: OnDuplicateKey,
 }
 
-/// One item of `exit`: an event, or a rule.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// A condition that ends an enrolment at any step. Set exactly one of `event` and `when`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "ExitRule")]
 pub struct ExitRuleDocument {
-    /// The event.
+    /// Ends the enrolment when an event with this name arrives.
     #[serde(default)]
     pub event: Option<EventName>,
-    /// Which of its events.
+    /// A rule that the event must match. Requires `event`.
     #[serde(rename = "where", default)]
     pub filter: Option<RuleDocument>,
-    /// Whose.
+    /// Which of the customer's enrolments the event ends. Required with `event` if the entry has a `key`.
     #[serde(rename = "match", default)]
     pub matching: Option<Matching>,
-    /// The rule.
+    /// Ends the enrolment when this rule becomes true. A customer for whom it is already true cannot enter.
     #[serde(default)]
     pub when: Option<RuleDocument>,
-    /// What the end is called.
+    /// The exit reason shown in timelines and statistics. Defaults to `goal` with `as: goal`, otherwise to the event's
+    /// name, or to `exit_rule` with `when`.
     #[serde(default)]
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub reason: Option<String>,
-    /// What the end means.
+    /// Counts the exit as a conversion.
     #[serde(rename = "as", default)]
     pub meaning: Option<Meaning>,
 }
 
-/// Which events a pattern takes where a journey has a correlation key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+/// Which enrolments an event applies to, in a journey whose entry has a `key`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "Match")]
 pub enum Matching {
-    /// Those with the enrolment's key.
+    /// Only the enrolment with the same correlation key, which is computed from the event with the entry's `key`.
     Key,
-    /// All.
+    /// All of the customer's enrolments in this journey.
     Any,
 }
 
-/// What an end means: `as: goal`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+/// How an exit is counted in the statistics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "ExitMeaning")]
 pub enum Meaning {
-    /// The journey reached what it is for.
+    /// The enrolment has reached the journey's goal.
     Goal,
 }
 
-/// `goal`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The event that counts as a conversion. Reaching the goal does not end the enrolment: add an `exit` rule for that.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Goal")]
 pub struct GoalDocument {
-    /// The event.
+    /// The name of the event.
     pub event: EventName,
-    /// Which of its events.
+    /// A rule that the event must match.
     #[serde(rename = "where", default)]
     pub filter: Option<RuleDocument>,
-    /// Whose.
+    /// Which of the customer's enrolments the event counts for. Required if the entry has a `key`.
     #[serde(rename = "match", default)]
     pub matching: Option<Matching>,
-    /// How long after the entry it still counts.
+    /// How long after entry the event counts, even if the enrolment has ended. By default it only counts while the
+    /// enrolment is active.
     #[serde(default)]
     pub within: Option<Span>,
-    /// What it is worth, in CEL.
+    /// A CEL expression for the value of the conversion, such as `event.properties.total`.
     #[serde(default)]
     pub value: Option<String>,
 }
 
-/// `limits`.
-#[derive(Debug, Clone, Default, serde::Deserialize)]
+/// Limits on one enrolment. By default there are none.
+#[derive(Debug, Clone, Default, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Limits")]
 pub struct LimitsDocument {
-    /// The most visits to one step.
+    /// How many times an enrolment can visit the same step. One more visit ends it with the reason `max_visits`.
     #[serde(default)]
+    #[schemars(range(min = 1))]
     pub max_visits: Option<u32>,
-    /// The longest life of an enrolment.
+    /// How long an enrolment can last from its entry. It then ends with the reason `max_age`.
     #[serde(default)]
     pub max_age: Option<Span>,
 }
 
-/// `valid`.
-#[derive(Debug, Clone, Default, serde::Deserialize)]
+/// The period in which customers can enter a journey. Active enrolments continue after it ends.
+#[derive(Debug, Clone, Default, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Validity")]
 pub struct ValidityDocument {
-    /// Not before.
+    /// Customers can enter from this time on.
     #[serde(default)]
     pub from: Option<Moment>,
-    /// No longer from here on.
+    /// Customers can only enter before this time.
     #[serde(default)]
     pub until: Option<Moment>,
 }

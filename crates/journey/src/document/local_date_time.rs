@@ -4,8 +4,9 @@ use jiff::civil::DateTime;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-/// `2026-01-31T09:00`, on the customer's clock.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A date and time without a UTC offset, such as `2026-01-31T09:00`, in the customer's time zone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, schemars::JsonSchema)]
+#[schemars(with = "String")]
 pub struct LocalDateTime(pub DateTime);
 
 impl<'de> Deserialize<'de> for LocalDateTime {

@@ -3,15 +3,16 @@
 use baton_model::text_id::{Owner, SegmentId};
 use baton_rules::RuleDocument;
 
-/// The customers for whom a rule holds.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// A named group of customers, defined by a rule. Baton updates its membership as events arrive and time passes.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Segment")]
 pub struct SegmentDocument {
-    /// Its id.
+    /// The segment's id, unique among segments.
     pub id: SegmentId,
-    /// Who answers for it.
+    /// The person or team responsible for the segment.
     #[serde(default)]
     pub owner: Option<Owner>,
-    /// Who is in it.
+    /// The rule that a customer must match to be in the segment.
     pub rule: RuleDocument,
 }

@@ -41,6 +41,16 @@ use time_window::TimeWindowDocument;
 use update_profile::UpdateProfileDocument;
 use wait_for::WaitForDocument;
 
+use crate::document::WORD_BYTES_MAX;
+use crate::schema::{allow_shorthand, require_one_type};
+
+/// The longest wait between two tries where the step does not say.
+pub(crate) const MAX_BACKOFF_DEFAULT: &str = "24h";
+/// The most tries after the first.
+pub(crate) const RETRIES_MAX: u32 = 100;
+/// By default, all waits between retries are equally long.
+pub(crate) const FACTOR_DEFAULT: f64 = 1.0;
+
 /// The keys that say what a step does.
 pub const TYPE_KEYS: [&str; 20] = [
     "message",
@@ -65,88 +75,97 @@ pub const TYPE_KEYS: [&str; 20] = [
     "exit",
 ];
 
-/// One step.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// One step of a journey. It has an `id` and exactly one field that determines its type, such as `message` or `delay`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Step", transform = require_one_type)]
 pub struct StepDocument {
-    /// Its id.
+    /// The step's id, unique within the journey. Keep it when you edit the journey, because statistics and active
+    /// enrolments refer to it.
     pub id: StepId,
-    /// What people call it.
+    /// A display name for the step.
     #[serde(default)]
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub name: Option<String>,
-    /// Where it goes on, if not to the following step.
+    /// The step to continue at. Defaults to the following step, or to the end of the journey after the last one. Not
+    /// allowed with `branch`, `split`, `goto` and `exit`.
     #[serde(default)]
     pub next: Option<StepId>,
-    /// What happens when it cannot do its work.
+    /// What happens if the step fails, for example because an expression has no value. Only for `delay`, `wait_for`,
+    /// `split`, `update_profile`, `list`, `emit`, `start_journey`, `digest`, `throttle`, `approval`, `escalate` and
+    /// `recommend`.
     #[serde(default)]
+    #[schemars(extend("default" = OnErrorDocument::default()))]
     pub on_error: Option<OnErrorDocument>,
-    /// When it is tried again.
+    /// How often and when a failed step is retried. Required with `on_error: retry`, and not allowed otherwise.
     #[serde(default)]
     pub retry: Option<RetryDocument>,
-    /// Beside `wait_for`: the longest wait.
+    /// The longest time that a `wait_for` step waits. By default it waits indefinitely.
     #[serde(default)]
     pub timeout: Option<Span>,
-    /// Beside `wait_for`: where it goes then.
+    /// The step to continue at when a `wait_for` step times out. Defaults to the next step.
     #[serde(default)]
     pub on_timeout: Option<StepId>,
-    /// Beside `wait_for`: how late an event may arrive.
+    /// How long a `wait_for` step stays open after its timeout, for events that occurred in time but arrive late.
     #[serde(default)]
     pub grace: Option<Span>,
-    /// Asks for a message.
+    /// Sends a message.
     #[serde(default)]
     pub message: Option<MessageDocument>,
-    /// Waits for an instant.
+    /// Waits for a duration, or until a date or a time of day.
     #[serde(default)]
     pub delay: Option<DelayDocument>,
-    /// Waits for a window of the week.
+    /// Waits until a weekly time window is open.
     #[serde(default)]
     pub time_window: Option<TimeWindowDocument>,
-    /// Waits for something to happen.
+    /// Waits for an event, a rule, a message status or a segment change.
     #[serde(default)]
     pub wait_for: Option<WaitForDocument>,
-    /// Chooses by rules.
+    /// Chooses the next step by rules.
     #[serde(default)]
     pub branch: Option<BranchDocument>,
-    /// Chooses by an experiment.
+    /// Assigns the customer to a variant of an A/B test.
     #[serde(default)]
     pub split: Option<SplitDocument>,
-    /// Changes the profile.
+    /// Changes the customer's traits.
     #[serde(default)]
     pub update_profile: Option<UpdateProfileDocument>,
-    /// States a consent.
+    /// Grants or withdraws the customer's consent to a purpose.
     #[serde(default)]
+    #[schemars(with = "Option<StatementDocument<String>>")]
     pub consent: Option<StatementDocument<PurposeId>>,
-    /// States a subscription.
+    /// Subscribes the customer to a topic, or unsubscribes them.
     #[serde(default)]
+    #[schemars(with = "Option<StatementDocument<String>>")]
     pub subscription: Option<StatementDocument<TopicId>>,
-    /// Puts the customer on a list, or takes them off.
+    /// Adds the customer to a list, or removes them. Lists are stored in the trait `lists`.
     #[serde(default)]
     pub list: Option<StatementDocument<String>>,
-    /// Has an event happen.
+    /// Records an event for the customer.
     #[serde(default)]
     pub emit: Option<EmitDocument>,
-    /// Has the customer enter another journey.
+    /// Enrols the customer in another journey.
     #[serde(default)]
     pub start_journey: Option<StartJourneyDocument>,
-    /// Gathers what several enrolments carry.
+    /// Combines several of the customer's enrolments into one.
     #[serde(default)]
     pub digest: Option<DigestDocument>,
-    /// Lets only so many through.
+    /// Limits how often the customer's enrolments pass this step.
     #[serde(default)]
     pub throttle: Option<ThrottleDocument>,
-    /// Asks a person.
+    /// Waits for a person to approve or reject.
     #[serde(default)]
     pub approval: Option<ApprovalDocument>,
     /// Hands the customer over to a person.
     #[serde(default)]
     pub escalate: Option<EscalateDocument>,
-    /// Asks a service over HTTP.
+    /// Makes an HTTP request.
     #[serde(default)]
     pub call: Option<CallDocument>,
-    /// Has a model choose.
+    /// Lets an external model choose one of several candidates.
     #[serde(default)]
     pub recommend: Option<RecommendDocument>,
-    /// Goes elsewhere.
+    /// Continues at another step.
     #[serde(default)]
     pub goto: Option<GotoDocument>,
     /// Ends the enrolment.
@@ -154,32 +173,38 @@ pub struct StepDocument {
     pub exit: Option<ExitDocument>,
 }
 
-/// `on_error`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// What happens when a step fails.
+#[derive(Debug, Clone, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "OnError", transform = allow_shorthand)]
 pub enum OnErrorDocument {
-    /// Try again, as `retry` says.
+    /// Retries the step with the settings in `retry`.
     Retry,
-    /// Go on.
+    /// Continues at the next step.
     Continue,
-    /// End.
+    /// Ends the enrolment with the reason `step_error`.
+    #[default]
     Exit,
-    /// Go there.
+    /// Continues at the given step.
     Goto(StepId),
 }
 
-/// `retry`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The retry schedule of a failed step.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Retry")]
 pub struct RetryDocument {
-    /// The most tries after the first.
+    /// The maximum number of retries after the first attempt.
+    #[schemars(range(min = 1, max = RETRIES_MAX))]
     pub max: u32,
-    /// The time before the first of them.
+    /// The wait before the first retry.
     pub backoff: Span,
-    /// What each further wait is multiplied by.
+    /// The factor by which each further wait grows.
     #[serde(default)]
+    #[schemars(range(min = 1), extend("default" = FACTOR_DEFAULT))]
     pub factor: Option<f64>,
-    /// The longest wait.
+    /// The longest wait between two attempts.
     #[serde(default)]
+    #[schemars(extend("default" = MAX_BACKOFF_DEFAULT))]
     pub max_backoff: Option<Span>,
 }

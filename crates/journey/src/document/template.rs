@@ -11,80 +11,87 @@ use baton_model::value::Value;
 use crate::template::{Held, Texts};
 use crate::text::path::Path;
 
-/// The texts of one message.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The content of a message, written in Liquid.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Template")]
 pub struct TemplateDocument {
-    /// Its id.
+    /// The template's id, unique among templates.
     pub id: TemplateId,
-    /// Who answers for it.
+    /// The person or team responsible for the template.
     #[serde(default)]
     pub owner: Option<Owner>,
-    /// The mailbox that an email comes from.
+    /// The sender of an email, such as `Shop <orders@shop.example>`. Defaults to the provider's sender.
     #[serde(default)]
     pub from: Option<String>,
-    /// The mailbox that answers go to.
+    /// The address that replies to an email go to. Defaults to the sender.
     #[serde(default)]
     pub reply_to: Option<String>,
-    /// The subject line of an email, the title of a push message.
+    /// The subject of an email, or the title of a push notification. Required for email.
     #[serde(default)]
     pub subject: Option<String>,
-    /// The plain text.
+    /// The plain-text body.
     pub text: String,
-    /// The HTML part of an email.
+    /// The HTML body of an email. Cannot be combined with `mjml`.
     #[serde(default)]
     pub html: Option<String>,
-    /// MJML that the HTML part is made from, in place of `html`.
+    /// The HTML body of an email, written in MJML. Cannot be combined with `html`.
     #[serde(default)]
     pub mjml: Option<String>,
-    /// A template that a provider holds.
+    /// A provider template to send instead of `text`, for providers that require approved templates.
     #[serde(default)]
     pub held: Option<Held>,
-    /// The same for customers of certain languages.
+    /// Translations by language code, such as `de` or `fr-CA`. A customer whose language is not listed receives the
+    /// top-level content.
     #[serde(default)]
     pub languages: BTreeMap<String, VariantDocument>,
-    /// The variables of the texts.
+    /// The template's variables by name. A message step supplies their values, and the template reads them as
+    /// `vars.name`.
     #[serde(default)]
     pub vars: BTreeMap<String, VariableDocument>,
-    /// What is noted of how its mails are read.
+    /// Enables open and click tracking. Requires `html` or `mjml`.
     #[serde(default)]
     pub track: Option<Tracking>,
 }
 
-/// The texts in one language.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The content of a template in one language. It needs a subject, an HTML body and a provider template if the top-level
+/// content has them.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Translation")]
 pub struct VariantDocument {
-    /// As [`TemplateDocument::from`]; that one if it is left out.
+    /// The sender of an email. Defaults to the template's `from`.
     #[serde(default)]
     pub from: Option<String>,
-    /// As [`TemplateDocument::reply_to`]; that one if it is left out.
+    /// The address that replies to an email go to. Defaults to the template's `reply_to`.
     #[serde(default)]
     pub reply_to: Option<String>,
-    /// As [`TemplateDocument::subject`].
+    /// The subject of an email, or the title of a push notification.
     #[serde(default)]
     pub subject: Option<String>,
-    /// As [`TemplateDocument::text`].
+    /// The plain-text body.
     pub text: String,
-    /// As [`TemplateDocument::html`].
+    /// The HTML body of an email. Cannot be combined with `mjml`.
     #[serde(default)]
     pub html: Option<String>,
-    /// As [`TemplateDocument::mjml`].
+    /// The HTML body of an email, written in MJML. Cannot be combined with `html`.
     #[serde(default)]
     pub mjml: Option<String>,
-    /// As [`TemplateDocument::held`].
+    /// A provider template to send instead of `text`.
     #[serde(default)]
     pub held: Option<Held>,
 }
 
-/// One variable: `{}` when every message must give it, `{default: ..}` when it need not.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// A variable of a template. Write `{}` for a variable that every message step must supply.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Variable")]
 pub struct VariableDocument {
-    /// What stands for it where a message does not give it.
+    /// The value to use if the message step supplies none.
     #[serde(default)]
     pub default: Option<Value>,
-    /// The catalog whose items it names.
+    /// A catalog in which to look the value up. The step supplies an item id or a list of ids, and the template sees
+    /// the items.
     #[serde(default)]
     pub catalog: Option<CatalogId>,
 }

@@ -3,32 +3,41 @@
 use baton_model::profile::Subscription;
 use baton_model::text_id::{ChannelId, TopicId};
 
-/// A subject that customers subscribe to.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most characters of a name: more is no name, and fills the screen of a phone.
+pub(crate) const NAME_MAX: usize = 100;
+/// The most characters of a description.
+pub(crate) const DESCRIPTION_MAX: usize = 500;
+
+/// A subject that customers subscribe to or unsubscribe from, such as a newsletter. Marketing and service messages with
+/// a topic are only sent to its subscribers.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Topic")]
 pub struct TopicDocument {
-    /// Its id.
+    /// The topic's id, unique among topics.
     pub id: TopicId,
-    /// What holds for a customer who never said.
+    /// The subscription of a customer who has not made a choice.
     pub default: DefaultSubscription,
-    /// The channels on which it is sent; none means all.
+    /// The channels that the topic's messages can use. By default they can use any.
     #[serde(default)]
     pub channels: Vec<ChannelId>,
-    /// How customers read it where they choose what they get.
+    /// The name that customers see on the preferences page.
     #[serde(default)]
+    #[schemars(length(min = 1, max = NAME_MAX))]
     pub name: Option<String>,
-    /// What it is, below its name.
+    /// The description that customers see below the name on the preferences page.
     #[serde(default)]
+    #[schemars(length(min = 1, max = DESCRIPTION_MAX))]
     pub description: Option<String>,
 }
 
-/// `subscribed` or `unsubscribed`.
-#[derive(Debug, Clone, Copy, serde::Deserialize)]
+/// Whether a topic is opt-out or opt-in.
+#[derive(Debug, Clone, Copy, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DefaultSubscription {
-    /// Customers get it until they say no.
+    /// Customers receive the topic until they unsubscribe.
     Subscribed,
-    /// Customers get it only after they say yes.
+    /// Customers only receive the topic after they subscribe.
     Unsubscribed,
 }
 

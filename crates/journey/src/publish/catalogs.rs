@@ -9,19 +9,12 @@ use baton_model::text_id::CatalogId;
 use baton_model::value::Fields;
 
 use crate::catalog::{Catalog, Service};
-use crate::document::catalog::{ItemDocument, ServiceDocument};
+use crate::document::catalog::{CACHE, ItemDocument, ServiceDocument, TIMEOUT, TIMEOUT_MAX};
 use crate::document::{Body, Document};
 use crate::error::{Faults, Reporter};
 use crate::publish::reporter;
 use crate::publish::step::call::names_host;
 use crate::text::path::Path;
-
-/// What holds where a document says nothing.
-const CACHE: Duration = Duration::from_mins(1);
-const TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The longest wait for a service: a message has a place among the attempts of its shard meanwhile.
-const TIMEOUT_MAX: Duration = Duration::from_secs(10);
 
 /// The catalogs of a set.
 pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> BTreeMap<CatalogId, Catalog> {

@@ -7,6 +7,7 @@ use baton_model::value::Value;
 use baton_rules::{Expression, Rule, RuleDocument, RuleError, RulePlace};
 
 use crate::binding::Binding;
+use crate::document::WORD_BYTES_MAX;
 use crate::document::binding::BindingDocument;
 use crate::document::journey::JourneyDocument;
 use crate::error::Reporter;
@@ -23,9 +24,6 @@ pub(crate) struct CompileContext<'a> {
     pub(crate) steps: BTreeMap<&'a StepId, StepIndex>,
     reporter: Reporter<'a>,
 }
-
-/// The most bytes of names, reasons and roles, because they stand in records.
-const WORD_BYTES_MAX: usize = 256;
 
 /// What could not be compiled; its faults have been noted.
 #[derive(Debug)]

@@ -77,7 +77,7 @@ pub(crate) fn fault(date: &DueDate) -> Option<String> {
 
 /// Whether a text is a date.
 fn is_date(text: &str, yearly: bool) -> bool {
-    if yearly { text.parse::<AnnualDay>().is_ok() } else { text.parse::<Moment>().is_ok() }
+    if yearly { AnnualDay::parse(text).is_some() } else { text.parse::<Moment>().is_ok() }
 }
 
 fn expression(source: &str, place: RulePlace, path: &Path, cx: &mut CompileContext<'_>) -> Option<Expression> {

@@ -8,7 +8,10 @@ use baton_rules::RulePlace;
 use jiff::tz::TimeZone;
 
 use crate::digest::Digest;
-use crate::document::journey::{ExitRuleDocument, GoalDocument, JourneyDocument, Meaning};
+use crate::document::journey::{
+    EXITS_MAX, ExitRuleDocument, GoalDocument, JourneyDocument, MAX_DEFER_DEFAULT, Meaning, POLICIES_MAX,
+    PRIORITY_DEFAULT, PRIORITY_MAX, STEPS_MAX,
+};
 use crate::journey::{ExitRule, ExitTrigger, Goal, Journey, Limits, Reentry, Validity};
 use crate::publish::compile_context::{CompileContext, Faulted};
 use crate::publish::pattern::{self, Pattern};
@@ -17,18 +20,6 @@ use crate::text::path::Path;
 
 mod entry;
 mod running;
-
-/// The most steps of a journey: more than people can follow, and every version in use is in memory on every node.
-const STEPS_MAX: usize = 200;
-/// The most ways out, because each is tested on every input.
-const EXITS_MAX: usize = 32;
-/// The most policies a journey may name, because each is asked about every message.
-const POLICIES_MAX: usize = 32;
-/// The priority of a journey that names none: the middle.
-const PRIORITY_DEFAULT: u8 = 50;
-const PRIORITY_MAX: u8 = 100;
-/// How long a message may wait where the journey does not say.
-const MAX_DEFER_DEFAULT: &str = "PT48H";
 
 /// A journey without a fault.
 pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Option<Journey> {
@@ -64,7 +55,7 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         category: body.category,
         topic: body.topic.clone(),
         purpose: body.purpose.clone(),
-        priority: body.priority.unwrap_or(PRIORITY_DEFAULT),
+        priority: body.priority.unwrap_or(PRIORITY_DEFAULT).try_into().ok()?,
         entry: entry?,
         audience: audience.ok()?,
         holdout: body.holdout.share,
@@ -89,10 +80,10 @@ fn check_head(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
         let message = format!("invalid share `{}`: expected a number from 0 to 1, such as 0.05", body.holdout.share);
         cx.fault(&root.field("holdout").field("share"), message);
     }
-    if body.priority.is_some_and(|priority| priority > PRIORITY_MAX) {
+    if let Some(priority) = body.priority.filter(|priority| !(0..=PRIORITY_MAX).contains(priority)) {
         cx.fault(
             &root.field("priority"),
-            format!("the priority is too high: expected a number from 0 to {PRIORITY_MAX}"),
+            format!("invalid priority `{priority}`: expected a number from 0 to {PRIORITY_MAX}"),
         );
     }
     check_names(body, cx);

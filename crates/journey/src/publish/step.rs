@@ -4,7 +4,9 @@ use baton_model::text_id::{PurposeId, TopicId};
 
 use crate::document::journey::Meaning;
 use crate::document::step::start_journey::WaitDocument;
-use crate::document::step::{OnErrorDocument, RetryDocument, StepDocument};
+use crate::document::step::{
+    FACTOR_DEFAULT, MAX_BACKOFF_DEFAULT, OnErrorDocument, RETRIES_MAX, RetryDocument, StepDocument,
+};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::exit::Exit;
@@ -26,11 +28,6 @@ mod throttle;
 mod time_window;
 mod update_profile;
 mod wait_for;
-
-/// The longest wait between two tries where the step does not say.
-const MAX_BACKOFF_DEFAULT: &str = "PT24H";
-/// The most tries after the first.
-const RETRIES_MAX: u32 = 100;
 
 /// The steps, if none has a fault.
 pub(crate) fn compile_all(documents: &[StepDocument], cx: &mut CompileContext<'_>) -> Option<Vec<Step>> {
@@ -212,17 +209,17 @@ fn on_error(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -
         }
         None | Some(_) => (),
     }
-    Some(match &document.on_error {
-        None | Some(OnErrorDocument::Exit) => OnError::Exit,
-        Some(OnErrorDocument::Continue) => OnError::Continue,
-        Some(OnErrorDocument::Goto(id)) => OnError::Goto(cx.target(id, &path.field("on_error"))),
-        Some(OnErrorDocument::Retry) => OnError::Retry(retry(document.retry.as_ref()?, &path.field("retry"), cx)?),
+    Some(match document.on_error.clone().unwrap_or_default() {
+        OnErrorDocument::Exit => OnError::Exit,
+        OnErrorDocument::Continue => OnError::Continue,
+        OnErrorDocument::Goto(id) => OnError::Goto(cx.target(&id, &path.field("on_error"))),
+        OnErrorDocument::Retry => OnError::Retry(retry(document.retry.as_ref()?, &path.field("retry"), cx)?),
     })
 }
 
 /// `retry`.
 fn retry(document: &RetryDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Retry> {
-    let factor = document.factor.unwrap_or(1.0);
+    let factor = document.factor.unwrap_or(FACTOR_DEFAULT);
     if !(1..=RETRIES_MAX).contains(&document.max) {
         cx.fault(
             &path.field("max"),

@@ -13,11 +13,8 @@ use crate::document::{Body, Document};
 use crate::error::{Faults, Reporter};
 use crate::publish::known::absent;
 use crate::publish::reporter;
-use crate::template::{Held, Template, Texts, Variable, Variant};
+use crate::template::{Held, PARAMETERS_MAX, Template, Texts, Variable, Variant};
 use crate::text::path::Path;
-
-/// The most parameters of a held template, each of which is rendered by itself. Far more than a provider approves; more are refused.
-const PARAMETERS_MAX: usize = 100;
 
 /// The templates of a set. What their texts say is checked by whoever renders them.
 pub(crate) fn compile(

@@ -4,17 +4,11 @@ use std::collections::BTreeMap;
 
 use baton_model::text_id::TopicId;
 
-use crate::document::topic::TopicDocument;
+use crate::document::topic::{DESCRIPTION_MAX, NAME_MAX, TopicDocument};
 use crate::document::{Body, Document};
 use crate::error::Faults;
 use crate::publish::reporter;
 use crate::text::path::Path;
-
-/// The most characters of a name: more is no name, and fills the screen of a phone.
-const NAME_MAX: usize = 100;
-
-/// The most characters of a description.
-const DESCRIPTION_MAX: usize = 500;
 
 /// How customers read a topic.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

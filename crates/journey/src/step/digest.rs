@@ -42,13 +42,14 @@ pub enum Window {
     },
 }
 
-/// An order of items.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+/// The order of the items in a digest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "DigestOrder")]
 pub enum Order {
-    /// The oldest first.
+    /// The oldest items come first.
     #[default]
     Oldest,
-    /// The newest first.
+    /// The newest items come first.
     Newest,
 }

@@ -58,24 +58,24 @@ pub enum Condition {
     SegmentExits(SegmentId),
 }
 
-/// What an event that satisfies a branch does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+/// What a matching event does to a wait.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OnRepeat {
-    /// The enrolment goes on by the branch.
+    /// It ends the wait.
     #[default]
     Advance,
-    /// The timeout starts anew, and the enrolment stays; only the timeout ends the wait. Only for events.
+    /// It restarts the timeout, and the enrolment keeps waiting. Requires `timeout`.
     Reset,
 }
 
-/// Whether a condition that already holds on arrival counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+/// Whether a condition that is already true on arrival ends a wait.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Edge {
-    /// It does: the enrolment passes at once.
+    /// It ends the wait immediately.
     #[default]
     Level,
-    /// It must become true after arrival.
+    /// The condition must become true after the enrolment has arrived.
     New,
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use schemars::{Schema, json_schema};
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 
 use super::RuleDocument;
@@ -13,6 +14,17 @@ const WORDS: &str = "all, any, not, expr, did, aggregate, segment, subscribed, c
 impl<'de> Deserialize<'de> for RuleDocument {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(RuleVisitor)
+    }
+}
+
+/// Adds the bare expression to the derived schema, which only has the forms with a key.
+pub(super) fn allow_expression(schema: &mut Schema) {
+    let description = "A CEL expression over `customer`, `event`, `context` and `now`, such as \
+                       `customer.traits.plan == 'pro'`. It is false if it needs a field that is missing.";
+    if let Some(forms) = schema.get_mut("oneOf")
+        && let Some(forms) = forms.as_array_mut()
+    {
+        forms.insert(0, json_schema!({"type": ["string", "boolean"], "description": description}).into());
     }
 }
 

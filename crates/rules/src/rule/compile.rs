@@ -3,7 +3,6 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use baton_model::send::MessageStatus;
 use baton_model::text_id::EventName;
 
 use super::aggregate::Aggregate;
@@ -15,8 +14,8 @@ use super::selector::Selector;
 use super::sequence::Sequence;
 use super::ticket::Ticket;
 use crate::document::{
-    AggregateDocument, Bounds, DidDocument, Function, MessageDocument, RandomDocument, RuleDocument, SequenceDocument,
-    SequenceStepDocument, Times,
+    AT_LEAST_DEFAULT, AggregateDocument, Bounds, DidDocument, Function, MessageDocument, RandomDocument, RuleDocument,
+    STATUS_DEFAULT, STEPS_MAX, STEPS_MIN, SequenceDocument, SequenceStepDocument, Times,
 };
 use crate::error::Faults;
 use crate::expression::Expression;
@@ -155,10 +154,9 @@ impl<'c, 'n> Compiler<'c, 'n> {
 
     fn sequence(&mut self, sequence: &SequenceDocument) -> Option<Sequence> {
         let SequenceDocument { steps, within, strict } = sequence;
-        if !(2..=Sequence::STEPS_MAX).contains(&steps.len()) {
+        if !(STEPS_MIN..=STEPS_MAX).contains(&steps.len()) {
             return self.fault(format!(
-                "a sequence must have 2 to {} `steps`, found {}: use `did` for a single event",
-                Sequence::STEPS_MAX,
+                "a sequence must have {STEPS_MIN} to {STEPS_MAX} `steps`, found {}: use `did` for a single event",
                 steps.len()
             ));
         }
@@ -177,7 +175,7 @@ impl<'c, 'n> Compiler<'c, 'n> {
     }
 
     fn times(&mut self, times: Option<Times>) -> Option<std::ops::RangeInclusive<usize>> {
-        let range = match times.unwrap_or(Times { at_least: Some(1), ..Times::default() }) {
+        let range = match times.unwrap_or(Times { at_least: Some(AT_LEAST_DEFAULT), ..Times::default() }) {
             Times { exactly: Some(times), at_least: None, at_most: None } => times as usize..=times as usize,
             Times { exactly: Some(_), .. } => {
                 return self.fault("`exactly` cannot be combined with `at_least` or `at_most`");
@@ -243,7 +241,7 @@ impl<'c, 'n> Compiler<'c, 'n> {
         }
         let mut statuses = message.status.0.clone();
         if statuses.is_empty() {
-            statuses.push(MessageStatus::Accepted);
+            statuses.push(STATUS_DEFAULT);
         }
         let window = Window::compile(message.within.as_ref(), None, None, self.faults)?;
         self.reads.zone |= window.reads_zone();

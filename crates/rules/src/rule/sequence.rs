@@ -35,9 +35,6 @@ struct Seen<'f> {
 }
 
 impl Sequence {
-    /// The most steps: one bit each, and a longer story is better told by a journey.
-    pub(super) const STEPS_MAX: usize = 16;
-
     /// The places of the newest events that are the whole sequence, the last step first; `None` if there are none.
     fn find(&self, steps: &[u32]) -> Option<Vec<usize>> {
         let count = self.steps.len();

@@ -3,23 +3,29 @@
 use baton_model::text_id::StepId;
 use baton_rules::RuleDocument;
 
-/// Chooses by rules.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most cases: more than people can follow.
+pub(crate) const CASES_MAX: usize = 64;
+
+/// Chooses the next step by rules.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "BranchStep")]
 pub struct BranchDocument {
-    /// The cases, in order.
+    /// The cases, in order. The first one whose rule is true is taken.
+    #[schemars(length(min = 1, max = CASES_MAX))]
     pub cases: Vec<CaseDocument>,
-    /// Where it goes when none holds.
+    /// The step to continue at if no rule is true.
     #[serde(rename = "else")]
     pub otherwise: StepId,
 }
 
-/// One case.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// One case of a `branch` step.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "BranchCase")]
 pub struct CaseDocument {
-    /// When it is taken.
+    /// The rule that selects this case.
     pub when: RuleDocument,
-    /// Where it goes then.
+    /// The step to continue at.
     pub then: StepId,
 }

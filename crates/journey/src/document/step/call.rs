@@ -5,46 +5,58 @@ use std::collections::BTreeMap;
 use baton_model::span::Span;
 use baton_model::text_id::StepId;
 
+use crate::document::WORD_BYTES_MAX;
 use crate::document::binding::BindingDocument;
 
-/// Asks a service over HTTP.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most fields, headers and values in a URL.
+pub(crate) const FIELDS_MAX: usize = 64;
+
+/// Makes an HTTP request through a provider of the channel `call`, and waits for the response.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "CallStep")]
 pub struct CallDocument {
-    /// How.
+    /// The HTTP method.
     #[serde(default)]
     pub method: MethodDocument,
-    /// Where; `{name}` stands for the value of that name in `params`.
+    /// The HTTP or HTTPS URL, with a fixed host. A placeholder such as `{id}` is replaced by that entry of `params`.
     pub url: String,
-    /// What stands in the URL, by name.
+    /// The values of the URL's placeholders, by name.
     #[serde(default)]
+    #[schemars(extend("maxProperties" = FIELDS_MAX))]
     pub params: BTreeMap<String, BindingDocument>,
-    /// Headers of its own.
+    /// Additional request headers, as literal strings. Baton sets `Host`, `Content-Length`, `Content-Type` and
+    /// `Idempotency-Key` itself.
     #[serde(default)]
+    #[schemars(extend("maxProperties" = FIELDS_MAX))]
     pub headers: BTreeMap<String, String>,
-    /// Fields of the JSON that it gets.
+    /// The fields of the JSON request body. Not allowed with `GET`.
     #[serde(default)]
+    #[schemars(extend("maxProperties" = FIELDS_MAX))]
     pub body: BTreeMap<String, BindingDocument>,
-    /// How long to wait for an answer, with all tries.
+    /// The longest time to wait for a response, including all retries.
     pub timeout: Span,
-    /// Where in the context the answer is kept, with `status` and `body`.
+    /// The name under which the response is stored. With `output: crm`, later steps can read `context.crm.status` and
+    /// `context.crm.body`.
     #[serde(default)]
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub output: Option<String>,
-    /// Where it goes after an answer of 200 to 299, if not on.
+    /// The step to continue at after a response with a status from 200 to 299. Defaults to the next step.
     #[serde(default)]
     pub on_2xx: Option<StepId>,
-    /// Where it goes after any other answer, if not on.
+    /// The step to continue at after any other response that is not retried. Defaults to the next step.
     #[serde(default)]
     pub on_4xx: Option<StepId>,
-    /// Where it goes without an answer, if not on.
+    /// The step to continue at if the call fails or times out without such a response. Defaults to the next step.
     #[serde(default)]
     pub on_timeout: Option<StepId>,
 }
 
-/// `method`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+/// An HTTP method.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "UPPERCASE")]
 #[expect(missing_docs, reason = "the methods of HTTP")]
+#[schemars(rename = "HttpMethod")]
 pub enum MethodDocument {
     Get,
     #[default]

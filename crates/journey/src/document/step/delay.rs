@@ -5,83 +5,92 @@ use baton_model::text_id::StepId;
 use baton_model::weekdays::Weekdays;
 
 use crate::document::clock_time::ClockTime;
+use crate::schema::allow_shorthand;
 
-/// Waits for an instant: exactly one of `for`, `until`, `random`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// Waits until a point in time. Set exactly one of `for`, `until` and `random`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "DelayStep")]
 pub struct DelayDocument {
-    /// That long.
+    /// Waits for this duration.
     #[serde(rename = "for", default)]
     pub length: Option<Span>,
-    /// From when `for` counts; without it from the step.
+    /// The time from which `for` counts. Defaults to the arrival at this step.
     #[serde(default)]
     pub from: Option<FromDocument>,
-    /// Until then.
+    /// Waits until a date or a time of day.
     #[serde(default)]
     pub until: Option<UntilDocument>,
-    /// A length between two.
+    /// Waits for a random duration, for example to spread a large send.
     #[serde(default)]
     pub random: Option<RandomDocument>,
-    /// What happens when it has passed already.
+    /// What happens if the time has already passed.
     #[serde(default)]
+    #[schemars(extend("default" = PastDocument::default()))]
     pub past: Option<PastDocument>,
 }
 
-/// `from`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+/// The time from which a delay counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "DelayFrom")]
 pub enum FromDocument {
-    /// From the entry into the journey.
+    /// The customer's entry into the journey.
     Entry,
 }
 
-/// `every`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+/// How a date repeats.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Every {
-    /// The day comes every year.
+    /// Every year. Only the month and the day count, and 29 February becomes the 28th in other years.
     Year,
 }
 
-/// `until`: a date, a time on the customer's clock, or that time of that day.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The end of a delay. Set `at`, `local_time` or both.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "DelayUntil")]
 pub struct UntilDocument {
-    /// A date or an instant, as it is or in CEL.
+    /// A fixed date or timestamp, or a CEL expression that returns one, such as `customer.traits.renews`. If the value
+    /// changes during the delay, the delay follows it.
     #[serde(default)]
     pub at: Option<String>,
-    /// Whether it comes again.
+    /// Repeats the date, so that the delay ends at its next occurrence. Requires `at`.
     #[serde(default)]
     pub every: Option<Every>,
-    /// Added to `at`.
+    /// A duration that is added to the date, such as `-7d` for a week earlier. Requires `at`.
     #[serde(default)]
     pub offset: Option<Span>,
-    /// A time on the customer's clock.
+    /// The time of day in the customer's time zone. Without `at`, the delay ends at its next occurrence.
     #[serde(default)]
     pub local_time: Option<ClockTime>,
-    /// The days on which `local_time` counts.
+    /// The days of the week on which `local_time` counts. Defaults to every day. Cannot be combined with `at`.
     #[serde(default)]
     pub days: Option<Weekdays>,
 }
 
-/// `random`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The range of a random delay.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "RandomDelay")]
 pub struct RandomDocument {
-    /// The shortest.
+    /// The shortest delay.
     pub min: Span,
-    /// The longest.
+    /// The longest delay.
     pub max: Span,
 }
 
-/// `past`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// What happens if the end of a delay has already passed.
+#[derive(Debug, Clone, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "OnPast", transform = allow_shorthand)]
 pub enum PastDocument {
-    /// Go on.
+    /// Continues at the next step.
+    #[default]
     Continue,
-    /// Go there.
+    /// Continues at the given step.
     Goto(StepId),
-    /// End.
+    /// Ends the enrolment.
     Exit,
 }

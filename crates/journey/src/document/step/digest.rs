@@ -6,40 +6,48 @@ use baton_model::weekdays::Weekdays;
 use crate::document::clock_time::ClockTime;
 use crate::step::digest::Order;
 
-/// Gathers what several enrolments carry.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most items that are kept, because they stand in the context.
+pub(crate) const ITEMS_MAX: u32 = 100;
+
+/// Combines several of a customer's enrolments. The first to arrive waits for the window to close, and later ones add
+/// their context to it and end with the reason `merged`. The first then continues with `context.digest.items`,
+/// `context.digest.count` and `context.digest.key`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "DigestStep")]
 pub struct DigestDocument {
-    /// What belongs together, in CEL; everything that comes to the step if left out.
+    /// A CEL expression that groups enrolments into separate digests. By default there is one digest for each customer.
     #[serde(default)]
     pub key: Option<String>,
-    /// How long it gathers.
+    /// How long the digest collects items.
     pub window: WindowDocument,
-    /// The most items that are kept.
+    /// The maximum number of items to keep. Further items are only counted.
     #[serde(default)]
+    #[schemars(range(min = 1, max = ITEMS_MAX), extend("default" = ITEMS_MAX))]
     pub max_items: Option<u32>,
-    /// Which come first, and are kept when there are too many.
+    /// Which items come first, and are kept if there are too many.
     #[serde(default)]
     pub order: Order,
 }
 
-/// `window`: exactly one of `fixed`, `sliding`, `local_time`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// How long a digest collects items. Set exactly one of `fixed`, `sliding` and `local_time`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "DigestWindow")]
 pub struct WindowDocument {
-    /// That long from the first item on.
+    /// Closes this long after the first item.
     #[serde(default)]
     pub fixed: Option<Span>,
-    /// Until nothing came for that long.
+    /// Closes when no item has arrived for this long.
     #[serde(default)]
     pub sliding: Option<Span>,
-    /// Beside `sliding`: never longer than that.
+    /// The longest time that a sliding window stays open. Requires `sliding`.
     #[serde(default)]
     pub longest: Option<Span>,
-    /// Until that time on the customer's clock.
+    /// Closes at the next occurrence of this time of day, in the customer's time zone.
     #[serde(default)]
     pub local_time: Option<ClockTime>,
-    /// The days on which `local_time` counts.
+    /// The days of the week on which `local_time` counts. Defaults to every day.
     #[serde(default)]
     pub days: Option<Weekdays>,
 }

@@ -6,13 +6,18 @@ use baton_model::text_id::EventName;
 
 use crate::document::binding::BindingDocument;
 
-/// An event of the same customer.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most properties of an event that a step makes.
+pub(crate) const PROPERTIES_MAX: usize = 64;
+
+/// Records an event for the same customer. Journeys and segments react to it as they do to any other event.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "EmitStep")]
 pub struct EmitDocument {
-    /// Its name.
+    /// The name of the event.
     pub event: EventName,
-    /// What it carries.
+    /// The properties of the event, by name.
     #[serde(default)]
+    #[schemars(extend("maxProperties" = PROPERTIES_MAX))]
     pub properties: BTreeMap<String, BindingDocument>,
 }

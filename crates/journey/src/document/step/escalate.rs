@@ -7,27 +7,37 @@ use baton_model::span::Span;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
+use crate::document::WORD_BYTES_MAX;
 use crate::document::binding::BindingDocument;
+use crate::document::step::approval::SHOWN_MAX;
 
-/// Hands the customer over to a person.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// How the default of `until` is written.
+const RESOLVED: &str = "resolved";
+
+/// Hands the customer over to a person. The enrolment continues at the next step whether they approve or reject.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "EscalateStep")]
 pub struct EscalateDocument {
-    /// Whom: a person or a team.
+    /// The person or team that the request is assigned to.
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub to: String,
-    /// What they are shown.
+    /// The values to show with the request, by name.
     #[serde(default)]
+    #[schemars(extend("maxProperties" = SHOWN_MAX))]
     pub payload: BTreeMap<String, BindingDocument>,
-    /// Nothing else happens to the customer meanwhile.
+    /// If `true`, the customer is paused while the request is open.
     #[serde(default)]
     pub pause_customer: bool,
-    /// When the enrolment goes on.
+    /// `resolved` waits until the person responds. A duration such as `2d` waits at most that long.
     #[serde(default)]
+    #[schemars(extend("default" = RESOLVED))]
     pub until: UntilDocument,
 }
 
-/// `until`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+/// When an escalation ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, schemars::JsonSchema)]
+#[schemars(inline, with = "String")]
 pub enum UntilDocument {
     /// When the person says so.
     #[default]
@@ -39,7 +49,7 @@ pub enum UntilDocument {
 impl<'de> Deserialize<'de> for UntilDocument {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = Cow::<'de, str>::deserialize(deserializer)?;
-        if text == "resolved" {
+        if text == RESOLVED {
             return Ok(Self::Resolved);
         }
         let span = text.parse().map_err(|error| D::Error::custom(format!("{error}, or `resolved`")))?;

@@ -2,18 +2,40 @@
 
 use std::fmt;
 
+use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 
+use crate::document::WORD_BYTES_MAX;
 use crate::document::journey::Meaning;
 
 /// Ends the enrolment.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, schemars::JsonSchema)]
+#[schemars(rename = "ExitStep", schema_with = "forms")]
 pub struct ExitDocument {
-    /// What the end is called.
+    /// The exit reason.
     pub reason: String,
-    /// What the end means.
+    /// How the exit is counted.
     pub meaning: Option<Meaning>,
+}
+
+/// The long form of the step.
+#[derive(serde::Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(inline)]
+struct Fields {
+    /// The exit reason shown in timelines and statistics.
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
+    reason: String,
+    /// Counts the exit as a conversion.
+    #[serde(rename = "as", default)]
+    meaning: Option<Meaning>,
+}
+
+/// The schema of both forms.
+fn forms(generator: &mut SchemaGenerator) -> Schema {
+    let short = json_schema!({"type": "string", "description": "The exit reason, such as `completed`."});
+    json_schema!({"anyOf": [short, generator.subschema_for::<Fields>()]})
 }
 
 impl<'de> Deserialize<'de> for ExitDocument {
@@ -37,14 +59,6 @@ impl<'de> Visitor<'de> for ExitVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<ExitDocument, A::Error> {
-        /// The form with fields.
-        #[derive(serde::Deserialize)]
-        #[serde(deny_unknown_fields)]
-        struct Fields {
-            reason: String,
-            #[serde(rename = "as", default)]
-            meaning: Option<Meaning>,
-        }
         let fields = Fields::deserialize(MapAccessDeserializer::new(map))?;
         Ok(ExitDocument { reason: fields.reason, meaning: fields.meaning })
     }

@@ -3,14 +3,32 @@
 use std::fmt;
 
 use baton_model::text_id::StepId;
+use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::de::value::{MapAccessDeserializer, StrDeserializer};
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 
-/// Goes elsewhere.
-#[derive(Debug, Clone)]
+/// Continues at another step. A loop must contain a step that always waits, unless the journey sets
+/// `limits.max_visits`.
+#[derive(Debug, Clone, schemars::JsonSchema)]
+#[schemars(rename = "GotoStep", schema_with = "forms")]
 pub struct GotoDocument {
-    /// Where.
+    /// The step to continue at.
     pub to: StepId,
+}
+
+/// The long form of the step.
+#[derive(serde::Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(inline)]
+struct Fields {
+    /// The step to continue at.
+    to: StepId,
+}
+
+/// The schema of both forms.
+fn forms(generator: &mut SchemaGenerator) -> Schema {
+    let short = json_schema!({"type": "string", "description": "The id of the step to continue at."});
+    json_schema!({"anyOf": [short, generator.subschema_for::<Fields>()]})
 }
 
 impl<'de> Deserialize<'de> for GotoDocument {
@@ -34,12 +52,6 @@ impl<'de> Visitor<'de> for GotoVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<GotoDocument, A::Error> {
-        /// The form with a field.
-        #[derive(serde::Deserialize)]
-        #[serde(deny_unknown_fields)]
-        struct Fields {
-            to: StepId,
-        }
         let fields = Fields::deserialize(MapAccessDeserializer::new(map))?;
         Ok(GotoDocument { to: fields.to })
     }

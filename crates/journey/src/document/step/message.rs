@@ -6,112 +6,140 @@ use baton_model::span::Span;
 use baton_model::text_id::{ChannelId, StepId, TemplateId, TopicId};
 use baton_rules::RuleDocument;
 
+use crate::document::WORD_BYTES_MAX;
 use crate::document::binding::BindingDocument;
+use crate::schema::allow_shorthand;
 
-/// Asks for a message.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most channels of one message, because each may become a send of its own.
+pub(crate) const CHANNELS_MAX: usize = 8;
+/// By default, a message that a policy blocks waits.
+pub(crate) const ON_BLOCKED_DEFAULT: OnRefusalDocument = OnRefusalDocument::Defer;
+/// By default, a message that cannot be delivered is dropped.
+pub(crate) const ON_UNDELIVERABLE_DEFAULT: OnRefusalDocument = OnRefusalDocument::Drop;
+
+/// Sends a message, subject to the customer's consent and subscriptions and to the policies. Set exactly one of
+/// `channel` and `channels`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "MessageStep")]
 pub struct MessageDocument {
-    /// The one channel.
+    /// The channel to send on.
     #[serde(default)]
     pub channel: Option<ChannelId>,
-    /// Several channels.
+    /// Several channels, in order of preference.
     #[serde(default)]
+    #[schemars(length(min = 1, max = CHANNELS_MAX))]
     pub channels: Option<Vec<ChannelId>>,
-    /// Which of several channels.
+    /// How to choose among `channels`. Required if there is more than one.
     #[serde(default)]
     pub strategy: Option<StrategyDocument>,
-    /// What it is rendered from.
+    /// The template to render.
     pub template: TemplateId,
-    /// The template's variables.
+    /// The values of the template's variables, by name. Every variable without a default needs one.
     #[serde(default)]
     pub vars: BTreeMap<String, BindingDocument>,
-    /// Such as `urgent`.
+    /// A label, such as `urgent`, that channels can require and policies can exempt.
     #[serde(default)]
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub role: Option<String>,
-    /// Instead of the journey's.
+    /// The subscription topic of this message. Defaults to the journey's topic.
     #[serde(default)]
     pub topic: Option<TopicId>,
-    /// Tested when it would be rendered.
+    /// A rule that is evaluated right before each delivery attempt. If it is false, the message is not sent.
     #[serde(default)]
     pub guard: Option<RuleDocument>,
-    /// When it goes out.
+    /// When to send the message.
     #[serde(default)]
+    #[schemars(extend("default" = SendTimeDocument::default()))]
     pub send_time: Option<SendTimeDocument>,
-    /// Whom to ask for delivery, instead of the providers of the channel.
+    /// The providers to try, in order. Defaults to the channel's providers.
     #[serde(default)]
     pub providers: Vec<String>,
-    /// When the enrolment goes on.
+    /// When the enrolment continues at the next step.
     #[serde(default)]
+    #[schemars(extend("default" = AdvanceDocument::default()))]
     pub advance: Option<AdvanceDocument>,
-    /// When a cap, spacing, quiet hours or a message of higher priority refuses.
+    /// What happens if a frequency cap or a message with a higher priority blocks this one. `exit` and `goto` also
+    /// apply if `min_gap`, `spacing` or `quiet_hours` drops it.
     #[serde(default)]
+    #[schemars(extend("default" = ON_BLOCKED_DEFAULT))]
     pub on_capped: Option<OnRefusalDocument>,
-    /// When a suppression policy refuses.
+    /// What happens if `suppress_while` or `require_before` blocks the message. If that check has its own `action`, it
+    /// decides whether the message waits.
     #[serde(default)]
+    #[schemars(extend("default" = ON_BLOCKED_DEFAULT))]
     pub on_suppressed: Option<OnRefusalDocument>,
-    /// When no channel reaches the customer.
+    /// What happens if the customer cannot be reached on any of the channels.
     #[serde(default)]
+    #[schemars(extend("default" = ON_UNDELIVERABLE_DEFAULT))]
     pub on_unreachable: Option<OnRefusalDocument>,
-    /// When it failed.
+    /// What happens if the message fails permanently, cannot be rendered or expires. `defer` is not allowed here.
     #[serde(default)]
+    #[schemars(extend("default" = ON_UNDELIVERABLE_DEFAULT))]
     pub on_failed: Option<OnRefusalDocument>,
 }
 
-/// `strategy`.
-#[derive(Debug, Clone, Copy, serde::Deserialize)]
+/// How a message step chooses among several channels.
+#[derive(Debug, Clone, Copy, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "ChannelStrategy")]
 pub enum StrategyDocument {
-    /// The first that reaches the customer.
+    /// The first channel on which the customer can be reached.
     FirstReachable,
-    /// The one that the customer prefers.
+    /// The channel in the customer's trait `preferred_channel`, or else the first reachable one.
     Preferred,
-    /// The one on which the customer reacts most often.
+    /// The reachable channel on which the customer engages most often.
     Affinity,
-    /// Each of them.
+    /// Every channel, each as a separate message.
     All,
 }
 
-/// `send_time`.
-#[derive(Debug, Clone, Copy, serde::Deserialize)]
+/// When a message is sent.
+#[derive(Debug, Clone, Copy, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "SendTime")]
 pub enum SendTimeDocument {
-    /// At once.
+    /// As soon as the policies allow.
+    #[default]
     Now,
-    /// At the hour at which the customer reacts most often.
+    /// At the hour at which the customer engages most often, and no later than `within` from now. Only for marketing
+    /// journeys.
     Optimise {
-        /// Within this time.
+        /// The longest time to wait for that hour.
         within: Span,
     },
 }
 
-/// `advance`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// When an enrolment continues after a message step.
+#[derive(Debug, Clone, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "Advance")]
 pub enum AdvanceDocument {
-    /// When it was decided.
+    /// As soon as Baton has decided about the message, without waiting for a provider.
     OnDecision,
-    /// When a provider took it.
+    /// When a provider has accepted the message.
+    #[default]
     OnAccepted,
-    /// When it arrived.
+    /// When the provider reports the delivery, or at the latest `timeout` after it accepted the message.
     OnDelivered {
-        /// The longest wait for it.
+        /// The longest time to wait for the delivery report.
         timeout: Span,
     },
 }
 
-/// `on_capped` and its like.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// What a message step does when its message cannot be sent.
+#[derive(Debug, Clone, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "OnNotSent", transform = allow_shorthand)]
 pub enum OnRefusalDocument {
-    /// Wait.
+    /// Waits until the message can be sent, for at most the journey's `max_defer`.
     Defer,
-    /// Do without.
+    /// Drops the message and continues at the next step.
     Drop,
-    /// Try the next channel.
+    /// Tries the next of the step's `channels`, and drops the message after the last one.
     Alternate,
-    /// End.
+    /// Drops the message and ends the enrolment.
     Exit,
-    /// Go there.
+    /// Drops the message and continues at the given step.
     Goto(StepId),
 }

@@ -4,29 +4,43 @@ use std::collections::BTreeMap;
 
 use baton_model::span::Span;
 
+use crate::document::WORD_BYTES_MAX;
 use crate::document::binding::BindingDocument;
 
-/// Has a model choose.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most candidates, because each is shown every time.
+pub(crate) const CANDIDATES_MAX: usize = 100;
+/// The most other values that are shown.
+pub(crate) const SHOWN_MAX: usize = 32;
+
+/// Lets an external model choose one of several candidates. The model polls `ApprovalService` for requests and responds
+/// with its choice.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "RecommendStep")]
 pub struct RecommendDocument {
-    /// Which model: what asks for it lists the open questions under this name.
+    /// The name under which the model finds its requests.
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub model: String,
-    /// Of what it chooses one.
+    /// The values to choose from.
+    #[schemars(length(min = 1, max = CANDIDATES_MAX))]
     pub candidates: Vec<String>,
-    /// What else it is shown.
+    /// Additional values to pass to the model, by name.
     #[serde(default)]
+    #[schemars(extend("maxProperties" = SHOWN_MAX))]
     pub show: BTreeMap<String, BindingDocument>,
-    /// Where in the context the choice is kept.
+    /// The name under which the chosen candidate is stored in the enrolment's `context`.
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub output: String,
-    /// The least confidence that counts, 0–1.
+    /// The lowest confidence at which the model's choice is used.
     #[serde(default)]
+    #[schemars(range(min = 0, max = 1))]
     pub confidence_min: f64,
-    /// The candidate that is taken without a choice that counts.
+    /// The candidate to use if the model's choice is late, has too little confidence or is not approved.
     pub fallback: String,
-    /// Who has to approve a choice that counts: a person or a team.
+    /// A person or team that must approve the model's choice.
     #[serde(default)]
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub requires_approval: Option<String>,
-    /// How long to wait for both.
+    /// The longest time to wait for both the choice and its approval.
     pub timeout: Span,
 }

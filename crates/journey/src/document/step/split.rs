@@ -3,60 +3,87 @@
 use baton_model::text_id::StepId;
 use serde::{Deserialize, Deserializer};
 
-/// Chooses by an experiment.
-#[derive(Debug, Clone, Deserialize)]
+use crate::document::WORD_BYTES_MAX;
+
+/// The most variants: more would need more customers than anybody has to tell them apart.
+pub(crate) const VARIANTS_MAX: usize = 20;
+/// An experiment compares at least two variants.
+pub(crate) const VARIANTS_MIN: usize = 2;
+/// By default, all units take part.
+pub(crate) const COVERAGE_DEFAULT: f64 = 1.0;
+/// The hash function of a step that names none.
+pub(crate) const HASH_VERSION_DEFAULT: u8 = 2;
+/// How the default unit is written.
+const CUSTOMER: &str = "customer";
+
+/// Runs an A/B test. The variant is chosen by a hash, so by default a customer always gets the same one.
+#[derive(Debug, Clone, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "SplitStep")]
 pub struct SplitDocument {
-    /// The experiment.
+    /// The name of the experiment, as shown in the statistics.
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub experiment: String,
-    /// The variants, in order.
+    /// The variants. Their weights must add up to 1.
+    #[schemars(length(min = VARIANTS_MIN, max = VARIANTS_MAX))]
     pub variants: Vec<VariantDocument>,
-    /// What is sorted into them.
+    /// What is assigned to a variant: `customer`, `enrolment`, or the value of a CEL expression such as
+    /// `customer.traits.company_id`.
     #[serde(default)]
+    #[schemars(extend("default" = CUSTOMER))]
     pub unit: UnitDocument,
-    /// Only units of this part of a namespace take part.
+    /// Restricts the experiment to one range of a namespace, so that it does not overlap with other experiments.
     #[serde(default)]
     pub namespace: Option<NamespaceDocument>,
-    /// The share of units that take part.
+    /// The fraction of units that take part in the experiment.
     #[serde(default)]
+    #[schemars(range(min = 0, max = 1), extend("default" = COVERAGE_DEFAULT))]
     pub coverage: Option<f64>,
-    /// The variant of those that do not; by default the first.
+    /// The id of the control variant, which units that do not take part also follow. Defaults to the first variant.
     #[serde(default)]
     pub control: Option<String>,
-    /// What the hash starts from, instead of the experiment.
+    /// The seed of the hash. Defaults to the name of the experiment.
     #[serde(default)]
     pub seed: Option<String>,
-    /// 1 or 2.
+    /// The version of the hash function. Only set it to reproduce the assignments of an existing experiment.
     #[serde(default)]
+    #[schemars(range(min = 1, max = 2), extend("default" = HASH_VERSION_DEFAULT))]
     pub hash_version: Option<u8>,
 }
 
-/// One variant.
-#[derive(Debug, Clone, Deserialize)]
+/// One variant of an A/B test.
+#[derive(Debug, Clone, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Variant")]
 pub struct VariantDocument {
-    /// Its id.
+    /// The variant's id, unique within the step.
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub id: String,
-    /// Its share.
+    /// The fraction of participants who get this variant.
+    #[schemars(range(min = 0, max = 1))]
     pub weight: f64,
-    /// Where its members go.
+    /// The step to continue at.
     pub then: StepId,
 }
 
-/// `namespace`.
-#[derive(Debug, Clone, Deserialize)]
+/// A range of a namespace. Experiments with separate ranges of the same namespace never share a participant.
+#[derive(Debug, Clone, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Namespace")]
 pub struct NamespaceDocument {
-    /// Its name.
+    /// The name of the namespace.
     pub id: String,
-    /// Where the part starts.
+    /// The start of the range.
+    #[schemars(range(min = 0, max = 1))]
     pub from: f64,
-    /// Where it ends.
+    /// The end of the range, which must be greater than `from`.
+    #[schemars(range(min = 0, max = 1))]
     pub to: f64,
 }
 
-/// `unit`: `customer`, `enrolment`, or an expression.
-#[derive(Debug, Clone, Default)]
+/// What an experiment assigns to its variants.
+#[derive(Debug, Clone, Default, schemars::JsonSchema)]
+#[schemars(inline, with = "String")]
 pub enum UnitDocument {
     /// The customer.
     #[default]
@@ -71,7 +98,7 @@ impl<'de> Deserialize<'de> for UnitDocument {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
         Ok(match &*text {
-            "customer" => Self::Customer,
+            CUSTOMER => Self::Customer,
             "enrolment" => Self::Enrolment,
             expression => Self::Expression(expression.to_owned()),
         })

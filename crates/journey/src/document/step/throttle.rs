@@ -2,31 +2,38 @@
 
 use baton_model::span::Span;
 
-/// Lets only so many through.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most that pass within a window, because each is kept.
+pub(crate) const LIMIT_MAX: u32 = 100;
+
+/// Limits how often one customer's enrolments pass this step.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "ThrottleStep")]
 pub struct ThrottleDocument {
-    /// What is counted together, in CEL; the step by itself if left out.
+    /// A CEL expression whose values are counted separately. By default all of the customer's enrolments count
+    /// together.
     #[serde(default)]
     pub key: Option<String>,
-    /// How many.
+    /// The maximum number of enrolments that pass within the window.
+    #[schemars(range(min = 1, max = LIMIT_MAX))]
     pub limit: u32,
-    /// Within that time.
+    /// The length of the rolling window.
     pub window: Span,
-    /// What happens to further ones.
+    /// What happens to an enrolment that exceeds the limit.
     #[serde(default)]
     pub over: OverDocument,
 }
 
-/// `over`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+/// What happens to an enrolment that exceeds the limit of a throttle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "OverLimit")]
 pub enum OverDocument {
-    /// They pass over the step that follows.
+    /// It skips the next step.
     #[default]
     Skip,
-    /// They wait.
+    /// It waits until it can pass.
     Defer,
-    /// They end.
+    /// It ends.
     Exit,
 }

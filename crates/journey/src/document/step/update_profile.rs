@@ -4,20 +4,25 @@ use std::collections::BTreeMap;
 
 use crate::document::binding::BindingDocument;
 
-/// Changes traits.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most traits that one step changes.
+pub(crate) const TRAITS_MAX: usize = 64;
+
+/// Changes the customer's traits.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "UpdateProfileStep")]
+#[schemars(description = format!("Changes 1 to {TRAITS_MAX} of the customer's traits, each at most once."))]
 pub struct UpdateProfileDocument {
-    /// Traits that get a value.
+    /// The traits to set, with their new values.
     #[serde(default)]
     pub set: BTreeMap<String, BindingDocument>,
-    /// Traits that are removed.
+    /// The traits to remove.
     #[serde(default)]
     pub unset: Vec<String>,
-    /// Numbers that are added.
+    /// The numeric traits to increase, with the amounts to add.
     #[serde(default)]
     pub increment: BTreeMap<String, BindingDocument>,
-    /// Items that are added to lists.
+    /// The list traits to extend, with the items to add.
     #[serde(default)]
     pub append: BTreeMap<String, BindingDocument>,
 }

@@ -8,95 +8,114 @@ use baton_model::text_id::{EventName, SegmentId, StepId};
 use baton_rules::{OneOrMany, RuleDocument};
 
 use crate::document::journey::Matching;
+use crate::schema::allow_shorthand;
 use crate::step::wait_for::{Edge, OnRepeat};
 
-/// Waits for something: one condition written here, or several in `branches`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// The most things one step waits for, because each is looked at on every input.
+pub(crate) const BRANCHES_MAX: usize = 32;
+/// The most values one branch keeps of its event.
+pub(crate) const CAPTURE_MAX: usize = 32;
+
+/// Waits for a condition. Set exactly one of `event`, `when`, `message` and `segment`, or list several conditions in
+/// `branches`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "WaitForStep")]
 pub struct WaitForDocument {
-    /// Several conditions.
+    /// Several conditions to wait for. The first one that is met is taken.
     #[serde(default)]
+    #[schemars(length(min = 1, max = BRANCHES_MAX))]
     pub branches: Option<Vec<WaitBranchDocument>>,
-    /// The longest wait; may also stand beside `wait_for`.
+    /// The longest time to wait. By default the step waits indefinitely. Can be set here or on the step.
     #[serde(default)]
     pub timeout: Option<Span>,
-    /// Where it goes then; may also stand beside `wait_for`.
+    /// The step to continue at after the timeout. Defaults to the next step. Can be set here or on the step.
     #[serde(default)]
     pub on_timeout: Option<StepId>,
-    /// How late an event may arrive; may also stand beside `wait_for`.
+    /// How long the step stays open after its timeout, for events that occurred in time but arrive late. Can be set
+    /// here or on the step.
     #[serde(default)]
     pub grace: Option<Span>,
-    /// An event.
+    /// Waits for an event with this name. Events from before the arrival at this step do not count.
     #[serde(default)]
     pub event: Option<EventName>,
-    /// Which of its events.
+    /// A rule that the event must match. Requires `event`.
     #[serde(rename = "where", default)]
     pub filter: Option<RuleDocument>,
-    /// Whose.
+    /// Which of the customer's enrolments the event applies to. Required with `event` if the entry has a `key`.
     #[serde(rename = "match", default)]
     pub matching: Option<Matching>,
-    /// A rule.
+    /// Waits until this rule is true.
     #[serde(default)]
     pub when: Option<RuleDocument>,
-    /// A message step.
+    /// Waits until the message of the given step reaches a `status`.
     #[serde(default)]
     pub message: Option<StepId>,
-    /// What its message must reach.
+    /// The statuses to wait for, any one of which is enough. Required with `message`.
     #[serde(default)]
     pub status: Option<OneOrMany<MessageStatus>>,
-    /// A segment.
+    /// Waits until the customer enters or leaves a segment.
     #[serde(default)]
     pub segment: Option<SegmentChange>,
-    /// Where it goes then.
+    /// The step to continue at when the condition is met. Defaults to the next step.
     #[serde(default)]
     pub then: Option<StepId>,
-    /// What is kept of the event, in CEL.
+    /// CEL expressions that are evaluated on the event and stored in the enrolment's `context`, by name. Requires
+    /// `event`.
     #[serde(default)]
+    #[schemars(extend("maxProperties" = CAPTURE_MAX))]
     pub capture: Option<BTreeMap<String, String>>,
-    /// What the event does.
+    /// What a matching event does. Requires `event`.
     #[serde(default)]
+    #[schemars(extend("default" = OnRepeat::default()))]
     pub on_repeat: Option<OnRepeat>,
-    /// Whether what already holds counts.
+    /// Whether a condition that is already true on arrival counts. Requires `when` or `message`.
     #[serde(default)]
+    #[schemars(extend("default" = Edge::default()))]
     pub edge: Option<Edge>,
 }
 
-/// One of several conditions.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// One condition of a `wait_for` step. Set exactly one of `event`, `when`, `message` and `segment`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "WaitBranch")]
 pub struct WaitBranchDocument {
-    /// An event.
+    /// Waits for an event with this name. Events from before the arrival at this step do not count.
     #[serde(default)]
     pub event: Option<EventName>,
-    /// Which of its events.
+    /// A rule that the event must match. Requires `event`.
     #[serde(rename = "where", default)]
     pub filter: Option<RuleDocument>,
-    /// Whose.
+    /// Which of the customer's enrolments the event applies to. Required with `event` if the entry has a `key`.
     #[serde(rename = "match", default)]
     pub matching: Option<Matching>,
-    /// A rule.
+    /// Waits until this rule is true.
     #[serde(default)]
     pub when: Option<RuleDocument>,
-    /// A message step.
+    /// Waits until the message of the given step reaches a `status`.
     #[serde(default)]
     pub message: Option<StepId>,
-    /// What its message must reach.
+    /// The statuses to wait for, any one of which is enough. Required with `message`.
     #[serde(default)]
     pub status: Option<OneOrMany<MessageStatus>>,
-    /// A segment.
+    /// Waits until the customer enters or leaves a segment.
     #[serde(default)]
     pub segment: Option<SegmentChange>,
-    /// Where it goes then.
+    /// The step to continue at when the condition is met. Defaults to the next step.
     #[serde(default)]
     pub then: Option<StepId>,
-    /// What is kept of the event, in CEL.
+    /// CEL expressions that are evaluated on the event and stored in the enrolment's `context`, by name. Requires
+    /// `event`.
     #[serde(default)]
+    #[schemars(extend("maxProperties" = CAPTURE_MAX))]
     pub capture: Option<BTreeMap<String, String>>,
-    /// What the event does.
+    /// What a matching event does. Requires `event`.
     #[serde(default)]
+    #[schemars(extend("default" = OnRepeat::default()))]
     pub on_repeat: Option<OnRepeat>,
-    /// Whether what already holds counts.
+    /// Whether a condition that is already true on arrival counts. Requires `when` or `message`.
     #[serde(default)]
+    #[schemars(extend("default" = Edge::default()))]
     pub edge: Option<Edge>,
 }
 
@@ -110,12 +129,13 @@ impl WaitBranchDocument {
     }
 }
 
-/// `segment: {enters: id}` or `{exits: id}`.
-#[derive(Debug, Clone, serde::Deserialize)]
+/// A change in a customer's membership of a segment.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(transform = allow_shorthand)]
 pub enum SegmentChange {
-    /// The customer enters it.
+    /// The customer enters this segment.
     Enters(SegmentId),
-    /// The customer leaves it.
+    /// The customer leaves this segment.
     Exits(SegmentId),
 }

@@ -4,19 +4,15 @@ use std::collections::BTreeSet;
 
 use baton_model::text_id::SegmentId;
 use baton_rules::{Reads, Rule, RuleDocument, RulePlace};
-use jiff::civil::DateTime;
 
 use super::check_positive;
-use crate::document::journey::{EntryDocument, JourneyDocument, ScheduleDocument};
+use crate::document::journey::{EntryDocument, JourneyDocument, RULE_FROM, ScheduleDocument};
 use crate::document::step::wait_for::SegmentChange;
 use crate::journey::{Entry, Existing, Trigger};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::due_date::{self, DateDocument};
 use crate::schedule::{Calendar, Candidates, Recurrence, Schedule};
 use crate::text::path::Path;
-
-/// From when a recurrence rule counts that does not say: a Monday.
-const RULE_FROM: DateTime = DateTime::constant(2024, 1, 1, 0, 0, 0, 0);
 
 /// An entry without a fault.
 pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Option<Entry> {

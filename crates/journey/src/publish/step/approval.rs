@@ -2,16 +2,13 @@
 
 use baton_model::text_id::StepId;
 
-use crate::document::step::approval::ApprovalDocument;
+use crate::document::step::approval::{ApprovalDocument, SHOWN_MAX};
 use crate::document::step::escalate::{EscalateDocument, UntilDocument};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::Target;
 use crate::step::approval::Approval;
 use crate::text::path::Path;
-
-/// The most values that a person is shown.
-const SHOWN_MAX: usize = 32;
 
 /// An escalation without a fault: whatever the person says, the enrolment goes on.
 pub(crate) fn compile_escalation(

@@ -2,13 +2,10 @@
 
 use baton_rules::RulePlace;
 
-use crate::document::step::branch::BranchDocument;
+use crate::document::step::branch::{BranchDocument, CASES_MAX};
 use crate::publish::compile_context::CompileContext;
 use crate::step::branch::{Branch, Case};
 use crate::text::path::Path;
-
-/// The most cases: more than people can follow.
-const CASES_MAX: usize = 64;
 
 /// A branch without a fault.
 pub(crate) fn compile(document: &BranchDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Branch> {

@@ -2,15 +2,12 @@
 
 use baton_model::text_id::StepId;
 
-use crate::document::step::call::{CallDocument, MethodDocument};
+use crate::document::step::call::{CallDocument, FIELDS_MAX, MethodDocument};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::Target;
 use crate::step::call::{CALL, Call, UrlPart};
 use crate::text::path::Path;
-
-/// The most fields, headers and values in a URL.
-const FIELDS_MAX: usize = 64;
 
 /// Headers that are Baton's own.
 const RESERVED: [&str; 4] = ["host", "content-length", "content-type", "idempotency-key"];

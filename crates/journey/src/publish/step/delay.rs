@@ -11,10 +11,10 @@ use crate::text::path::Path;
 
 /// A delay without a fault.
 pub(crate) fn compile(document: &DelayDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Delay> {
-    let past = match &document.past {
-        None | Some(PastDocument::Continue) => Past::Continue,
-        Some(PastDocument::Exit) => Past::Exit,
-        Some(PastDocument::Goto(id)) => Past::Goto(cx.target(id, &path.field("past"))),
+    let past = match document.past.clone().unwrap_or_default() {
+        PastDocument::Continue => Past::Continue,
+        PastDocument::Exit => Past::Exit,
+        PastDocument::Goto(id) => Past::Goto(cx.target(&id, &path.field("past"))),
     };
     let deadline = match (document.length, &document.until, &document.random) {
         (Some(length), None, None) => match document.from {

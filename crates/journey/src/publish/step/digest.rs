@@ -3,14 +3,11 @@
 use baton_model::weekdays::Weekdays;
 use baton_rules::RulePlace;
 
-use crate::document::step::digest::{DigestDocument, WindowDocument};
+use crate::document::step::digest::{DigestDocument, ITEMS_MAX, WindowDocument};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::digest::{Digest, Window};
 use crate::text::path::Path;
-
-/// The most items that are kept, because they stand in the context.
-const ITEMS_MAX: u32 = 100;
 
 /// A digest without a fault.
 pub(crate) fn compile(document: &DigestDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Digest> {

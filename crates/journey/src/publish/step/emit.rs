@@ -1,12 +1,9 @@
 //! `emit`.
 
-use crate::document::step::emit::EmitDocument;
+use crate::document::step::emit::{EmitDocument, PROPERTIES_MAX};
 use crate::publish::compile_context::CompileContext;
 use crate::step::emit::Emit;
 use crate::text::path::Path;
-
-/// The most properties of an event that a step makes.
-const PROPERTIES_MAX: usize = 64;
 
 /// An event without a fault.
 pub(crate) fn compile(document: &EmitDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Emit> {

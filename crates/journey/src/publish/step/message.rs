@@ -7,16 +7,14 @@ use baton_model::text_id::{ChannelId, TemplateId, TopicId};
 use baton_rules::RulePlace;
 
 use crate::document::step::message::{
-    AdvanceDocument, MessageDocument, OnRefusalDocument, SendTimeDocument, StrategyDocument,
+    AdvanceDocument, CHANNELS_MAX, MessageDocument, ON_BLOCKED_DEFAULT, ON_UNDELIVERABLE_DEFAULT, OnRefusalDocument,
+    SendTimeDocument, StrategyDocument,
 };
 use crate::nearest::one_of;
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::message::{Advance, Message, OnRefusal, Strategy};
 use crate::text::path::Path;
-
-/// The most channels of one message, because each may become a send of its own.
-const CHANNELS_MAX: usize = 8;
 
 /// A message without a fault.
 pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Message> {
@@ -30,13 +28,13 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
     let vars = cx.bindings(&document.vars, &path.field("vars"));
     let guard = cx.rule_if(document.guard.as_ref(), RulePlace::STEP, &path.field("guard"));
     let refusals = [
-        ("on_capped", &document.on_capped, OnRefusal::Defer),
-        ("on_suppressed", &document.on_suppressed, OnRefusal::Defer),
-        ("on_unreachable", &document.on_unreachable, OnRefusal::Drop),
-        ("on_failed", &document.on_failed, OnRefusal::Drop),
+        ("on_capped", &document.on_capped, ON_BLOCKED_DEFAULT),
+        ("on_suppressed", &document.on_suppressed, ON_BLOCKED_DEFAULT),
+        ("on_unreachable", &document.on_unreachable, ON_UNDELIVERABLE_DEFAULT),
+        ("on_failed", &document.on_failed, ON_UNDELIVERABLE_DEFAULT),
     ];
-    let [on_capped, on_suppressed, on_unreachable, on_failed] =
-        refusals.map(|(field, written, default)| on_refusal(written.as_ref(), default, &path.field(field), cx));
+    let [on_capped, on_suppressed, on_unreachable, on_failed] = refusals
+        .map(|(field, written, default)| on_refusal(written.as_ref().unwrap_or(&default), &path.field(field), cx));
     if matches!(document.on_failed, Some(OnRefusalDocument::Defer)) {
         cx.fault(
             &path.field("on_failed"),
@@ -204,7 +202,7 @@ fn topic(
 
 /// `send_time`. Only marketing can wait for a better hour.
 fn send_within(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Span> {
-    let Some(SendTimeDocument::Optimise { within }) = document.send_time else { return None };
+    let SendTimeDocument::Optimise { within } = document.send_time.unwrap_or_default() else { return None };
     check_positive(Some(within), &path.join("send_time.optimise.within"), cx);
     if cx.journey.category != Category::Marketing {
         let message =
@@ -215,28 +213,22 @@ fn send_within(document: &MessageDocument, path: &Path, cx: &mut CompileContext<
 }
 
 fn advance(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Advance {
-    match document.advance {
-        None | Some(AdvanceDocument::OnAccepted) => Advance::OnAccepted,
-        Some(AdvanceDocument::OnDecision) => Advance::OnDecision,
-        Some(AdvanceDocument::OnDelivered { timeout }) => {
+    match document.advance.clone().unwrap_or_default() {
+        AdvanceDocument::OnAccepted => Advance::OnAccepted,
+        AdvanceDocument::OnDecision => Advance::OnDecision,
+        AdvanceDocument::OnDelivered { timeout } => {
             check_positive(Some(timeout), &path.join("advance.on_delivered.timeout"), cx);
             Advance::OnDelivered { timeout }
         }
     }
 }
 
-fn on_refusal(
-    written: Option<&OnRefusalDocument>,
-    default: OnRefusal,
-    path: &Path,
-    cx: &mut CompileContext<'_>,
-) -> OnRefusal {
-    match written {
-        None => default,
-        Some(OnRefusalDocument::Defer) => OnRefusal::Defer,
-        Some(OnRefusalDocument::Drop) => OnRefusal::Drop,
-        Some(OnRefusalDocument::Alternate) => OnRefusal::Alternate,
-        Some(OnRefusalDocument::Exit) => OnRefusal::Exit,
-        Some(OnRefusalDocument::Goto(id)) => OnRefusal::Goto(cx.target(id, path)),
+fn on_refusal(document: &OnRefusalDocument, path: &Path, cx: &mut CompileContext<'_>) -> OnRefusal {
+    match document {
+        OnRefusalDocument::Defer => OnRefusal::Defer,
+        OnRefusalDocument::Drop => OnRefusal::Drop,
+        OnRefusalDocument::Alternate => OnRefusal::Alternate,
+        OnRefusalDocument::Exit => OnRefusal::Exit,
+        OnRefusalDocument::Goto(id) => OnRefusal::Goto(cx.target(id, path)),
     }
 }

@@ -1,16 +1,10 @@
 //! `recommend`.
 
-use crate::document::step::recommend::RecommendDocument;
+use crate::document::step::recommend::{CANDIDATES_MAX, RecommendDocument, SHOWN_MAX};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::recommend::{Recommend, thousandths};
 use crate::text::path::Path;
-
-/// The most candidates, because each is shown every time.
-const CANDIDATES_MAX: usize = 100;
-
-/// The most other values that are shown.
-const SHOWN_MAX: usize = 32;
 
 /// A recommendation without a fault.
 pub(crate) fn compile(document: &RecommendDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Recommend> {

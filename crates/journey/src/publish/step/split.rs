@@ -2,13 +2,13 @@
 
 use baton_rules::RulePlace;
 
-use crate::document::step::split::{NamespaceDocument, SplitDocument, UnitDocument};
+use crate::document::step::split::{
+    COVERAGE_DEFAULT, HASH_VERSION_DEFAULT, NamespaceDocument, SplitDocument, UnitDocument, VARIANTS_MAX, VARIANTS_MIN,
+};
 use crate::publish::compile_context::CompileContext;
 use crate::step::split::{HashVersion, Namespace, Split, Unit, Variant};
 use crate::text::path::Path;
 
-/// The most variants: more would need more customers than anybody has to tell them apart.
-const VARIANTS_MAX: usize = 20;
 /// How far the sum of the weights may be from 1: what is lost when thirds are written as 0.3333.
 const WEIGHT_SLACK: f64 = 0.000_5;
 
@@ -16,15 +16,15 @@ const WEIGHT_SLACK: f64 = 0.000_5;
 pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Split> {
     check_weights(document, path, cx);
     let control = control(document, path, cx);
-    let coverage = document.coverage.unwrap_or(1.0);
+    let coverage = document.coverage.unwrap_or(COVERAGE_DEFAULT);
     if !(0.0..=1.0).contains(&coverage) {
         cx.fault(&path.field("coverage"), format!("invalid coverage `{coverage}`: expected a number from 0 to 1"));
     }
     cx.check_word(&path.field("experiment"), &document.experiment);
-    let hash_version = match document.hash_version {
-        None | Some(2) => HashVersion::V2,
-        Some(1) => HashVersion::V1,
-        Some(other) => {
+    let hash_version = match document.hash_version.unwrap_or(HASH_VERSION_DEFAULT) {
+        1 => HashVersion::V1,
+        2 => HashVersion::V2,
+        other => {
             cx.fault(&path.field("hash_version"), format!("unknown hash version {other}: expected 1 or 2"));
             HashVersion::V2
         }
@@ -51,7 +51,7 @@ pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileCon
 /// Two variants or more, each with an id of its own and a share, and the shares sum to 1.
 fn check_weights(document: &SplitDocument, path: &Path, cx: &mut CompileContext<'_>) {
     let list = path.field("variants");
-    if document.variants.len() < 2 {
+    if document.variants.len() < VARIANTS_MIN {
         cx.fault(&list, "a split needs at least two variants");
     }
     cx.check_at_most(&list, document.variants.len(), "variants", VARIANTS_MAX);
@@ -67,7 +67,7 @@ fn check_weights(document: &SplitDocument, path: &Path, cx: &mut CompileContext<
         }
     }
     let sum: f64 = document.variants.iter().map(|variant| variant.weight).sum();
-    if (sum - 1.0).abs() > WEIGHT_SLACK && document.variants.len() >= 2 {
+    if (sum - 1.0).abs() > WEIGHT_SLACK && document.variants.len() >= VARIANTS_MIN {
         cx.fault(&list, format!("the weights add up to {sum:.4}, but must add up to 1"));
     }
 }

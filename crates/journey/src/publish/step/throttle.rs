@@ -2,15 +2,12 @@
 
 use baton_rules::RulePlace;
 
-use crate::document::step::throttle::{OverDocument, ThrottleDocument};
+use crate::document::step::throttle::{LIMIT_MAX, OverDocument, ThrottleDocument};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::throttle::{Over, Throttle};
 use crate::step::{StepIndex, Target};
 use crate::text::path::Path;
-
-/// The most that pass within a window, because each is kept.
-const LIMIT_MAX: u32 = 100;
 
 /// A throttle without a fault. `next` is the step that follows.
 pub(crate) fn compile(

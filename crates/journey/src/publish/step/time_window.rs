@@ -2,14 +2,11 @@
 
 use baton_model::weekdays::Weekdays;
 
-use crate::document::step::time_window::TimeWindowDocument;
+use crate::document::step::time_window::{CLOSED_MAX, TimeWindowDocument};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::timezone;
 use crate::step::time_window::TimeWindow;
 use crate::text::path::Path;
-
-/// The most dates on which a window does not open: ten years of holidays.
-const CLOSED_MAX: usize = 366;
 
 /// A time window without a fault.
 pub(crate) fn compile(document: &TimeWindowDocument, path: &Path, cx: &mut CompileContext<'_>) -> TimeWindow {

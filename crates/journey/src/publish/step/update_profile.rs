@@ -2,13 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::document::step::update_profile::UpdateProfileDocument;
+use crate::document::step::update_profile::{TRAITS_MAX, UpdateProfileDocument};
 use crate::publish::compile_context::CompileContext;
 use crate::step::update_profile::UpdateProfile;
 use crate::text::path::Path;
-
-/// The most traits that one step changes.
-const TRAITS_MAX: usize = 64;
 
 /// A change of the profile without a fault.
 pub(crate) fn compile(

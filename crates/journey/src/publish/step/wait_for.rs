@@ -6,18 +6,13 @@ use baton_model::text_id::StepId;
 use baton_rules::{Expression, RulePlace};
 
 use crate::document::step::StepDocument;
-use crate::document::step::wait_for::{SegmentChange, WaitBranchDocument, WaitForDocument};
+use crate::document::step::wait_for::{BRANCHES_MAX, CAPTURE_MAX, SegmentChange, WaitBranchDocument, WaitForDocument};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::pattern::{self, Pattern};
 use crate::publish::step::one_place;
 use crate::step::Target;
 use crate::step::wait_for::{Condition, OnRepeat, WaitBranch, WaitFor};
 use crate::text::path::Path;
-
-/// The most things one step waits for, because each is looked at on every input.
-const BRANCHES_MAX: usize = 32;
-/// The most values one branch keeps of its event.
-const CAPTURE_MAX: usize = 32;
 
 /// A wait without a fault. `path` is the step: the timeout may stand beside the conditions.
 pub(crate) fn compile(

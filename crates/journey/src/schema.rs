@@ -1,0 +1,131 @@
+//! The JSON Schema of the documents, which editors use to complete and check YAML files.
+//!
+//! It is derived from the document types, so their doc comments are the descriptions that users read. The schema
+//! accepts every document that Baton accepts. It cannot check expressions, references between documents or most
+//! combinations of fields.
+
+use baton_governance::PolicyDocument;
+use baton_source::SourceDocument;
+use schemars::generate::SchemaSettings;
+use schemars::transform::RecursiveTransform;
+use schemars::{Schema, SchemaGenerator, json_schema};
+use serde_json::{Map, Value, json};
+
+use crate::document::Kind;
+use crate::document::catalog::CatalogDocument;
+use crate::document::channel::ChannelDocument;
+use crate::document::journey::JourneyDocument;
+use crate::document::purpose::PurposeDocument;
+use crate::document::segment::SegmentDocument;
+use crate::document::step::TYPE_KEYS;
+use crate::document::template::TemplateDocument;
+use crate::document::topic::TopicDocument;
+
+const KIND_DESCRIPTION: &str = "The kind of document.";
+
+/// The draft-07 schema of a document of any of `kinds`, as formatted JSON.
+pub fn json_schema(kinds: &[Kind]) -> String {
+    let settings = SchemaSettings::draft07().with_transform(RecursiveTransform(tidy));
+    let mut generator = settings.into_generator();
+    // With `if` rather than `oneOf`, an editor reports only the errors of the kind that a document names.
+    let case = |kind: &Kind| {
+        let is_kind = json!({"properties": {"kind": {"const": kind.name()}}, "required": ["kind"]});
+        json!({"if": is_kind, "then": define(*kind, &mut generator)})
+    };
+    let cases: Vec<_> = kinds.iter().map(case).collect();
+    let names: Vec<_> = kinds.iter().map(|kind| kind.name()).collect();
+    let schema = json_schema!({
+        "$schema": generator.settings().meta_schema,
+        "title": "Baton document",
+        "type": "object",
+        "properties": {"kind": {"description": KIND_DESCRIPTION, "enum": names}},
+        "required": ["kind"],
+        "allOf": cases,
+        "definitions": generator.take_definitions(true),
+    });
+    serde_json::to_string_pretty(&schema).expect("a schema is JSON") + "\n"
+}
+
+/// Adds the definition of a kind, which has the kind's name, and returns a reference to it.
+fn define(kind: Kind, generator: &mut SchemaGenerator) -> Schema {
+    let reference = match kind {
+        Kind::Journey => generator.subschema_for::<JourneyDocument>(),
+        Kind::Segment => generator.subschema_for::<SegmentDocument>(),
+        Kind::Policy => generator.subschema_for::<PolicyDocument>(),
+        Kind::Template => generator.subschema_for::<TemplateDocument>(),
+        Kind::Topic => generator.subschema_for::<TopicDocument>(),
+        Kind::Purpose => generator.subschema_for::<PurposeDocument>(),
+        Kind::Channel => generator.subschema_for::<ChannelDocument>(),
+        Kind::Source => generator.subschema_for::<SourceDocument>(),
+        Kind::Catalog => generator.subschema_for::<CatalogDocument>(),
+    };
+    // The parser reads `kind` itself, so the document types do not have that field.
+    let definition = &mut generator.definitions_mut()[kind.name()];
+    definition["properties"]["kind"] = json!({"description": KIND_DESCRIPTION, "const": kind.name()});
+    if let Some(required) = definition["required"].as_array_mut() {
+        required.insert(0, "kind".into());
+    }
+    reference
+}
+
+/// Requires a step to have exactly one of the fields that determine its type, with a value.
+pub(crate) fn require_one_type(step: &mut Schema) {
+    for key in TYPE_KEYS {
+        if let Some(Value::Array(forms)) = step.pointer_mut(&format!("/properties/{key}/anyOf")) {
+            forms.retain(|form| form["type"] != "null");
+        }
+    }
+    step.insert("oneOf".to_owned(), TYPE_KEYS.iter().map(|key| json!({"required": [key]})).collect());
+}
+
+/// Extends the schema of an enum with the shorthand of its variants: `goto done` for `{goto: done}`.
+pub(crate) fn allow_shorthand(schema: &mut Schema) {
+    let Some(Value::Array(forms)) = schema.get_mut("oneOf") else { return };
+    let shorthand = |form: &Value| {
+        let name = form["required"][0].as_str()?;
+        let (title, description) = (format!("`{name} ID`"), format!("Short for `{{{name}: ID}}`."));
+        Some(json!({"title": title, "description": description, "type": "string", "pattern": format!("^{name} ")}))
+    };
+    let shorthands: Vec<_> = forms.iter().filter_map(shorthand).collect();
+    forms.extend(shorthands);
+}
+
+/// Removes what only reflects the Rust source: the line breaks of comments, integer widths and `None` as a default.
+fn tidy(schema: &mut Schema) {
+    if let Some(Value::String(description)) = schema.get_mut("description") {
+        *description = description.replace('\n', " ");
+    }
+    schema.remove("format");
+    if schema.get("default").is_some_and(Value::is_null) {
+        schema.remove("default");
+    }
+    if let Some(Value::Array(forms)) = schema.get_mut("oneOf") {
+        merge_maps(forms);
+    }
+}
+
+/// Merges the variants of an enum that are written as `{name: value}` into one map that allows a single field.
+/// An editor then describes each name, and reports a misspelt one instead of a mismatch with every variant.
+fn merge_maps(forms: &mut Vec<Value>) {
+    let Some(first) = forms.iter().position(|form| form["type"] == "object") else { return };
+    let mut fields = Map::new();
+    for form in forms.extract_if(.., |form| form["type"] == "object") {
+        for (name, value) in form["properties"].as_object().into_iter().flatten() {
+            // Draft-07 ignores the siblings of `$ref`.
+            let mut value = if value.get("$ref").is_some() { json!({"allOf": [value]}) } else { value.clone() };
+            value["description"] = form["description"].clone();
+            fields.insert(name.clone(), value);
+        }
+    }
+    let map = json!({
+        "type": "object",
+        "properties": fields,
+        "additionalProperties": false,
+        "minProperties": 1,
+        "maxProperties": 1,
+    });
+    forms.insert(first, map);
+}
+
+#[cfg(test)]
+mod tests;
