@@ -43,6 +43,7 @@ mod rendering;
 mod requests;
 mod retention;
 mod roles;
+mod schema;
 mod segment_api;
 mod short_answers;
 mod sources;

@@ -6,6 +6,7 @@ pub(crate) mod config;
 pub(crate) mod demo;
 pub(crate) mod dev;
 pub(crate) mod provider;
+pub(crate) mod schema;
 pub(crate) mod serve;
 
 use baton_config::TelemetryConfig;

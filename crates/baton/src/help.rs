@@ -10,7 +10,7 @@ type Group = (&'static str, &'static [&'static str]);
 /// The commands of `baton`.
 const GROUPS: &[Group] = &[
     ("Run Baton", &["dev", "demo", "serve", "config"]),
-    ("Documents", &["apply", "validate", "list", "get", "delete"]),
+    ("Documents", &["apply", "validate", "list", "get", "delete", "schema"]),
     ("Events and customers", &["event", "source", "customer", "segment"]),
     ("Journeys and messages", &["journey", "approval", "message", "template", "catalog", "suppression", "provider"]),
     ("Operate a cluster", &["cluster", "backup", "restore", "bench"]),

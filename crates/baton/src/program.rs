@@ -7,7 +7,7 @@ use baton_ctl::{Credentials, Endpoints, Exit, Failure, Format, Surroundings, Ver
 use baton_ports::clock::Clock;
 use clap::{CommandFactory, FromArgMatches};
 
-use crate::commands::{bench, completions, config, demo, dev, provider, serve};
+use crate::commands::{bench, completions, config, demo, dev, provider, schema, serve};
 use crate::help;
 
 /// Run customer journeys on a cluster: receive events, send messages and explain every decision.
@@ -51,6 +51,10 @@ enum Command {
     /// Test a delivery provider, or print a provider recipe
     #[command(subcommand)]
     Provider(provider::ProviderVerb),
+    /// Print the JSON Schema of the documents
+    ///
+    /// Editors use the schema to complete and check YAML files. The output is always JSON, and no node is needed.
+    Schema(schema::Schema),
     /// Generate a shell completion script
     ///
     /// For example, in Bash: `source <(baton completions bash)`
@@ -73,6 +77,7 @@ impl Program {
             Command::Dev(command) => return command.run().await,
             Command::Serve(command) => return command.run().await,
             Command::Completions(command) => return command.run(),
+            Command::Schema(command) => return command.run(),
             Command::Demo(command) => command.run().await?,
             Command::Bench(command) => {
                 // A context alone never has a cluster loaded.
