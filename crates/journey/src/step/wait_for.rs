@@ -19,7 +19,7 @@ pub struct WaitFor {
     pub timeout: Option<Span>,
     /// Where an enrolment goes then.
     pub on_timeout: Target,
-    /// How long before the step was entered an event may have happened that arrives only now.
+    /// How long the wait stays open after its timeout, for events that happened in time and arrive late.
     pub grace: Option<Span>,
 }
 
