@@ -23,6 +23,7 @@ mod fast_clock;
 mod figures;
 mod first_start;
 mod harness;
+mod health_wait;
 mod hints;
 mod import;
 mod json_api;

@@ -119,6 +119,12 @@ impl Verb {
             {
                 return verb.run(surroundings).await;
             }
+            if let Self::Cluster(cluster::ClusterVerb::Health(verb)) = &self
+                && let Some(wait) = verb.wait()
+            {
+                let config = credentials.client_config(endpoints, surroundings)?;
+                return cluster::health::once_healthy(config, wait, surroundings.now).await;
+            }
             let connect = async || Connection::with(credentials.client_config(endpoints, surroundings)?).await;
             match self {
                 Self::Apply(verb) => verb.run(&connect().await?).await,

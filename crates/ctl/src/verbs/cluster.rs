@@ -9,7 +9,7 @@ mod check;
 mod close;
 mod diagnose;
 mod duty;
-mod health;
+pub(super) mod health;
 mod init;
 mod kill_switch;
 mod operations;
@@ -120,7 +120,7 @@ impl ClusterVerb {
             Self::Secure(verb) => verb.run(connection).await,
             Self::Diagnose(verb) => verb.run(connection).await,
             Self::Status => status::run(connection).await,
-            Self::Health(verb) => verb.run(connection, surroundings.now).await,
+            Self::Health(_) => health::report(connection, surroundings.now).await,
             Self::Check => check::run(connection).await,
             Self::Settings(verb) => verb.run(connection).await,
             Self::Plan => plan::run(connection).await,

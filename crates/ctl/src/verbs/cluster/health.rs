@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use baton_client::ClientConfig;
 use baton_model::plural::{agreeing, counted};
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::{sleep, timeout};
 
 use super::wait::LOOK_EVERY;
 use crate::reading::when;
@@ -26,24 +27,31 @@ pub struct Health {
 }
 
 impl Health {
-    /// With `--wait`, the last report is returned when the time is up.
-    pub(super) async fn run(self, connection: &Connection, now: Timestamp) -> Result<Answer, Failure> {
-        let (began, wait) = (Instant::now(), self.wait.unwrap_or_default().unsigned_abs());
-        loop {
-            let report = report(connection, now).await;
-            let is_pending = match &report {
-                Ok(answer) => answer.exit != Exit::Done,
-                Err(failure) => failure.exit == Exit::Unavailable,
-            };
-            if !is_pending || began.elapsed() >= wait {
-                return report;
-            }
-            sleep(LOOK_EVERY).await;
-        }
+    /// How long to wait, if at all.
+    pub(crate) fn wait(&self) -> Option<Duration> {
+        self.wait.map(SignedDuration::unsigned_abs)
     }
 }
 
-async fn report(connection: &Connection, now: Timestamp) -> Result<Answer, Failure> {
+/// Reports once the cluster is healthy, or returns the last report when the time is up. No node needs to be running yet.
+pub(crate) async fn once_healthy(config: ClientConfig, wait: Duration, now: Timestamp) -> Result<Answer, Failure> {
+    let advice = "check that a node is running at the endpoint";
+    let mut last = Err(Failure::new(Exit::Unavailable, format!("no node responded within {wait:?}"), advice));
+    let waiting = async {
+        loop {
+            last = async { report(&Connection::with(config.clone()).await?, now).await }.await;
+            match &last {
+                Ok(Answer { exit: Exit::Violations, .. }) | Err(Failure { exit: Exit::Unavailable, .. }) => {}
+                _ => return,
+            }
+            sleep(LOOK_EVERY).await;
+        }
+    };
+    let _ = timeout(wait, waiting).await;
+    last
+}
+
+pub(super) async fn report(connection: &Connection, now: Timestamp) -> Result<Answer, Failure> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
     let mut findings: Vec<_> = baton_wire::health::findings(&cluster).into_iter().map(|finding| finding.text).collect();
@@ -92,7 +100,7 @@ async fn report(connection: &Connection, now: Timestamp) -> Result<Answer, Failu
 async fn unknown_messages(connection: &Connection) -> Option<u64> {
     let call = async |node: baton_client::Node, request| node.journeys().stats(request).await;
     let stats = connection.client().ask(pb::StatsRequest { days: 2, ..Default::default() }, call);
-    let stats = tokio::time::timeout(STATS_WAIT_MAX, stats).await.ok()?.ok()?;
+    let stats = timeout(STATS_WAIT_MAX, stats).await.ok()?.ok()?;
     Some(stats.rows.iter().map(|row| row.unknown).sum())
 }
 
