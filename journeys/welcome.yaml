@@ -43,7 +43,7 @@ subject: Welcome, {{ vars.first_name }}
 text: |
   Hello {{ vars.first_name }},
 
-  thank you for your first order. Your account keeps your orders, your invoices and everything you wish for.
+  thank you for your first order. Your account keeps your orders, your invoices and your wish list.
 html: |
   {% capture body %}
     <p>Hello {{ vars.first_name }},</p>
@@ -58,7 +58,7 @@ subject: Three things worth knowing
 text: |
   Hello {{ vars.first_name }},
 
-  you can return anything within 30 days, follow artists you like, and tell us at any time what you want to hear of.
+  you can return anything within 30 days, follow artists you like, and tell us at any time what you want to hear about.
 html: |
   {% capture body %}
     <p>Hello {{ vars.first_name }},</p>

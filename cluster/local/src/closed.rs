@@ -15,7 +15,8 @@ pub(crate) const CERTIFICATES: &str = "certs";
 pub(crate) async fn certify(config: &mut Config, folder: &Path) -> Result<(), String> {
     let folder =
         std::path::absolute(folder.join(CERTIFICATES)).map_err(|error| error.to_string())?.display().to_string();
-    baton(config, &["cert", "ca", "--dir", &folder]).await?;
+    // Earlier releases know `cert ca` only by this name.
+    baton(config, &["cert", "authority", "--dir", &folder]).await?;
     for number in 1..=config.nodes {
         let section =
             baton(config, &["cert", "node", &format!("node-{number}"), "localhost,127.0.0.1", "--dir", &folder])

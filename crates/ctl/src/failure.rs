@@ -71,13 +71,16 @@ fn meaning(code: Code) -> (Exit, &'static str) {
             Exit::Refused,
             "pass an API key with the required role, using `--key-file`, BATON_KEY or `baton context add`",
         ),
-        Code::NotFound => {
-            (Exit::NotFound, "check the spelling; `baton list` and `baton message list` show what exists")
-        }
+        Code::NotFound => (
+            Exit::NotFound,
+            "check the spelling; `baton list`, `baton customer find` and `baton message list` show what exists",
+        ),
         Code::Unavailable | Code::ResourceExhausted | Code::Aborted | Code::DeadlineExceeded | Code::Cancelled => {
             (Exit::Unavailable, "run the command again in a moment; `baton cluster status` shows what is unavailable")
         }
-        Code::Unimplemented => (Exit::Failed, "the node runs another version: compare `baton --version` on both sides"),
+        Code::Unimplemented => {
+            (Exit::Failed, "check that the endpoint is the gRPC port, and compare `baton --version` on both sides")
+        }
         Code::Ok | Code::Unknown | Code::Internal | Code::DataLoss => (Exit::Failed, "see the node's log"),
     }
 }

@@ -160,7 +160,7 @@ pub enum RunningPolicy {
     /// They finish on the version that they are on.
     #[default]
     Pin,
-    /// They move to the new version, at their redirect or at the step with the same id. If there is neither, they end.
+    /// They move to the new step with the same id and type, or else to their redirect. If there is neither, they end.
     Follow,
     /// They move to the new version, and `redirects` must list every step of the old one.
     Migrate,

@@ -174,7 +174,7 @@ pub enum DefinitionsError {
         edited: DefinitionsVersion,
     },
     /// The system group cannot take it now.
-    #[error("cannot write the documents right now: {reason}; try again")]
+    #[error("the documents are temporarily unavailable: {reason}; try again")]
     Unavailable {
         /// Why.
         reason: String,

@@ -117,7 +117,7 @@ fn has_holes(template: &str, hole: &pb::Hole, count: usize) -> RequestError {
     let pb::Hole { part, variable, reason } = hole;
     let what = if variable.is_empty() { String::new() } else { format!("`{variable}` ") };
     let more = if count > 1 { format!(", and {} more", count - 1) } else { String::new() };
-    let advice = "preview the template to list them all, then provide the missing values or use --allow-missing";
+    let advice = "preview the template to list them all, then provide the values or set with_holes (--allow-missing)";
     wrong("template", format!("`{template}` cannot be sent: {part}: {what}{reason}{more}; {advice}"))
 }
 

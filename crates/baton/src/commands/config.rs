@@ -56,7 +56,7 @@ fn check(loaded: &LoadedConfig) -> Result<Answer, Failure> {
 pub(super) const MEND: &str = "fix the configuration, then verify it with `baton config check`";
 
 /// The same for `baton config check` itself.
-const FIX_AFTER_CHECK: &str = "fix the setting in the configuration file or in the environment";
+const FIX_AFTER_CHECK: &str = "fix the problem above, in the configuration file or the environment";
 
 /// The configuration cannot be used.
 pub(super) fn refused(error: &dyn std::error::Error) -> Failure {

@@ -333,18 +333,18 @@ impl Placing {
         let Some(operation) = self.topology.operations.get(&id) else {
             return Err(refused(format!("operation {id} does not exist")));
         };
-        let state = operation.state;
+        let Operation { shard, from, to, state, .. } = operation;
         if state.is_over() {
             return Err(refused(format!("operation {id} has already ended: {}", state.as_str())));
         }
         if !state.may_be_cancelled() {
-            let Operation { shard, from, to, .. } = operation;
-            let back = from.map_or_else(String::new, |from| format!(", then move it back to node {}", from.node));
+            let back = from.map_or_else(String::new, |from| {
+                format!(", then run `baton cluster move {shard} --from {} --to {}` to undo it", to.node, from.node)
+            });
             return Err(refused(format!(
                 "cannot cancel operation {id} ({}): the members of shard {shard} have changed or are about to. Let it \
-                 finish{back} with `baton cluster move {shard} --from {}`",
-                state.as_str(),
-                to.node
+                 finish{back}",
+                state.as_str()
             )));
         }
         let operation = Operation { cancelled: true, ..operation.clone() };

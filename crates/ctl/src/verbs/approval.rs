@@ -43,7 +43,7 @@ pub struct Decide {
     /// Reason for the decision
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     reason: String,
-    /// Your name, for the audit log
+    /// Your name, for the customer's timeline
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     /// Candidate to choose, if the request offers candidates

@@ -2,6 +2,7 @@
 //! every zone of the customer's country.
 
 use baton_model::decision::Check;
+use baton_model::plural::counted;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::time::zone_name;
 use jiff::tz::TimeZone;
@@ -31,7 +32,11 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
     let seen = match more_zones.len() {
         _ if !world.zone_assumed => format!("time zone {}", zone_name(zone)),
         0 => format!("assumed time zone {}", zone_name(zone)),
-        more => format!("assumed time zone {} and {more} from the customer's country", zone_name(zone)),
+        more => format!(
+            "assumed time zone {}, and {} of the customer's country",
+            zone_name(zone),
+            counted(more, "time zone")
+        ),
     };
 
     let mut refusal = None;

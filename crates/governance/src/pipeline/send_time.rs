@@ -38,7 +38,7 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
         }
     }
     let (wake, count) = best;
-    let detail = format!("{count} of {known} past interactions were at {:02}:00", hour(wake, zone));
+    let detail = format!("{count} of {known} past interactions occurred at {:02}:00", hour(wake, zone));
     if wake == world.at {
         checks.push(passed(NAME, detail));
         return None;

@@ -25,6 +25,6 @@ pub struct ChannelDocument {
     #[serde(default)]
     pub providers: Vec<String>,
     /// If `true`, a message whose outcome is unknown is not retried, so it may be lost. If `false`, it is retried, so
-    /// it may arrive twice. By default it is only retried if its providers support idempotency keys.
+    /// it may arrive twice. By default it is retried, unless a provider's recipe has no idempotency key.
     pub at_most_once: Option<bool>,
 }

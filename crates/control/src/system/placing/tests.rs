@@ -153,7 +153,7 @@ fn what_cannot_be_is_refused_with_what_can() {
     let begun = placing.begin_move(&request(1, 4)).unwrap();
     check_refused(placing.begin_move(&request(2, 4)), "node 4 already has, or is receiving, a replica of shard 0");
     assert!(placing.note(&begun, State::Joint));
-    check_refused(placing.cancel(begun.id), "then move it back to node 1 with `baton cluster move 0 --from 4`");
+    check_refused(placing.cancel(begun.id), "then run `baton cluster move 0 --from 4 --to 1` to undo it");
 }
 
 #[test]

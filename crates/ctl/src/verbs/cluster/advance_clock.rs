@@ -11,7 +11,7 @@ use crate::{Answer, Connection, Failure};
 /// Advance the test clock.
 #[derive(Debug, clap::Args)]
 pub struct AdvanceClock {
-    /// Time to advance the clock to (RFC 3339)
+    /// Time to advance the clock to, such as `2026-03-05T10:00:00Z`; the clock never goes back
     #[arg(value_name = "TIME")]
     to: Timestamp,
     /// Name to record in the audit log
@@ -26,7 +26,7 @@ impl AdvanceClock {
             .client()
             .ask_for_long(request, async |node, request| node.cluster().advance_clock(request).await)
             .await?;
-        let text = format!("advanced the clock to {}; everything due by then has run", self.to);
+        let text = format!("the clock is at or after {}; everything due by then has run", self.to);
         Ok(Answer::new(json!({"to": self.to.to_string()}), text))
     }
 }

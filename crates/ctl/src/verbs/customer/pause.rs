@@ -13,7 +13,7 @@ use crate::{Answer, Connection, Failure};
 pub struct Pause {
     /// ID of the customer
     customer_id: String,
-    /// Your name, for the audit log
+    /// Your name, for the customer's timeline
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     /// Reason for the pause

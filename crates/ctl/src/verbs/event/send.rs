@@ -44,7 +44,7 @@ impl SendEvent {
         let event = self.event();
         let message_id = event.message_id.clone();
         let outcome = connection.client().ingest(vec![event]).await.pop();
-        answer(&message_id, outcome.unwrap_or_else(|| Outcome::Unanswered("no answer".to_owned())))
+        answer(&message_id, outcome.unwrap_or_else(|| Outcome::Unanswered("no response".to_owned())))
     }
 
     fn event(self) -> pb::Event {

@@ -19,7 +19,7 @@ pub struct End {
     /// Reason for ending the journey
     #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// Your name, for the audit log
+    /// Your name, for the customer's timeline
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }

@@ -13,7 +13,7 @@ pub struct DeadMessage {
     customer_id: String,
     /// ID of the message (32 hexadecimal digits), as shown by `baton message list --state dead`
     message_id: String,
-    /// Your name, for the audit log
+    /// Your name, for the customer's timeline
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }

@@ -21,7 +21,7 @@ pub struct OptOut {
     /// Opt the number back in, as if it had replied START
     #[arg(long)]
     start: bool,
-    /// Your name, for the audit log
+    /// Your name, stored with the opt-out
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }

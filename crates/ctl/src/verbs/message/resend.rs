@@ -17,7 +17,7 @@ pub struct ResendMessage {
     /// Reason for resending the message
     #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// Your name, for the audit log
+    /// Your name, for the customer's timeline
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     /// Idempotency key: repeating the command with the same value resends only once [default: a random ID]

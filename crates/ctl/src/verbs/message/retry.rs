@@ -29,7 +29,7 @@ pub struct RetryMessages {
     message_id: Option<String>,
     #[command(flatten)]
     filter: Filter,
-    /// Your name, for the audit log
+    /// Your name, for the customer's timeline
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }

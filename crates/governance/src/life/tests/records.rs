@@ -100,7 +100,7 @@ fn an_assumed_zone_is_on_record() {
         "✓ suppression_list",
         "✓ consent: `marketing` granted (test)",
         "✓ subscription: `offers` subscribed by default",
-        "✗ quiet_hours night: `night` 21:00–08:00, assumed time zone UTC and 2 from the customer's country",
+        "✗ quiet_hours night: `night` 21:00–08:00, assumed time zone UTC, and 2 time zones of the customer's country",
     ];
     check(&setup, "a", &refused);
 }
