@@ -5,7 +5,6 @@ mod strict_proxy;
 use std::fs;
 use std::path::Path;
 use std::process::{Output, Stdio};
-use std::time::Duration;
 
 use baton_local_cluster::Port;
 use serde_json::{Value, json};
@@ -199,19 +198,18 @@ impl S3Server {
         serde_json::from_slice(&output.stdout).unwrap()
     }
 
-    /// Kills backups, each a little later, until one has left files without having come to its end.
+    /// Runs a backup in short slices, and kills it as soon as it has written files.
     async fn cut_one_off(&self, node: &Node) {
-        for wait in (0..).step_by(20) {
-            let mut command = self.command(node, &["backup", "s3://shop/baton", "--full", "--concurrency", "1"]);
-            let mut backup = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-            tokio::time::sleep(Duration::from_millis(wait)).await;
-            backup.kill().await.unwrap();
+        let mut command = self.command(node, &["backup", "s3://shop/baton", "--full", "--concurrency", "1"]);
+        let mut backup = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        let slice = format!("kill -CONT {0} && sleep 0.02 && kill -STOP {0}", backup.id().unwrap());
+        loop {
+            assert!(Command::new("sh").args(["-c", &slice]).status().await.unwrap().success());
             let listed = self.answer(node, &["backup", "list", "s3://shop/baton"], 0).await;
-            let newest = &listed["backups"][0];
-            if newest["whole"] == false {
-                return;
+            if listed["backups"][0]["whole"] == false {
+                return backup.kill().await.unwrap();
             }
-            assert_eq!(listed["backups"].as_array().unwrap().len(), 2, "a backup ended before it was killed: {listed}");
+            assert_eq!(backup.try_wait().unwrap(), None, "the backup ended before it was killed: {listed}");
         }
     }
 
