@@ -66,7 +66,7 @@ fn what_has_no_counterpart_is_left_open_and_noted() {
             assert!(faults.iter().any(|fault| fault.contains(part)), "`{part}` is not among {faults:#?}");
         }
     };
-    check(&yaml, &["steps[0]: the step does not say what it does"]);
+    check(&yaml, &["steps[0]: the step has no type"]);
     // Publishing looks at what documents mean once all have the right form.
     let written = yaml.replace("  name: Tell us\n", "  emit: {event: Newsletter Sent}\n");
     check(&written, &["entry: ", "steps[1].branch.cases[0].when", "cohort-12"]);

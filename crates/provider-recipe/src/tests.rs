@@ -118,7 +118,7 @@ fn a_mistake_is_told_with_its_place_and_what_to_write() {
         "{HEAD}request:\n  post: https://a.example/\n  auth: {{bearer: token}}\n  json: {{to: '{{{{ to }}}}'}}\n{ANSWERS}"
     );
     for (from, to, told) in [
-        ("{{ to }}", "{{ to", "6:14: request.json.to: has a `{{` without its `}}`"),
+        ("{{ to }}", "{{ to", "6:14: request.json.to: has a `{{` without a closing `}}`"),
         ("{{ to }}", "{{ subject }}", "6:14: request.json.to: "),
         ("'{{ to }}'", "{{ to }}", "quotes"),
         ("bearer: token", "bearer: key", "request.auth: the key `key` is not declared: add it to `needs`"),

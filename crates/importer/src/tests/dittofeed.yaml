@@ -1,11 +1,11 @@
-# To look at before this is published:
-# * journey onboarding: nothing leads to the node `a9`: it is left out
-# * purpose marketing: no marketing message goes out before an event `Consent Changed` with `purpose: marketing` and `status: granted`: send those that you know
-# * template welcome: write a `Template` with this id: texts are not in the files
-# * template tip: write a `Template` with this id: texts are not in the files
-# * journey onboarding: customers who are in the segment when this is published do not enter, as they may have been through it: write `existing: enter` under `entry` if they should
-# * topic product-news: nobody gets it before an event `Subscription Changed` says so: send those that you know, or write `default: subscribed` if customers get it until they say no
-# * channels, topics and purposes: leave out those that you have published already
+# Review before publishing:
+# * journey onboarding: skipped the node `a9` because it is unreachable
+# * purpose marketing: a customer receives no marketing messages until you send a `Consent Changed` event with `purpose: marketing` and `status: granted`: send one for each existing consent
+# * template welcome: write a `Template` with this ID: the export does not include message content
+# * template tip: write a `Template` with this ID: the export does not include message content
+# * journey onboarding: customers who are already in the segment when you publish do not enter, because they may have completed the journey: set `existing: enter` under `entry` to enrol them
+# * topic product-news: customers are unsubscribed until you send a `Subscription Changed` event: send one for each existing subscriber, or set `default: subscribed` for an opt-out topic
+# * channels, topics and purposes: remove any that you have already published
 kind: Channel
 id: email
 type: email

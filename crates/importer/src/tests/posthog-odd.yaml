@@ -1,20 +1,20 @@
-# To look at before this is published:
-# * purpose marketing: no marketing message goes out before an event `Consent Changed` with `purpose: marketing` and `status: granted`: send those that you know
-# * journey odd, step to-sales: it goes to `sales@example.com`, and messages go to the customer: write a `call`, or what the step does
-# * journey odd, step receipt: it is transactional in a journey of marketing, where consent and topics hold it back: make it a journey of its own
-# * journey odd, step news: nobody gets a copy
-# * journey odd, step for-some: it is passed over by people who do not fit its filters: write a `branch` before it, and what it does
-# * journey odd, step greeting: its headers are not carried over: write those that are no secrets under `headers`
-# * journey odd, step greeting: it sends `{person.properties.email}`, which there is not: write what is meant
-# * journey odd, step greeting: it sends `Hello {person.properties.name}`, which there is not: write what is meant
-# * journey odd, step greeting: allow its host: `hosts` of a provider with `type = "call"`; secrets belong there, too
-# * journey odd, step until-the-end: the date must say its offset, as in `2026-03-01T09:00:00+01:00`; without one the step fails
-# * journey odd, step by-event: a condition is left open, as there is none for what an event was: only waits look for events
-# * journey odd: test accounts enter, too: write what tells them apart under `audience`
-# * journey odd: a customer is in it once at a time, where PostHog starts a run for each event: write `key` under `entry` with what tells runs apart, if there should be several
-# * journey odd: it does not run there ("archived"): leave it out, or it begins when this is published
-# * topic marketing: nobody gets it before an event `Subscription Changed` says so: send those that you know, or write `default: subscribed` if customers get it until they say no
-# * channels, topics and purposes: leave out those that you have published already
+# Review before publishing:
+# * purpose marketing: a customer receives no marketing messages until you send a `Consent Changed` event with `purpose: marketing` and `status: granted`: send one for each existing consent
+# * journey odd, step to-sales: the recipient is `sales@example.com`, but Baton sends messages only to the customer: use a `call`, or define this step yourself
+# * journey odd, step receipt: this transactional message is in a marketing journey, where consent and topics can block it: move it to its own journey
+# * journey odd, step news: `cc` and `bcc` were not converted, so no copies are sent
+# * journey odd, step for-some: PostHog skips this step for people who do not match its filters: add a `branch` before it, and define the step yourself
+# * journey odd, step greeting: its headers were not converted: add the non-secret ones under `headers`
+# * journey odd, step greeting: the request uses `{person.properties.email}`, which has no equivalent: replace it
+# * journey odd, step greeting: the request uses `Hello {person.properties.name}`, which has no equivalent: replace it
+# * journey odd, step greeting: add its host to `hosts` of a provider with `type = "call"`, and configure any secrets there
+# * journey odd, step until-the-end: the date must include a UTC offset, as in `2026-03-01T09:00:00+01:00`, or the step fails
+# * journey odd, step by-event: a condition is a placeholder: cannot convert an event filter outside a wait step
+# * journey odd: test accounts are not filtered out: exclude them under `audience`
+# * journey odd: a customer has one enrolment at a time, whereas PostHog starts a run for each event: to allow several, set `key` under `entry` to a value that distinguishes them
+# * journey odd: it is not active in PostHog (status "archived"), but will start when published: remove it to prevent that
+# * topic marketing: customers are unsubscribed until you send a `Subscription Changed` event: send one for each existing subscriber, or set `default: subscribed` for an opt-out topic
+# * channels, topics and purposes: remove any that you have already published
 kind: Channel
 id: email
 type: email
@@ -107,7 +107,7 @@ steps:
     cases:
     - then: to-sales
       when:
-        expr: "? what an event was: only waits look for events"
+        expr: "? an event filter outside a wait step"
     else: receipt
 - id: end
   exit: completed

@@ -1,14 +1,14 @@
-# To look at before this is published:
-# * segment cohort-12: write a `Segment` with this id: cohorts are not in the file
-# * purpose marketing: no marketing message goes out before an event `Consent Changed` with `purpose: marketing` and `status: granted`: send those that you know
-# * journey newsletter, step tell-us: what it stores in variables is not carried over
-# * journey newsletter, step tell-us: there is no counterpart of a `function` with `template-slack`: write what the step does
-# * journey newsletter, step trial-is-over: a condition is left open, as there is none for {"key":"trial_end","operator":"is_date_before","type":"person","value":"-7d"}
-# * journey newsletter, step news: its text has `{{ variables.salutation }}`, which there is not: write what is meant
-# * journey newsletter: its schedule is not in the file: write `entry: {schedule: {cron: ..}}`, or `{api: true}`
-# * journey newsletter: `email_sending_rate_limit` is not carried over: write `per_second` beside the provider in the configuration of the nodes
-# * topic news: nobody gets it before an event `Subscription Changed` says so: send those that you know, or write `default: subscribed` if customers get it until they say no
-# * channels, topics and purposes: leave out those that you have published already
+# Review before publishing:
+# * segment cohort-12: write a `Segment` with this ID: the export has no cohorts
+# * purpose marketing: a customer receives no marketing messages until you send a `Consent Changed` event with `purpose: marketing` and `status: granted`: send one for each existing consent
+# * journey newsletter, step tell-us: its output variables were not converted
+# * journey newsletter, step tell-us: Baton has no equivalent of `function` with `template-slack`: define this step yourself
+# * journey newsletter, step trial-is-over: a condition is a placeholder: cannot convert {"key":"trial_end","operator":"is_date_before","type":"person","value":"-7d"}
+# * journey newsletter, step news: the content uses `{{ variables.salutation }}`, which has no equivalent: replace it
+# * journey newsletter: the export has no schedule: set `entry: {schedule: {cron: ..}}` or `{api: true}`
+# * journey newsletter: `email_sending_rate_limit` was not converted: set `per_second` for the provider in the node configuration
+# * topic news: customers are unsubscribed until you send a `Subscription Changed` event: send one for each existing subscriber, or set `default: subscribed` for an opt-out topic
+# * channels, topics and purposes: remove any that you have already published
 kind: Channel
 id: email
 type: email

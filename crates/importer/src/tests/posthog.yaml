@@ -1,10 +1,10 @@
-# To look at before this is published:
-# * purpose marketing: no marketing message goes out before an event `Consent Changed` with `purpose: marketing` and `status: granted`: send those that you know
-# * journey trial-follow-up, step hello: it comes from "team@example.com": senders are `from` of a provider
-# * journey trial-follow-up, step tell-the-crm: allow its host: `hosts` of a provider with `type = "call"`; secrets belong there, too
-# * journey trial-follow-up: a customer is in it once at a time, where PostHog starts a run for each event: write `key` under `entry` with what tells runs apart, if there should be several
-# * topic marketing: nobody gets it before an event `Subscription Changed` says so: send those that you know, or write `default: subscribed` if customers get it until they say no
-# * channels, topics and purposes: leave out those that you have published already
+# Review before publishing:
+# * purpose marketing: a customer receives no marketing messages until you send a `Consent Changed` event with `purpose: marketing` and `status: granted`: send one for each existing consent
+# * journey trial-follow-up, step hello: the sender is "team@example.com": set it as `from` on a provider
+# * journey trial-follow-up, step tell-the-crm: add its host to `hosts` of a provider with `type = "call"`, and configure any secrets there
+# * journey trial-follow-up: a customer has one enrolment at a time, whereas PostHog starts a run for each event: to allow several, set `key` under `entry` to a value that distinguishes them
+# * topic marketing: customers are unsubscribed until you send a `Subscription Changed` event: send one for each existing subscriber, or set `default: subscribed` for an opt-out topic
+# * channels, topics and purposes: remove any that you have already published
 kind: Channel
 id: email
 type: email
