@@ -67,9 +67,14 @@ async fn the_controller_is_unreachable(arena: &mut Arena, callers: usize) {
     .await;
     println!("node {node} gave up its shards after {:?}", began.elapsed());
     assert!(began.elapsed() < SERVING_MAX);
-    let said = get(cluster.node(node).http(), "/readyz").await.unwrap().body;
-    let is_blamed = said.contains(&format!("cannot connect to this node at {}", cluster.node(node).peer()));
-    assert_eq!(is_blamed, callers == 2, "only most of the other nodes can make it unready: {said}");
+    let blame = format!("cannot connect to this node at {}", cluster.node(node).peer());
+    let is_blamed = async || get(cluster.node(node).http(), "/readyz").await.unwrap().body.contains(&blame);
+    if callers == 2 {
+        // The others may win their elections before the second of them has reported the node.
+        eventually("the node says why it is not ready", async || is_blamed().await.then_some(())).await;
+    } else {
+        assert!(!is_blamed().await, "only most of the other nodes can make it unready");
+    }
     control_plane::works_at(cluster.node(others(node)[0])).await;
     cluster.links().heal().unwrap();
 }
