@@ -125,7 +125,7 @@ fn a_mistake_is_told_with_its_place_and_what_to_write() {
         ("bearer:", "digest:", "`bearer`"),
         ("https://a.example/", "a.example", "4:9: request.post: is not a URL"),
         ("https://a.example/", "'https://{{ to }}/'", "hosts: must list the allowed hosts"),
-        ("[token]", "[token, body]", "needs: has `body`"),
+        ("[token]", "[token, body]", "needs: invalid key name `body`"),
         ("channel: sms", "channel: push", "platforms: is required for `channel: push`"),
         ("accepted: body.id", "accepted: body.id, refused: true", "answers[0]: must have exactly one of"),
         ("answers:", "idempotent: soon\nanswers:", "idempotent: must be `true`, `false`, or how long"),
