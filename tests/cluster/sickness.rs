@@ -20,6 +20,7 @@ async fn a_node_without_files_stops_no_shard() {
 }
 
 async fn a_leader_runs_out_of_files(arena: &mut Arena) {
+    arena.leadership_is_even().await;
     let (sick, shards) = arena.everybody_agrees().await.busiest();
     let process = arena.cluster.node_mut(sick).process_id().unwrap();
     let allowed = starve(process);
@@ -28,10 +29,12 @@ async fn a_leader_runs_out_of_files(arena: &mut Arena) {
     let told = eventually("health names the node", async || {
         let status: Value = serde_json::from_str(&say("baton cluster status -o json", &endpoint).await).ok()?;
         let id = status["nodes"].as_array()?.iter().find(|node| node["address"] == address.as_str())?["id"].as_u64()?;
-        let led = status["shards"].as_array()?.iter().filter(|shard| shard["leader"] == id).count();
+        // A shard has no leader while it changes hands, and health would report that.
+        let is_other = |leader: u64| leader != 0 && leader != id;
+        let moved = status["shards"].as_array()?.iter().all(|shard| shard["leader"].as_u64().is_some_and(is_other));
         let health = say("baton cluster health", &endpoint).await;
         let named = health.contains(&format!("node {id} is not ready: cannot open any more files"));
-        (led == 0 && named).then_some(health)
+        (moved && named).then_some(health)
     });
     let told = told.await;
     // A provider that the node had to connect to meanwhile fails for the same reason.

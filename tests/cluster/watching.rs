@@ -32,7 +32,10 @@ async fn a_node_that_goes_and_returns_is_told_of() {
     })
     .await;
     let reachable = format!("baton_peer_reachable{{peer=\"{id}\"}}");
-    assert_eq!(sum(&metrics(&cluster, &[1, 2]).await, &reachable), 2);
+    eventually("both others reach it", async || {
+        (sum(&metrics(&cluster, &[1, 2]).await, &reachable) == 2).then_some(())
+    })
+    .await;
 
     cluster.node_mut(GONE).kill().await.unwrap();
     let told = |what: &str| cluster_log(&cluster, what, id);
