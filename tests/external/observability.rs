@@ -11,6 +11,7 @@ use baton_local_cluster::{Config, Elections, LocalCluster, Port};
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::binary::baton;
+use tests::caller::Caller;
 use tests::enrolments::{self, TEMPLATE};
 use tests::events::track;
 use tests::page;
@@ -47,6 +48,8 @@ pub(crate) async fn prometheus_takes_metrics_rules_and_dashboard() -> Result<Str
     config.elections = Some(Elections::CALM);
     config.every_node.settings = FILE_SINK.parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
+    // An event that is retried while its shard changes leaders may be answered as a duplicate.
+    Caller::to(cluster.node(1).endpoint()).until_settled().await;
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
     let text = [TEMPLATE.to_owned(), enrolments::documents("app", "webhook", "Asked")].concat();
     let files = vec![pb::DocumentFile { name: "test.yaml".to_owned(), text }];
