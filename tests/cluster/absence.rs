@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use baton_local_cluster::{Elections, LocalCluster};
 use serde_json::Value;
+use tests::waiting::eventually;
 use tokio::time::sleep;
 
 use crate::arena::turn;
@@ -35,13 +36,15 @@ async fn nobody_chooses_a_node_that_is_away() {
     // It leads for the one that is away, too.
     let said = command(&cluster, &format!("drain {first} --wait=60s")).await;
     assert!(said.ends_with("done\nexit 0\n"), "{said}");
-    assert_eq!(leaders(&cluster).await, [second; 6]);
+    // The status names no leader for a shard while one of the two nodes stalls.
+    eventually("the second node leads all shards", async || (leaders(&cluster).await == [second; 6]).then_some(()))
+        .await;
     let plan = json(&cluster, "plan").await;
     let leads = plan["leads"].as_array().cloned().unwrap_or_default();
     assert!(leads.iter().all(|lead| lead["node"] != away), "{plan}");
     let said = command(&cluster, &format!("transfer 0 --to {first} --wait=60s")).await;
     assert!(said.ends_with("done\nexit 0\n"), "{said}");
-    assert_eq!(leaders(&cluster).await[0], first);
+    eventually("the first node leads shard 0", async || (leaders(&cluster).await[0] == first).then_some(())).await;
 
     // With another one gone there is nobody to decide.
     cluster.node_mut(2).kill().await.unwrap();

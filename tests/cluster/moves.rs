@@ -57,7 +57,7 @@ async fn nodes_join(arena: &mut Arena) {
     }
     apply_plan(arena).await;
     wait_until_all_are_done(arena).await;
-    assert!(are_even(&replicas(arena).await, 5), "{:?}", replicas(arena).await);
+    replicas_become_even(arena, 5).await;
 }
 
 /// The newest two, one after the other.
@@ -79,8 +79,8 @@ async fn nodes_leave(arena: &mut Arena) {
         refuses_events(arena, number).await;
         arena.cluster.node_mut(number).stop().await.unwrap();
     }
-    assert_eq!(cluster(arena).await.nodes.len(), 3);
-    assert!(are_even(&replicas(arena).await, 3), "{:?}", replicas(arena).await);
+    eventually("three nodes are listed", async || (cluster(arena).await.nodes.len() == 3).then_some(())).await;
+    replicas_become_even(arena, 3).await;
 }
 
 /// A node takes no event, nor does it send one on.
@@ -128,7 +128,7 @@ async fn it_is_filled_again_while_nodes_die(arena: &mut Arena) {
         sleep(LIFE).await;
     }
     println!("{deaths} nodes died while {moves} replicas moved, in {:.1} s", began.elapsed().as_secs_f32());
-    assert!(are_even(&replicas(arena).await, NODES), "{:?}", replicas(arena).await);
+    replicas_become_even(arena, NODES).await;
 }
 
 /// Nobody asks for anything but less patience.
@@ -160,6 +160,12 @@ async fn its_replicas_move_by_themselves(arena: &mut Arena) {
     let by_itself: Vec<&str> = by_itself.collect();
     let replaced = format!("replace unreachable node {lost}");
     assert!(by_itself.contains(&replaced.as_str()) && by_itself.contains(&"rebalance"), "{by_itself:?}");
+}
+
+/// The controller says that a move is done, but the shard's leader lists its replicas, and may hear of it later.
+async fn replicas_become_even(arena: &Arena, nodes: usize) {
+    let what = format!("{nodes} nodes have equally many replicas");
+    eventually(&what, async || are_even(&replicas(arena).await, nodes).then_some(())).await;
 }
 
 /// So many nodes have replicas, each as many as the others.
