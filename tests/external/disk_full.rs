@@ -23,8 +23,8 @@ const TAKE_EVERY: Duration = Duration::from_millis(100);
 /// How long the disk stays full to the last byte: longer than the node takes between two looks at it.
 const FULL_FOR: Duration = Duration::from_secs(4);
 
-/// A node that goes on by itself is usually ready after this time: two looks at the disk.
-const RECOVERY_WAIT: Duration = Duration::from_secs(2);
+/// A node that goes on by itself is ready after this time: two looks at the disk.
+const RECOVERY_MAX: Duration = Duration::from_secs(2);
 
 /// As the node of these tests is configured.
 const CHECKPOINT_EVERY: Duration = Duration::from_secs(2);
@@ -133,12 +133,7 @@ async fn at_once(node: &mut Node, disk: &SmallDisk, client: &mut Client) -> bool
         says_it_is_full(node).await;
     }
     drop(balloon);
-    tokio::time::sleep(RECOVERY_WAIT).await;
-    eventually("the node is ready or has ended", async || {
-        let is_ready = get(node.http(), "/readyz").await.is_ok_and(|answer| answer.status == 200);
-        (is_ready || node.has_ended()).then_some(())
-    })
-    .await;
+    tokio::time::sleep(RECOVERY_MAX).await;
     let is_well = get(node.http(), "/readyz").await.is_ok_and(|answer| answer.status == 200);
     assert!(is_well || node.has_ended(), "it stays and is not ready");
     is_well
