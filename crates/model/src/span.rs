@@ -6,7 +6,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use jiff::fmt::friendly::{Designator, Spacing, SpanPrinter};
+use jiff::fmt::friendly::{Designator, Direction, Spacing, SpanPrinter};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, SpanRelativeTo, Timestamp};
 
@@ -74,6 +74,11 @@ impl Span {
         const PRINTER: SpanPrinter =
             SpanPrinter::new().designator(Designator::Verbose).spacing(Spacing::BetweenUnitsAndDesignators);
         PRINTER.span_to_string(&self.units)
+    }
+
+    /// The span in the short form of documents, such as `90d`, `1d 12h` or `-7d`.
+    pub fn short(&self) -> String {
+        SpanPrinter::new().direction(Direction::Sign).span_to_string(&self.units)
     }
 
     /// The length in seconds, a day counted as 24 hours and a month as the one after 2024-01-01. For bounds and comparisons

@@ -54,7 +54,7 @@ impl Window {
             (None, None, None) => Self::Ever,
             (Some(within), None, None) if within.is_positive() => Self::Within(*within),
             (Some(within), None, None) => {
-                faults.add(format!("invalid `within: {within}`: expected a positive duration"));
+                faults.add(format!("invalid `within: {}`: expected a positive duration", within.short()));
                 return None;
             }
             (None, Some(since), None) => Self::Since(*since),

@@ -139,7 +139,7 @@ fn check_names(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
 /// A span that must be longer than nothing.
 pub(crate) fn check_positive(span: Option<Span>, path: &Path, cx: &mut CompileContext<'_>) {
     if let Some(span) = span.filter(|span| !span.is_positive()) {
-        cx.fault(path, format!("invalid duration `{span}`: expected a positive duration such as `1d`"));
+        cx.fault(path, format!("invalid duration `{}`: expected a positive duration such as `1d`", span.short()));
     }
 }
 

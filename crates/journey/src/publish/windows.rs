@@ -18,6 +18,7 @@ const WORDS: [&str; 3] = ["did", "aggregate", "sequence"];
 pub(crate) fn check(document: &Document, history: Span, faults: &mut Faults) {
     search(&document.tree, &Path::root(), &mut |path, within| {
         if within.nominal_seconds() > history.nominal_seconds() {
+            let (within, history) = (within.short(), history.short());
             let message =
                 format!("the window `{within}` exceeds the event retention period: expected at most `{history}`");
             reporter(document, faults).add(path, message);

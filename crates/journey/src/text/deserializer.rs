@@ -126,17 +126,19 @@ impl<'de> Deserializer<'de> for Reader<'de> {
         self.here(result)
     }
 
-    /// Fields have names in documents, so a list is no struct.
+    /// Fields have names in documents, so only a map is a struct. For anything else, the error lists the fields.
     fn deserialize_struct<V: Visitor<'de>>(
         self,
         _: &'static str,
-        _: &'static [&'static str],
+        fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, ReadError> {
-        match &self.node.data {
+        let result = match &self.node.data {
+            Data::Map(_) => return self.deserialize_any(visitor),
             Data::List(_) => self.here(Err(de::Error::invalid_type(Unexpected::Seq, &"a map of fields"))),
             _ => self.deserialize_any(visitor),
-        }
+        };
+        result.map_err(|error| error.showing_map(fields))
     }
 
     numbers! {

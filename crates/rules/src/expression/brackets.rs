@@ -54,7 +54,7 @@ pub(super) fn bracketed(source: &str) -> Vec<Bracketed<'_>> {
 }
 
 /// The length of the text in quotes that begins here.
-fn quoted(text: &str, quote: char) -> usize {
+pub(super) fn quoted(text: &str, quote: char) -> usize {
     let mut escaped = false;
     let end = text.char_indices().skip(1).find(|(_, c)| {
         let ends = *c == quote && !escaped;

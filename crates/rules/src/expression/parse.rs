@@ -3,7 +3,7 @@
 use cel::Env;
 use cel::common::ast::IdedExpr;
 
-use super::brackets::{Bracketed, bracketed};
+use super::brackets::{Bracketed, bracketed, quoted};
 use crate::error::Faults;
 use crate::moment::Moment;
 
@@ -13,6 +13,21 @@ const SOURCE_BYTES_MAX: usize = 4096;
 
 /// The deepest nesting of parentheses, calls and operators, so that compiling and evaluating fit any thread's stack.
 pub(super) const DEPTH_MAX: u16 = 32;
+
+/// Operators of other languages, and how CEL writes them.
+const FOREIGN_OPERATORS: [(&str, &str); 11] = [
+    ("=", "=="),
+    ("===", "=="),
+    ("!==", "!="),
+    ("<>", "!="),
+    ("=>", ">="),
+    ("=<", "<="),
+    ("&", "&&"),
+    ("and", "&&"),
+    ("|", "||"),
+    ("or", "||"),
+    ("not", "!(..)"),
+];
 
 /// The syntax tree of `source`; faults are noted.
 pub(super) fn parse(source: &str, faults: &mut Faults) -> Option<IdedExpr> {
@@ -30,8 +45,11 @@ pub(super) fn parse(source: &str, faults: &mut Faults) -> Option<IdedExpr> {
             let names: Vec<_> = bracketed(source).into_iter().filter(|path| !path.is_subtraction()).collect();
             let instant = source.split_whitespace().find(|word| word.parse::<Moment>().is_ok());
             let hint = instant.map_or_else(String::new, |word| format!("; write `timestamp('{word}')`"));
-            // Of two words side by side it is not certain that they are one name; other signs are errors nowhere else.
-            if names.iter().all(Bracketed::has_words) {
+            if let Some((found, meant)) = foreign_operator(source) {
+                faults.add(format!("invalid CEL expression `{source}`: unknown operator `{found}`: write `{meant}`"));
+            } else if names.iter().all(Bracketed::has_words) {
+                // Of two words side by side it is not certain that they are one name; other signs are errors nowhere
+                // else.
                 for error in errors.errors {
                     let (line, column) = error.pos;
                     let message = &error.msg;
@@ -47,4 +65,25 @@ pub(super) fn parse(source: &str, faults: &mut Faults) -> Option<IdedExpr> {
             None
         }
     }
+}
+
+/// The first of [`FOREIGN_OPERATORS`] outside of quotes.
+fn foreign_operator(source: &str) -> Option<(&'static str, &'static str)> {
+    let is_sign = |c: char| "=!<>&|".contains(c);
+    let is_name = |c: char| c.is_alphanumeric() || "_.-".contains(c);
+    let mut rest = source;
+    while let Some(next) = rest.chars().next() {
+        let length = match next {
+            '\'' | '"' => quoted(rest, next),
+            _ if is_sign(next) => rest.find(|c| !is_sign(c)).unwrap_or(rest.len()),
+            _ if is_name(next) => rest.find(|c| !is_name(c)).unwrap_or(rest.len()),
+            _ => next.len_utf8(),
+        };
+        let (token, after) = rest.split_at(length);
+        if let Some(operator) = FOREIGN_OPERATORS.into_iter().find(|(found, _)| found.eq_ignore_ascii_case(token)) {
+            return Some(operator);
+        }
+        rest = after;
+    }
+    None
 }

@@ -144,6 +144,10 @@ fn an_error_says_what_to_write() {
     let long = format!("'{}'", "x".repeat(5000));
     let cases = [
         ("1 +", "invalid CEL expression `1 +`: line 1, column 4"),
+        ("customer.traits.plan = 'pro'", "unknown operator `=`: write `==`"),
+        ("customer.traits.age <> 3", "unknown operator `<>`: write `!=`"),
+        ("customer.traits.age >= 3 AND customer.traits.vip", "unknown operator `and`: write `&&`"),
+        ("customer.traits.or == 'a = b' +", "+`: line 1"),
         ("customer.plan", "`customer.plan`: use `customer.traits.plan`"),
         ("event.total", "`event.total`: use `event.properties.total`"),
         ("plan == 'pro'", "unknown variable `plan`"),

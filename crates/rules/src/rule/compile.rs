@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use baton_model::text_id::EventName;
+use baton_model::text_id::{EventName, SegmentId};
 
 use super::aggregate::Aggregate;
 use super::condition::{Condition, Share};
@@ -134,9 +134,26 @@ impl<'c, 'n> Compiler<'c, 'n> {
     }
 
     fn expression(&mut self, source: &str) -> Option<Condition> {
+        // An id may also be a valid expression, such as `true`.
+        if self.looks_like_segment(source)
+            && Expression::condition(source, self.place, &mut Faults::default()).is_none()
+        {
+            return self.fault(format!(
+                "`{source}` is not a rule: write `{{segment: {source}}}` for a segment, or an expression such as \
+                 `customer.traits.plan == 'pro'`"
+            ));
+        }
         let expression = Expression::condition(source, self.place, self.faults)?;
         self.reads.merge(expression.reads());
         Some(Condition::Expr(expression))
+    }
+
+    /// Whether the author may have meant a segment: one is allowed here, and `source` is its id or a single word.
+    fn looks_like_segment(&self, source: &str) -> bool {
+        let Ok(id) = source.parse::<SegmentId>() else { return false };
+        let is_word = source.starts_with(char::is_alphabetic)
+            && source.chars().all(|c| c.is_alphanumeric() || matches!(c, '-' | '_'));
+        !self.in_filter && (is_word || self.names.segments.contains(&id))
     }
 
     fn did(&mut self, did: &DidDocument) -> Option<Did> {

@@ -298,6 +298,9 @@ fn an_error_names_its_place_and_what_to_write() {
         assert!(errors[0].contains(expected), "{json}: {errors:?}");
     };
     check(r#"{"segment": "gone"}"#, "unknown segment `gone`: expected one of churned, new");
+    check(r#""churned""#, "`churned` is not a rule: write `{segment: churned}`");
+    check(r#"{"not": "big-spenders"}"#, "not: `big-spenders` is not a rule: write `{segment: big-spenders}`");
+    check(r#"{"did": {"event": "E", "where": "churned"}}"#, "did.where: unknown variable `churned`");
     check(r#"{"any": ["true", {"in_journey": "gone"}]}"#, "any[1]: unknown journey `gone`");
     check(r#"{"subscribed": "gone"}"#, "unknown topic `gone`");
     check(r#"{"consent": "gone"}"#, "unknown purpose `gone`");
@@ -309,6 +312,7 @@ fn an_error_names_its_place_and_what_to_write() {
     check(r#"{"did": {"event": "E", "times": {"at_least": 3, "at_most": 2}}}"#, "must not be greater than");
     check(r#"{"did": {"event": "E", "within": "1d", "since": "2026-01-01"}}"#, "only one of `within`");
     check(r#"{"did": {"event": "E", "within": "0s"}}"#, "expected a positive duration");
+    check(r#"{"did": {"event": "E", "within": "-1d"}}"#, "invalid `within: -1d`");
     check(r#"{"did": {"event": "E", "between": ["2026-01-02", "2026-01-01"]}}"#, "must be before");
     check(r#"{"did": {"event": "E", "where": {"segment": "new"}}}"#, "did.where: `where` filters a single event");
     check(

@@ -80,7 +80,7 @@ fn random_deadline(random: &RandomDocument, path: &Path, cx: &mut CompileContext
     if random.max.nominal_seconds() < random.min.nominal_seconds() {
         cx.fault(
             &path.field("max"),
-            format!("`{}` is shorter than `min`: expected at least `{}`", random.max, random.min),
+            format!("`{}` is shorter than `min`: expected at least `{}`", random.max.short(), random.min.short()),
         );
     }
     Deadline::Random { min: random.min, max: random.max }

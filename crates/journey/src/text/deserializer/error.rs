@@ -42,6 +42,19 @@ impl ReadError {
         Self::new(format!("expected {}", one_of(variants)))
     }
 
+    /// This error, followed by how to write a map of these fields.
+    #[must_use]
+    pub(super) fn showing_map(self, fields: &[&str]) -> Self {
+        let message = match fields {
+            [] => return self,
+            [only] => format!("{self}: write `{{{only}: ...}}`"),
+            [first, others @ ..] => {
+                format!("{self}: write `{{{first}: ...}}` (other fields: `{}`)", others.join("`, `"))
+            }
+        };
+        Self { message, ..self }
+    }
+
     /// This error at `at`, unless it has a place already.
     #[must_use]
     pub fn placed(mut self, at: Position) -> Self {
@@ -72,8 +85,12 @@ impl de::Error for ReadError {
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
         let expected = expected.to_string();
         let expected = wanted(&expected);
-        let quotes = if expected == "a string" && is_scalar(found) { ": put it in quotes" } else { "" };
-        Self::new(format!("expected {expected}, found {}{quotes}", named(found)))
+        let advice = match expected {
+            "a string" if is_scalar(found) => ": put it in quotes",
+            "a list" if found != Unexpected::Unit => ": put it in square brackets",
+            _ => "",
+        };
+        Self::new(format!("expected {expected}, found {}{advice}", named(found)))
     }
 
     fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {

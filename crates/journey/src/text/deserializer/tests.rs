@@ -52,7 +52,15 @@ const CASES: &[(&str, &str)] = &[
         "1:40 inner[1].deep.when: expected `true` or `false`, found the number `1`",
     ),
     ("{name: a, inner: [[1]]}", "1:19 inner[0]: expected `plain`, `deep` or `text`"),
-    ("[1]", "1:1 : expected a map of fields, found a list"),
+    (
+        "[1]",
+        "1:1 : expected a map of fields, found a list: write `{name: ...}` (other fields: `count`, `ratio`, `inner`)",
+    ),
+    (
+        "{name: a, inner: [{deep: x}]}",
+        "1:26 inner[0].deep: expected a map of fields, found the string `x`: write `{when: ...}`",
+    ),
+    ("{name: a, inner: plain}", "1:18 inner: expected a list, found the string `plain`: put it in square brackets"),
 ];
 
 #[test]
