@@ -40,6 +40,7 @@ mod step;
 mod taxonomy;
 mod template;
 mod topic_texts;
+mod warnings;
 mod windows;
 
 use compile_context::CompileContext;
@@ -50,6 +51,7 @@ pub use links::check_links;
 pub use migrations::check_migrations;
 pub use newer_fields::check_format;
 pub use topic_texts::TopicTexts;
+pub use warnings::likely_mistakes;
 
 /// The most documents of one set; a larger one is refused, because every version in use is held in memory on every node.
 pub const DOCUMENTS_MAX: usize = 2_000;

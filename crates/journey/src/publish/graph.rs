@@ -13,7 +13,7 @@ use crate::text::path::Path;
 /// Notes steps that nobody comes to and circles in which nothing waits.
 pub(crate) fn check(steps: &[Step], max_visits: bool, cx: &mut CompileContext<'_>) {
     let edges: Vec<_> = steps.iter().map(successors).collect();
-    let reached = reach(&edges);
+    let reached = reach(&edges, 0, &[]);
     for (index, step) in steps.iter().enumerate().filter(|(index, _)| !reached.contains(index)) {
         let path = Path::root().field("steps").item(index);
         let message = format!("step `{}` is unreachable: make another step lead to it, or remove it", step.id);
@@ -32,7 +32,7 @@ pub(crate) fn check(steps: &[Step], max_visits: bool, cx: &mut CompileContext<'_
 }
 
 /// The steps that a step leads to. Every branch of a `wait_for` counts, also one that only starts the wait anew.
-fn successors(step: &Step) -> Vec<usize> {
+pub(super) fn successors(step: &Step) -> Vec<usize> {
     let mut targets: Vec<_> = step.edges().into_iter().map(|(_, target)| target).collect();
     if let StepKind::WaitFor(wait) = &step.kind {
         targets.extend(wait.branches.iter().map(|branch| branch.then));
@@ -44,13 +44,13 @@ fn successors(step: &Step) -> Vec<usize> {
     indices.collect()
 }
 
-/// The steps that can be reached from the first.
-fn reach(edges: &[Vec<usize>]) -> BTreeSet<usize> {
+/// The steps that can be reached from `start`, which is one of them, without entering any of the `avoided` steps.
+pub(super) fn reach(edges: &[Vec<usize>], start: usize, avoided: &[usize]) -> BTreeSet<usize> {
     let mut reached = BTreeSet::new();
-    let mut open = vec![0];
+    let mut open = vec![start];
     while let Some(index) = open.pop() {
         if reached.insert(index) {
-            open.extend(&edges[index]);
+            open.extend(edges[index].iter().copied().filter(|next| !avoided.contains(next)));
         }
     }
     reached

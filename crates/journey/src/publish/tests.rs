@@ -4,6 +4,7 @@ mod examples;
 mod mistakes;
 mod mutations;
 mod set;
+mod warnings;
 mod ways;
 
 use baton_model::ids::DefinitionsVersion;

@@ -8,7 +8,7 @@ use std::fmt::Write;
 use super::publish_texts;
 
 /// What every case may name.
-const SET: &str = "
+pub(super) const SET: &str = "
 {kind: Channel, id: email, type: email}
 ---
 {kind: Channel, id: sms, type: sms, roles: [urgent]}

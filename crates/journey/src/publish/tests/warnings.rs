@@ -1,0 +1,84 @@
+//! Documents that are published, with or without a warning.
+
+use super::examples::FILES;
+use super::mistakes::SET;
+use super::publish_texts;
+use crate::parse::parse_all;
+use crate::publish::likely_mistakes;
+use crate::text::Source;
+
+fn warnings(texts: &[(&str, &str)]) -> Vec<String> {
+    let sources: Vec<_> = texts.iter().map(|(name, text)| Source::new(name, text)).collect();
+    let found = likely_mistakes(&parse_all(&sources).unwrap(), &publish_texts(texts).unwrap());
+    found.iter().map(|warning| format!("{}: {}", warning.path, warning.message)).collect()
+}
+
+/// Checks that a document has one warning that starts with `expected`, or none.
+fn check(text: &str, expected: Option<&str>) {
+    let found = warnings(&[("set.yaml", SET), ("t.yaml", text)]);
+    assert_eq!(found.len(), usize::from(expected.is_some()), "{text}: {found:?}");
+    assert!(found.iter().zip(expected).all(|(found, expected)| found.starts_with(expected)), "{text}: {found:?}");
+}
+
+fn journey(steps: &str) -> String {
+    let head = "kind: Journey, id: a, category: marketing, topic: news, purpose: marketing, entry: {event: E}";
+    format!("{{{head}, steps: [{steps}]}}")
+}
+
+#[test]
+fn the_examples_have_no_warnings() {
+    assert_eq!(warnings(FILES), Vec::<String>::new());
+}
+
+#[test]
+fn a_variant_that_runs_into_the_messages_of_another_has_a_warning() {
+    let split = "split: {experiment: e, variants: [{id: x, weight: 0.5, then: a}, {id: y, weight: 0.5, then: b}]}";
+    let (send, wait) = ("message: {channel: sms, role: urgent, template: plain}", "delay: {for: 1h}");
+    let cases = [
+        (format!("{{id: a, {send}}}, {{id: b, {send}}}"), Some("steps[1]: variant `x` continues at `b`")),
+        (format!("{{id: b, {send}}}, {{id: a, {send}}}"), Some("steps[1]: variant `y` continues at `a`")),
+        (
+            format!("{{id: a, {send}}}, {{id: c, {wait}}}, {{id: b, {wait}}}, {{id: d, {send}}}"),
+            Some("steps[2]: variant `x` continues at `b`, the first step of variant `y`"),
+        ),
+        (format!("{{id: a, {send}, next: c}}, {{id: b, {send}}}, {{id: c, exit: done}}"), None),
+        (format!("{{id: a, {send}}}, {{id: c, exit: done}}, {{id: b, {send}}}"), None),
+        (format!("{{id: a, {send}, next: b}}, {{id: b, {send}}}"), None),
+        (format!("{{id: a, {send}}}, {{id: c, goto: b}}, {{id: b, {send}}}"), None),
+        (format!("{{id: a, {wait}}}, {{id: b, {send}}}"), None),
+        (format!("{{id: a, {send}}}, {{id: b, exit: done}}"), None),
+    ];
+    for (steps, expected) in cases {
+        check(&journey(&format!("{{id: test, {split}}}, {steps}")), expected);
+    }
+}
+
+#[test]
+fn an_ignored_field_has_a_warning() {
+    for (setting, expected) in [
+        ("send_time: {optimise: {within: 4h}}, advance: {on_delivered: {timeout: 1h}}", None),
+        ("send_time: {optimise: {within: 4h, by: opens}}", Some("steps[0].message.send_time.optimise.by: unknown")),
+        (
+            "advance: {on_delivered: {timeout: 1h, then: a}}",
+            Some("steps[0].message.advance.on_delivered.then: unknown"),
+        ),
+    ] {
+        check(
+            &journey(&format!("{{id: a, message: {{channel: sms, role: urgent, template: plain, {setting}}}}}")),
+            expected,
+        );
+    }
+}
+
+#[test]
+fn a_scope_without_its_id_has_a_warning() {
+    for (scope, expected) in [
+        ("topic", None),
+        ("{topic: news}", None),
+        ("{topic: }", Some("checks[0].frequency_cap.scope: `topic` has no id")),
+        ("{channel: null}", Some("checks[0].frequency_cap.scope: `channel` has no id")),
+    ] {
+        let cap = format!("{{frequency_cap: {{scope: {scope}, limit: 1, window: rolling 7d}}}}");
+        check(&format!("{{kind: Policy, id: a, checks: [{cap}]}}"), expected);
+    }
+}

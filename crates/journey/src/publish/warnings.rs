@@ -1,0 +1,105 @@
+//! Warnings about documents that are valid, but probably do not do what their author meant.
+//!
+//! These cannot be errors, because documents that earlier releases have published must keep compiling.
+
+use std::collections::BTreeSet;
+
+use crate::definitions::Definitions;
+use crate::document::step::StepDocument;
+use crate::document::{Body, Document};
+use crate::error::{DocumentError, Faults, Reporter};
+use crate::publish::graph::{reach, successors};
+use crate::publish::reporter;
+use crate::step::{Step, StepKind, Target};
+use crate::text::node::{Data, Node};
+use crate::text::path::Path;
+
+/// Settings of a message step in which the parser ignores unknown fields: the setting, its form, and its only field.
+const LENIENT_SETTINGS: [(&str, &str, &str); 2] =
+    [("send_time", "optimise", "within"), ("advance", "on_delivered", "timeout")];
+
+/// The warnings about the `changed` documents of the set `next`, by file and position.
+pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<DocumentError> {
+    let mut warnings = Faults::default();
+    for document in changed {
+        let mut reporter = reporter(document, &mut warnings);
+        match &document.body {
+            Body::Journey(body) => {
+                ignored_fields(&document.tree, &mut reporter);
+                if let Some(journey) = next.journeys.get(&body.id) {
+                    merging_variants(&journey.steps, &body.steps, &mut reporter);
+                }
+            }
+            Body::Policy(_) => empty_scopes(&document.tree, &mut reporter),
+            _ => (),
+        }
+    }
+    warnings.finish(()).err().unwrap_or_default()
+}
+
+/// Reports a variant of an A/B test that sends a message and then runs into the messages of another variant, only
+/// because a step has no `next`.
+fn merging_variants(steps: &[Step], documents: &[StepDocument], reporter: &mut Reporter<'_>) {
+    let edges: Vec<_> = steps.iter().map(successors).collect();
+    let sends = |branch: &BTreeSet<usize>| branch.iter().any(|at| matches!(steps[*at].kind, StepKind::Message(_)));
+    let falls_through = |at: usize| {
+        documents.get(at).is_some_and(|document| document.next.is_none())
+            && !matches!(steps[at].kind, StepKind::Branch(_) | StepKind::Split(_) | StepKind::Goto(_))
+            && edges[at].contains(&(at + 1))
+    };
+    for (index, step) in steps.iter().enumerate() {
+        let StepKind::Split(split) = &step.kind else { continue };
+        let starts = split.variants.iter().filter_map(|variant| match variant.then {
+            Target::Step(start) => Some((&variant.id, usize::from(start.0))),
+            Target::End => None,
+        });
+        let starts: Vec<_> = starts.collect();
+        let borders: Vec<_> = starts.iter().map(|(_, start)| *start).chain([index]).collect();
+        for &(variant, start) in &starts {
+            let branch = reach(&edges, start, &borders);
+            for &(other, first) in starts.iter().filter(|(_, first)| *first != start) {
+                let last = first.checked_sub(1).filter(|last| branch.contains(last) && falls_through(*last));
+                if let Some(last) = last.filter(|_| sends(&branch) && sends(&reach(&edges, first, &[index]))) {
+                    let id = &steps[first].id;
+                    let message = format!(
+                        "variant `{variant}` continues at `{id}`, the first step of variant `{other}`, so its \
+                         customers get the messages of both: add `next` to skip that branch, or `next: {id}` if this \
+                         is intended"
+                    );
+                    reporter.add(&Path::root().field("steps").item(last), message);
+                }
+            }
+        }
+    }
+}
+
+/// Reports the unknown fields in the [`LENIENT_SETTINGS`] of a journey.
+fn ignored_fields(journey: &Node, reporter: &mut Reporter<'_>) {
+    for (index, step) in journey.get("steps").map(Node::items).unwrap_or_default().iter().enumerate() {
+        for (setting, form, known) in LENIENT_SETTINGS {
+            let Some(map) = step.get("message").and_then(|message| message.get(setting)?.get(form)) else { continue };
+            for name in map.fields().iter().map(|field| field.name.as_str()).filter(|name| *name != known) {
+                let path = Path::root().field("steps").item(index).field("message").field(setting).field(form);
+                reporter
+                    .add(&path.field(name), format!("unknown field `{name}` is ignored: `{form}` only has `{known}`"));
+            }
+        }
+    }
+}
+
+/// Reports the scopes of a policy that lack their id, such as `{topic: }`, which the parser reads as `topic`.
+fn empty_scopes(policy: &Node, reporter: &mut Reporter<'_>) {
+    for (index, item) in policy.get("checks").map(Node::items).unwrap_or_default().iter().enumerate() {
+        for check in item.fields() {
+            let Some([scope]) = check.value.get("scope").map(Node::fields) else { continue };
+            let name = scope.name.as_str();
+            if matches!(name, "topic" | "channel") && scope.value.data == Data::Null {
+                let message = format!(
+                    "`{name}` has no id, so the check applies to each {name} separately: write `{{{name}: <id>}}` for \
+                     one {name}, or `scope: {name}` if this is intended"
+                );
+                reporter.add(&Path::root().field("checks").item(index).field(&check.name).field("scope"), message);
+            }
+        }
+    }
+}
