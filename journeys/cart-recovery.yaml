@@ -52,7 +52,7 @@ html: |
     <p>Items worth <b>{{ vars.value }}</b> are waiting in your cart.</p>
   {% endcapture %}
   {% render "layout", title: "Your cart is waiting", body: body, button: "View your cart", path: "cart" %}
-vars: {first_name: {default: dear customer}, value: {}}
+vars: {first_name: {default: there}, value: {}}
 ---
 kind: Template
 id: cart_last_call

@@ -50,7 +50,7 @@ html: |
     <p>Thank you for your first order. Your orders, invoices and wish list are in your account.</p>
   {% endcapture %}
   {% render "layout", title: "Welcome", body: body, button: "Open your account", path: "account" %}
-vars: {first_name: {default: dear customer}}
+vars: {first_name: {default: friend}}
 ---
 kind: Template
 id: welcome_tips
@@ -69,4 +69,4 @@ html: |
     </ul>
   {% endcapture %}
   {% render "layout", title: "Three tips", body: body, button: "Find your artists", path: "artists" %}
-vars: {first_name: {default: dear customer}}
+vars: {first_name: {default: there}}

@@ -73,7 +73,7 @@ html: |
     <p>We have not seen you for two months, and plenty of new records have arrived since your last order.</p>
   {% endcapture %}
   {% render "layout", title: "We miss you", body: body, button: "See what is new", path: "new" %}
-vars: {first_name: {default: dear customer}}
+vars: {first_name: {default: friend}}
 ---
 kind: Template
 id: win_back_letter
