@@ -197,6 +197,7 @@ async fn the_other_verbs(hands: &Hands) {
     };
     check("baton validate -f journeys/", "valid: 0 documents are new or changed").await;
     check("baton apply -f journeys/", "nothing changed").await;
+    check("baton apply journeys/", "nothing changed").await;
     check("baton get Journey welcome", "id: welcome").await;
     check("baton list Journey", "win-back").await;
 
@@ -210,5 +211,5 @@ async fn the_other_verbs(hands: &Hands) {
     check(&format!("baton message report ada {} opened", id(&sent)), "report accepted").await;
     check("baton customer timeline ada", "was reported as opened").await;
     check("baton cluster status", "ready").await;
-    check("baton cluster settings", "fallback_zone").await;
+    check("baton cluster settings", "fallback_time_zone").await;
 }

@@ -1,11 +1,15 @@
 //! The configuration that is documented is one with which a node starts, and what the build is told is in the binary.
 
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
+use baton_wire::pb::admin::v1::GetSettingsRequest;
 use serde_json::Value;
+use tests::caller::Caller;
+use tests::page;
 
-use crate::harness::{Node, baton};
+use crate::harness::{Node, baton, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_setting_that_is_fixed_since_birth_is_told_when_the_file_says_otherwise() {
@@ -47,6 +51,44 @@ fn the_files_of_three_nodes_are_accepted_with_and_without_the_way_in() {
             assert!(ended.status.success() && said.is_empty(), "node {number}: {}: {said}", ended.status);
         }
     }
+}
+
+#[test]
+fn the_examples_of_the_providers_guide_are_accepted() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("twilio-token"), "a-token").unwrap();
+    let text = page::read("docs/guides/providers.md").replace("whsec_…", "whsec_MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIz");
+    let mut examples = page::blocks(&text);
+    examples.retain(|(language, _)| *language == "toml");
+    assert!(!examples.is_empty());
+    for (_, example) in examples {
+        std::fs::write(directory.path().join("baton.toml"), example).unwrap();
+        let mut command = Command::new(baton());
+        command.args(["config", "check", "--config", "baton.toml"]).current_dir(&directory);
+        let ended = command.output().unwrap();
+        assert!(ended.status.success() && ended.stderr.is_empty(), "{example}\n{ended:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_secured_node_serves_as_soon_as_cluster_init_returns() {
+    let (directory, tls) = certificates();
+    let mut serve = tokio::process::Command::new(baton());
+    serve.arg("serve").current_dir(&directory).envs(tls).env("BATON__CLUSTER__SHARD_COUNT", "1");
+    for port in ["GRPC", "PEER", "HTTP"] {
+        serve.env(format!("BATON__NODE__{port}"), "127.0.0.1:0");
+    }
+    let mut process = serve.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
+    let socket = directory.path().join("data/admin.sock");
+    eventually("the socket exists", async || socket.exists().then_some(())).await;
+
+    let caller = Caller::to(format!("unix:{}", socket.display()));
+    let printed = caller.does("cluster init --nodes 3").await;
+    assert!(!printed.contains("warning"), "{printed}");
+    // Neither the connection nor the call is retried.
+    let node = caller.client().reach(Duration::ZERO).await.unwrap();
+    node.cluster().get_settings(GetSettingsRequest {}).await.unwrap();
+    process.kill().await.unwrap();
 }
 
 /// Files in place of those that the examples name, and the variables that say so.

@@ -194,6 +194,41 @@ async fn only_who_would_enter_is_held_out_and_an_experiment_outlasts_other_chang
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_tables_follow_the_steps_and_an_empty_result_is_explained() {
+    let documents = "
+{kind: Segment, id: buyers, rule: {did: {event: Bought, within: 30d}}}
+---
+kind: Journey
+id: offer
+category: service
+entry: {event: Looked}
+steps: [{id: wait, delay: {for: 1d}}, {id: rest, delay: {for: 30d}}]
+";
+    let shop = Shop::open(1, documents).await;
+    assert_eq!(shop.caller.does("journey stats offer").await, "no statistics were recorded");
+    for command in ["journey stats", "message list --journey", "message retry --journey", "approval list --journey"] {
+        let printed = shop.caller.does(&format!("{command} ofer")).await;
+        assert!(printed.starts_with("journey `ofer` does not exist; did you mean `offer`?"), "{command}: {printed}");
+    }
+
+    shop.sees([track("ada", "looked", "Looked", &json!({}))]).await;
+    shop.at("2024-01-03T00:00:00Z").await;
+    shop.sees([track("bob", "looked", "Looked", &json!({}))]).await;
+    shop.at("2024-01-03T01:00:00Z").await;
+    let printed = shop.caller.does("journey stats offer").await;
+    let (sums, details) = printed.split_once("detailed statistics").unwrap();
+    for text in [sums, details] {
+        assert!(text.find(" wait ").unwrap() < text.find(" rest ").unwrap(), "{printed}");
+    }
+
+    let refusal = shop.caller.tries("cluster settings --history-days 10").await.unwrap_err();
+    assert!(refusal.contains("try: publish that document with a shorter window"), "{refusal}");
+
+    shop.caller.does("delete journey offer").await;
+    assert!(shop.caller.does("message list --journey offer").await.starts_with("ID"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn who_would_get_a_message_is_who_then_gets_it() {
     let documents = r#"
 {kind: Topic, id: news, default: subscribed}

@@ -29,6 +29,17 @@ fn the_schema_of_one_kind_describes_only_that_kind() {
 }
 
 #[test]
+fn the_definition_of_the_requested_kind_comes_first() {
+    let all: Value = serde_json::from_slice(&schema(&[]).stdout).unwrap();
+    for kind in all["properties"]["kind"]["enum"].as_array().unwrap().iter().filter_map(Value::as_str) {
+        let text = String::from_utf8(schema(&[kind]).stdout).unwrap();
+        assert!(text.contains(&format!("\"definitions\": {{\n    \"{kind}\": {{")), "{kind}");
+        let printed: Value = serde_json::from_str(&text).unwrap();
+        assert!(printed["definitions"][kind].is_object(), "{kind}");
+    }
+}
+
+#[test]
 fn an_unknown_kind_is_a_usage_error_that_lists_the_kinds() {
     let output = schema(&["Campaign"]);
     assert_eq!(output.status.code(), Some(2));

@@ -1,11 +1,12 @@
 //! The `baton` binary. It parses the command line, runs one command and exits with that command's exit code.
 //!
-//! * [`Program`] is the command line, and [`help`] groups its commands under headings.
+//! * [`Program`] is the command line. [`arguments`] parses it, and [`help`] groups its commands under headings.
 //! * [`commands`] has the commands that run or configure a node. Those that call the API are in `baton-ctl`.
 //! * [`demo`] and [`mod@bench`] run their workloads on a temporary cluster, which [`nodes`] starts.
 //!
 //! This crate only wires the others together, and no other crate may depend on it.
 
+mod arguments;
 mod bench;
 mod commands;
 mod demo;

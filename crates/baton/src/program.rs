@@ -8,7 +8,7 @@ use baton_ports::clock::Clock;
 use clap::{CommandFactory, FromArgMatches};
 
 use crate::commands::{bench, completions, config, demo, dev, provider, schema, serve};
-use crate::help;
+use crate::{arguments, help};
 
 /// Run customer journeys on a cluster: receive events, send messages and explain every decision.
 #[derive(Debug, clap::Parser)]
@@ -66,9 +66,14 @@ enum Command {
 impl Program {
     /// Parses the arguments of the process. Exits after printing the help, the version or a usage error.
     pub(crate) fn from_command_line() -> Self {
-        let mut command = help::with_groups(Self::command());
-        let matches = command.get_matches_mut();
-        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
+        Self::from_words(std::env::args_os().collect()).unwrap_or_else(|error| error.exit())
+    }
+
+    /// Parses a command line that begins with the name of the program.
+    pub(crate) fn from_words(words: Vec<OsString>) -> Result<Self, clap::Error> {
+        let mut command = help::with_groups(arguments::with_time_errors(Self::command()));
+        let matches = arguments::parse(&mut command, words)?;
+        Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
     }
 
     /// Runs the command. `Err` is told on standard error.

@@ -19,6 +19,7 @@ mod kind;
 mod length;
 mod list;
 mod message;
+mod outline;
 mod paging;
 mod restore;
 mod segment;

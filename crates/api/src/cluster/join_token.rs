@@ -14,7 +14,7 @@ impl ClusterService {
     pub(super) async fn join_token(&self) -> Result<pb::JoinToken, Failure> {
         // The node that may write has everything that was written.
         self.system.writer().await.map_err(ClusterError::unavailable)?;
-        // `cluster init` returns before the first rows are written, and the token is one of them.
+        // The `Init` call returns before the first rows are written, and the token is one of them.
         let topology = self.system.read_topology().await.map_err(ClusterError::unavailable)?;
         topology.cluster.ok_or_else(|| ClusterError::unavailable("the cluster is still being initialised"))?;
         let read = self.system.read(join_token).await.map_err(ClusterError::unavailable)?;

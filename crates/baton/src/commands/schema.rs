@@ -18,7 +18,9 @@ impl Schema {
     pub(crate) fn run(self) -> Result<Exit, Failure> {
         let is_wanted = |kind: &Kind| self.kind.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(kind.name()));
         let kinds: Vec<Kind> = Kind::ALL.into_iter().filter(is_wanted).collect();
-        match io::stdout().lock().write_all(json_schema(&kinds).as_bytes()) {
+        let schema = json_schema(&kinds);
+        let reordered = if let [kind] = kinds.as_slice() { with_first(&schema, kind.name()) } else { None };
+        match io::stdout().lock().write_all(reordered.unwrap_or(schema).as_bytes()) {
             // A reader that has gone away, such as `head`, has seen enough.
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
                 Err(Failure::new(Exit::Failed, format!("cannot print the schema: {error}"), ""))
@@ -26,4 +28,19 @@ impl Schema {
             _ => Ok(Exit::Done),
         }
     }
+}
+
+/// Moves the definition of `name` before the others, which are in alphabetical order.
+///
+/// It works on the formatted text, because a parsed JSON object would sort its keys again.
+fn with_first(schema: &str, name: &str) -> Option<String> {
+    const START: &str = "\n  \"definitions\": {\n";
+    const SEPARATOR: &str = "\n    },\n";
+    const END: &str = "\n    }\n  }";
+    let (before, rest) = schema.split_once(START)?;
+    let (definitions, after) = rest.split_once(END)?;
+    let mut definitions: Vec<&str> = definitions.split(SEPARATOR).collect();
+    let key = format!("    \"{name}\":");
+    definitions.sort_by_key(|definition| !definition.starts_with(&key));
+    Some(format!("{before}{START}{}{END}{after}", definitions.join(SEPARATOR)))
 }

@@ -5,7 +5,7 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
 use super::delete::{Running, failure};
-use super::documents::{self, Sources};
+use super::documents::{self, DocumentPaths};
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Exit, Failure};
 
@@ -13,7 +13,7 @@ use crate::{Answer, Connection, Exit, Failure};
 #[derive(Debug, clap::Args)]
 pub struct Apply {
     #[command(flatten)]
-    sources: Sources,
+    sources: DocumentPaths,
     /// Also delete every published document that is not in these files
     #[arg(long)]
     prune: bool,

@@ -4,6 +4,7 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
+use super::outline::unknown_journey;
 use super::paging::{Limit, PAGE_SIZE, list};
 use crate::reading::when;
 use crate::verbs::by::by;
@@ -81,7 +82,9 @@ impl ListApprovals {
             }
         };
         let heading = ["ID", "CUSTOMER", "JOURNEY", "STEP", "ASSIGNEE", "REQUESTED", "EXPIRES", "DETAILS"];
-        let text = table(heading, approvals.iter().map(row)) + &limit.note(is_cut, "requests");
+        let unknown = if approvals.is_empty() { unknown_journey(connection, &request.journey).await } else { None };
+        let text =
+            unknown.unwrap_or_else(|| table(heading, approvals.iter().map(row)) + &limit.note(is_cut, "requests"));
         Ok(Answer::new(list("approvals", approvals.iter().map(json::from_pb), is_cut), text))
     }
 }

@@ -10,13 +10,29 @@ use crate::{Exit, Failure};
 /// What a document's file ends in, in any letter case.
 const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
 
-/// Where documents are.
-#[derive(Debug, Clone, clap::Args)]
-pub struct Sources {
+/// The paths of a command whose only arguments are documents, so that `--file` is optional.
+#[derive(Debug, clap::Args)]
+pub(super) struct DocumentPaths {
     /// File or directory of documents; `-` reads standard input
     ///
     /// A directory is searched recursively for `.yaml`, `.yml` and `.json` files. Hidden files are skipped.
-    #[arg(short, long = "file", value_name = "PATH", required = true)]
+    #[arg(value_name = "PATH", required_unless_present = "files")]
+    paths: Vec<PathBuf>,
+    /// File or directory of documents, as an alternative to the argument
+    #[arg(short, long = "file", value_name = "PATH")]
+    files: Vec<PathBuf>,
+}
+
+impl DocumentPaths {
+    pub(super) fn read(&self) -> Result<Vec<pb::DocumentFile>, Failure> {
+        Sources { files: self.files.iter().chain(&self.paths).cloned().collect() }.read()
+    }
+}
+
+/// Where documents are.
+#[derive(Debug, Clone)]
+pub struct Sources {
+    /// Files and directories; `-` is standard input.
     pub files: Vec<PathBuf>,
 }
 

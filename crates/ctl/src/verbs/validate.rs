@@ -4,14 +4,14 @@ use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use super::documents::{self, Sources};
+use super::documents::{self, DocumentPaths};
 use crate::{Answer, Connection, Exit, Failure, reading};
 
 /// Check documents for errors.
 #[derive(Debug, clap::Args)]
 pub struct Validate {
     #[command(flatten)]
-    sources: Sources,
+    sources: DocumentPaths,
 }
 
 impl Validate {

@@ -1,10 +1,21 @@
 //! `baton cluster init`
 
+use std::time::Duration;
+
+use baton_client::Node;
 use baton_wire::pb::admin::v1 as admin;
 use serde_json::json;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Request, Response};
 
 use crate::verbs::by::by;
 use crate::{Answer, Connection, Failure};
+
+/// How long the node may take to serve again after it has been initialised.
+const START_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// The pause between two calls to a node that is starting.
+const PROBE_EVERY: Duration = Duration::from_millis(50);
 
 /// Initialise a cluster, with the node that is called as its first node.
 #[derive(Debug, clap::Args)]
@@ -24,9 +35,33 @@ impl Init {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let Self { nodes, cluster_id, by } = self;
         let request = admin::InitRequest { nodes, cluster_id, by };
-        let call = async |node: baton_client::Node, request| node.cluster().init(request).await;
-        let founded = connection.client().tell(request, call).await?;
-        Ok(answer(nodes, &founded))
+        // Of several endpoints, only the one that took this call will serve.
+        let call = async |node: Node, request: Request<admin::InitRequest>| {
+            let response = node.cluster().init(request).await;
+            response.map(|response| Response::new((node, response.into_inner())))
+        };
+        let (node, founded): (Node, admin::InitResponse) = connection.client().tell(request, call).await?;
+        let mut answer = answer(nodes, &founded);
+        // The cluster exists either way, so a timeout must not hide its token.
+        if timeout(START_WAIT_MAX, until_serving(&node)).await.is_err() {
+            answer.text.push_str("\n\nwarning: the node does not respond yet; see its log");
+        }
+        Ok(answer)
+    }
+}
+
+/// Waits while the node replaces the server that only accepts `Init`, which refuses other calls and then closes.
+///
+/// The same connection settings work afterwards: a node with a certificate is initialised through its Unix socket,
+/// which never needs TLS or an API key.
+async fn until_serving(node: &Node) {
+    loop {
+        let code = node.cluster().get_settings(admin::GetSettingsRequest {}).await.err().map(|status| status.code());
+        // Waiting does not help against an API key that the new cluster does not know.
+        if matches!(code, None | Some(Code::Unauthenticated | Code::PermissionDenied)) {
+            return;
+        }
+        sleep(PROBE_EVERY).await;
     }
 }
 

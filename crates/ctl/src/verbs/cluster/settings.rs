@@ -2,11 +2,14 @@
 
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
-use serde_json::Value;
+use tonic::{Code, Status};
 
 use crate::verbs::by::by;
 use crate::verbs::length::{days, hours};
 use crate::{Answer, Connection, Failure, table};
+
+const HOUR_MS: i64 = 3_600_000;
+const DAY_MS: i64 = 24 * HOUR_MS;
 
 /// Show or change the cluster-wide settings.
 #[derive(Debug, clap::Args)]
@@ -51,13 +54,36 @@ impl Settings {
             let change = admin::SetSettingsRequest { by, ..change };
             client.ask(change, async |node, request| node.cluster().set_settings(request).await).await
         };
-        let value = json::from_pb(&settings?);
-        let rows = value.as_object().into_iter().flatten().map(|(name, value)| [name.clone(), plain(value)]);
-        let text = table(["SETTING", "VALUE"], rows);
-        Ok(Answer::new(value.clone(), text))
+        let settings = settings.map_err(failure)?;
+        Ok(Answer::new(json::from_pb(&settings), text(&settings)))
     }
 }
 
-fn plain(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+/// Uses the names and units of the flags and the configuration, which differ from those of the API.
+fn text(settings: &admin::Settings) -> String {
+    let rows = [
+        ("dedup_days", (settings.dedup_retention_ms / DAY_MS).to_string()),
+        ("fallback_time_zone", settings.fallback_zone.clone()),
+        ("history_days", (settings.history_retention_ms / DAY_MS).to_string()),
+        ("records_days", (settings.records_retention_ms / DAY_MS).to_string()),
+        ("shard_count", settings.shard_count.to_string()),
+        ("test_clock", settings.test_clock.to_string()),
+        ("trigger_max_age_hours", (settings.trigger_max_age_ms / HOUR_MS).to_string()),
+    ];
+    table(["SETTING", "VALUE"], rows.map(|(name, value)| [name.to_owned(), value]))
+}
+
+/// Says how to get past a refused value. All refusals have the same reason, so only the message tells them apart.
+fn failure(status: Status) -> Failure {
+    let advice = match (status.code(), status.message()) {
+        (Code::FailedPrecondition, message) if message.starts_with("cluster.dedup_days") => {
+            "keep `--dedup-days` between 1 and `--history-days`; you can change both in one command"
+        }
+        (Code::FailedPrecondition, message) if message.starts_with("cluster.") => "pass a valid value",
+        (Code::FailedPrecondition, message) if message.contains("cannot be compiled") => {
+            "publish that document with a shorter window first, or pass a larger `--history-days`"
+        }
+        _ => return status.into(),
+    };
+    Failure { advice: advice.to_owned(), ..Failure::from(status) }
 }

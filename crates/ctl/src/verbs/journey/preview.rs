@@ -3,14 +3,14 @@
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use crate::verbs::documents::Sources;
+use crate::verbs::documents::DocumentPaths;
 use crate::{Answer, Connection, Failure, table};
 
 /// Show how publishing documents would affect enrolments.
 #[derive(Debug, clap::Args)]
 pub struct Preview {
     #[command(flatten)]
-    sources: Sources,
+    sources: DocumentPaths,
 }
 
 impl Preview {

@@ -1,13 +1,20 @@
 //! `baton journey stats`
 
 mod figures;
+mod order;
 
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 use tonic::Code;
 
-use crate::{Answer, Connection, Failure, table};
+use self::figures::filled;
+use self::order::StepOrder;
+use crate::verbs::length::days;
+use crate::verbs::outline::unknown_journey;
+use crate::{Answer, Connection, Failure};
+
+const NOTHING: &str = "no statistics were recorded";
 
 /// Show journey statistics.
 #[derive(Debug, clap::Args)]
@@ -19,7 +26,7 @@ pub struct Stats {
     #[arg(long, value_name = "DIMENSION", value_delimiter = ',')]
     by: Vec<By>,
     /// Number of days to include, in the cluster's time zone
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "COUNT", value_parser = positive_days)]
     days: Option<u32>,
     /// Last day to include, such as 2024-03-31
     #[arg(long, value_name = "DATE")]
@@ -41,36 +48,52 @@ enum By {
     Hour,
 }
 
+fn positive_days(text: &str) -> Result<u32, String> {
+    match days(text)? {
+        0 => Err("expected at least 1 day".to_owned()),
+        count => Ok(count),
+    }
+}
+
 impl Stats {
     /// Without an option it begins with the sums since each journey's first enrolment, which every release has.
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let (mut request, journey) = (self.request(), self.journey);
+        let mut order = StepOrder::at(request.version);
         let ask = async |request| {
             let call = async |node: baton_client::Node, request| node.journeys().stats(request).await;
             connection.client().ask(request, call).await
         };
         if request != (pb::StatsRequest { journey: journey.clone(), ..Default::default() }) {
-            let stats = ask(request).await?;
-            return Ok(Answer::new(json::from_pb(&stats), figures::text(&stats)));
+            let mut stats: pb::StatsResponse = ask(request).await?;
+            let value = json::from_pb(&stats);
+            order.sort_details(connection, &mut stats.rows).await;
+            return Ok(Answer::new(value, figures::text(&stats).unwrap_or_else(|| NOTHING.to_owned())));
         }
         let call = async |node: baton_client::Node, request| node.journeys().get_stats(request).await;
-        let sums =
+        let mut sums =
             connection.client().ask(pb::GetStatsRequest { workspace: 0, journey: journey.clone() }, call).await?;
-        let (mut value, mut text) = (json::from_pb(&sums), sums_text(&sums));
+        let mut value = json::from_pb(&sums);
+        order.sort_sums(connection, &mut sums.steps).await;
+        let mut parts = sums_tables(&sums);
         request.by.extend((!journey.is_empty()).then_some(i32::from(pb::Dimension::Step)));
         match ask(request).await {
-            Ok(stats) => {
+            Ok(mut stats) => {
                 if let (Value::Object(value), Value::Object(more)) = (&mut value, json::from_pb(&stats)) {
                     value.extend(more);
                 }
+                order.sort_details(connection, &mut stats.rows).await;
                 let heading = "detailed statistics (exits with `as: goal` also count as goals):";
-                text = format!("{text}\n\n{heading}\n\n{}", figures::text(&stats));
+                parts.extend(figures::text(&stats).map(|details| format!("{heading}\n\n{details}")));
             }
             Err(status) if matches!(status.code(), Code::Unimplemented | Code::FailedPrecondition | Code::NotFound) => {
             }
             Err(status) => return Err(status.into()),
         }
-        Ok(Answer::new(value, text))
+        if parts.is_empty() {
+            parts.push(unknown_journey(connection, &journey).await.unwrap_or_else(|| NOTHING.to_owned()));
+        }
+        Ok(Answer::new(value, parts.join("\n\n")))
     }
 
     fn request(&self) -> pb::StatsRequest {
@@ -95,17 +118,18 @@ impl Stats {
     }
 }
 
-fn sums_text(stats: &pb::GetStatsResponse) -> String {
+/// The tables that have rows.
+fn sums_tables(stats: &pb::GetStatsResponse) -> Vec<String> {
     let row = |step: &pb::StepStats| {
         [step.journey.clone(), step.version.to_string(), step.step.clone(), step.live.to_string()]
     };
-    let steps = table(["JOURNEY", "VERSION", "STEP", "ENROLMENTS"], stats.steps.iter().map(row));
+    let steps = filled(["JOURNEY", "VERSION", "STEP", "ENROLMENTS"], stats.steps.iter().map(row));
     let row = |version: &pb::VersionStats| {
         let pb::VersionStats { journey, version, entered, sent, goals, exited, .. } = version;
         let numbers = [version, entered, sent, goals, exited].map(u64::to_string);
         let [version, entered, sent, goals, exited] = numbers;
         [journey.clone(), version, entered, sent, goals, exited]
     };
-    let versions = table(["JOURNEY", "VERSION", "ENTERED", "SENT", "GOALS", "EXITED"], stats.versions.iter().map(row));
-    format!("{versions}\n\n{steps}")
+    let versions = filled(["JOURNEY", "VERSION", "ENTERED", "SENT", "GOALS", "EXITED"], stats.versions.iter().map(row));
+    versions.into_iter().chain(steps).collect()
 }

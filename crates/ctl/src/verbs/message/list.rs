@@ -3,9 +3,11 @@
 use baton_model::printable::one_line;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{instant, json};
+use clap::builder::{StringValueParser, TypedValueParser};
 use jiff::Timestamp;
 
 use crate::reading::{refused_by, said, when};
+use crate::verbs::outline::unknown_journey;
 use crate::verbs::paging::{Limit, PAGE_SIZE, list};
 use crate::{Answer, Connection, Failure, table};
 
@@ -40,11 +42,16 @@ pub(super) struct Filter {
     #[arg(long, value_name = "ID")]
     channel: Option<String>,
     /// Only messages in this state, such as `failed`, or with this report, such as `bounced`
-    #[arg(long)]
+    #[arg(long, value_parser = StringValueParser::new().map(state_name))]
     pub(super) state: Option<String>,
     /// Only messages decided at or after this time, such as 2026-03-31T09:00:00Z
     #[arg(long, value_name = "TIME")]
     since: Option<Timestamp>,
+}
+
+/// The statistics count accepted messages as `sent`, so that word selects them too.
+fn state_name(word: String) -> String {
+    if word == "sent" { "accepted".to_owned() } else { word }
 }
 
 impl Filter {
@@ -84,6 +91,11 @@ impl Filter {
         }
     }
 
+    /// Explains why nothing matched, if the journey does not exist.
+    pub(super) async fn unknown_journey(&self, connection: &Connection) -> Option<String> {
+        unknown_journey(connection, self.journey.as_deref()?).await
+    }
+
     /// The same filter for another state.
     pub(super) fn in_state(&self, state: &str) -> Self {
         Self { state: Some(state.to_owned()), ..self.clone() }
@@ -93,7 +105,9 @@ impl Filter {
 impl ListMessages {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let is_of_all = self.filter.customer.as_ref().is_none_or(String::is_empty);
-        let (mut messages, is_whole) = self.filter.read(connection, |found| self.limit.is_reached_by(found)).await?;
+        let is_enough = |found: usize| self.limit.is_reached_by(found);
+        let (mut messages, is_whole) = self.filter.clone().read(connection, is_enough).await?;
+        let unknown = if messages.is_empty() { self.filter.unknown_journey(connection).await } else { None };
         // Those of all customers come by shard and customer: of a part nobody knows whether it has the newest.
         if is_whole {
             newest_first(&mut messages);
@@ -105,7 +119,7 @@ impl ListMessages {
         let heading =
             ["ID", "CUSTOMER", "JOURNEY", "STEP", "CHANNEL", "STATE", "SINCE", "DECIDED", "REPORTED", "REASON"];
         let what = if is_of_all && !is_whole { "messages (by shard and customer)" } else { "messages" };
-        let text = table(heading, messages.iter().map(row)) + &self.limit.note(is_cut, what);
+        let text = unknown.unwrap_or_else(|| table(heading, messages.iter().map(row)) + &self.limit.note(is_cut, what));
         Ok(Answer::new(list("messages", messages.iter().map(json::from_pb), is_cut), text))
     }
 }

@@ -74,6 +74,8 @@ impl RetryMessages {
         let mut text = format!("{retried} retried, {already} already retried, {refused} not retried");
         if !rows.is_empty() {
             text = format!("{}\n\n{text}", table(["ID", "CUSTOMER", "RESULT"], rows));
+        } else if let Some(unknown) = self.filter.unknown_journey(connection).await {
+            text = format!("{unknown}\n{text}");
         }
         let value = json!({"messages": values, "retried": retried, "already_retried": already, "not_retried": refused});
         Ok(Answer { exit: if refused == 0 { Exit::Done } else { Exit::Incomplete }, ..Answer::new(value, text) })

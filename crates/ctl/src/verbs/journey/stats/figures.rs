@@ -23,7 +23,8 @@ const MESSAGE_COLUMNS: [Column; 11] = [
     ("COMPLAINED", |row| row.complained),
 ];
 
-pub(super) fn text(stats: &pb::StatsResponse) -> String {
+/// `None` if there is nothing to show.
+pub(super) fn text(stats: &pb::StatsResponse) -> Option<String> {
     let zone = baton_model::time::zone(&stats.zone).unwrap_or(TimeZone::UTC);
     let rows: Vec<_> = stats.rows.iter().map(|row| (name(row, &zone), row)).collect();
     let enrolments = rows.iter().map(|(name, row)| {
@@ -67,7 +68,7 @@ pub(super) fn text(stats: &pb::StatsResponse) -> String {
         stats.is_partial.then(|| "waiting enrolments are still being counted".to_owned()),
     ];
     let text = tables.into_iter().flatten().collect::<Vec<_>>().join("\n\n");
-    if text.is_empty() { "no statistics were recorded".to_owned() } else { text }
+    (!text.is_empty()).then_some(text)
 }
 
 fn total(counts: &[pb::Count]) -> u64 {
@@ -84,7 +85,8 @@ fn cell(number: u64) -> String {
     if number == 0 { "-".to_owned() } else { number.to_string() }
 }
 
-fn filled<const COLUMNS: usize>(
+/// A table, unless it has no rows.
+pub(super) fn filled<const COLUMNS: usize>(
     heading: [&str; COLUMNS],
     rows: impl Iterator<Item = [String; COLUMNS]>,
 ) -> Option<String> {
