@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_journey::document::{Document, Kind, overlay};
 use baton_journey::parse::parse_all;
-use baton_journey::publish::{check_dates, check_format, check_migrations};
+use baton_journey::publish::{check_dates, check_format, check_migrations, likely_mistakes};
 use baton_journey::text::Source;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
@@ -31,7 +31,7 @@ pub(super) struct Checked {
     pub deleted: Vec<Name>,
     /// How many are as they are published.
     pub unchanged: usize,
-    /// What would not work as this node is configured, and ids that look like mistakes.
+    /// What would not work as this node is configured, and what looks like a mistake in the changed documents.
     pub warnings: Vec<String>,
 }
 
@@ -72,6 +72,7 @@ impl DefinitionStore {
         warnings
             .extend(compiled.definitions.event_sources.values().filter_map(|source| self.credentials.warning(source)));
         warnings.extend(changed.iter().filter_map(Document::id_warning));
+        warnings.extend(likely_mistakes(&changed, &compiled.definitions).iter().map(ToString::to_string));
         warnings.extend(self.item_warnings(&deleted).await?);
         Ok(Checked { compiled, next, changed, deleted, unchanged, warnings })
     }
