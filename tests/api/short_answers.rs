@@ -145,7 +145,7 @@ async fn a_message_is_explained_in_one_sentence() {
         check("news", "Sent on 3 March 09:00 in Berlin by app").await;
     }
     happen(&node, &[("News", json!({})), ("Profile", json!({})), ("Offer", json!({}))]).await;
-    check("news", "Not sent: 2 of 2 messages in March").await;
+    check("news", "Not sent: frequency cap of policy two-a-month reached (2 of 2 messages in March)").await;
     check("profile", "Not sent: no consent to profiling").await;
     let first = "policy value-first has an unmet prerequisite (no Order Completed)";
     check("offer", &format!("Deferred until 5 March 09:00 in Berlin at the latest: {first}")).await;

@@ -1,4 +1,4 @@
-//! The answer to "why?" in one sentence, as whoever looks after customers would give it: `Not sent: 2 of 2 messages in March`.
+//! The answer to "why?" in one sentence, such as `Not sent: no consent to profiling`.
 
 use baton_model::decision::{Check, DecisionRecord, SendFate, Verdict};
 use baton_model::printable::one_line;

@@ -15,7 +15,8 @@ pub(super) fn why(reason: &Reason, checks: &[Check]) -> String {
         ReasonCode::QuietHours => "quiet hours".to_owned(),
         ReasonCode::FrequencyCap => {
             let places = seen.split(": ").find(|part| part.contains(" of "));
-            places.map_or_else(|| named(reason), str::to_owned)
+            let policy = reason.detail.split('`').nth(1).map(|id| format!(" of policy {id}")).unwrap_or_default();
+            places.map_or_else(|| named(reason), |places| format!("frequency cap{policy} reached ({places})"))
         }
         ReasonCode::MinGap => match seen.split_once(", ") {
             Some((distance, _)) => distance.to_owned(),
@@ -33,13 +34,14 @@ pub(super) fn why(reason: &Reason, checks: &[Check]) -> String {
         ReasonCode::Guard => ruled("the message's guard is false", check),
         ReasonCode::Provider => format!("the provider rejected it: {seen}"),
         ReasonCode::ExitRule | ReasonCode::Completed => format!("the customer had left the journey: {seen}"),
+        // Without its backticks, the expression that failed would read as part of the sentence.
+        ReasonCode::Render if !seen.is_empty() => return seen.to_owned(),
         ReasonCode::KillSwitch
         | ReasonCode::Paused
         | ReasonCode::Unreachable
         | ReasonCode::ChannelRole
         | ReasonCode::SendTime
         | ReasonCode::Operator
-        | ReasonCode::Render
             if !seen.is_empty() =>
         {
             seen.to_owned()

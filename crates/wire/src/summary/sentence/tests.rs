@@ -83,9 +83,19 @@ fn a_refusal_is_told_with_its_numbers() {
         assert_eq!(sentence, format!("Not sent: {expected}"));
     };
     let cap = || Reason::new(Code::FrequencyCap, "`caps`: 2 in calendar month");
-    check(cap(), "frequency_cap caps", "2 of 2 messages in March: a/b, c/d", "2 of 2 messages in March");
+    check(
+        cap(),
+        "frequency_cap caps",
+        "2 of 2 messages in March: a/b, c/d",
+        "frequency cap of policy caps reached (2 of 2 messages in March)",
+    );
     let charter = Reason::of_check(Code::FrequencyCap, "charter", "`promise`: 3 in rolling P7D");
-    check(charter, "charter promise", "3 of 3 messages in 7 days: a/b", "3 of 3 messages in 7 days");
+    check(
+        charter,
+        "charter promise",
+        "3 of 3 messages in 7 days: a/b",
+        "frequency cap of policy promise reached (3 of 3 messages in 7 days)",
+    );
     let seen = "less than 4 hours after a/b by email, so not before 2026-03-03T14:00:00Z";
     let gap = || Reason::new(Code::MinGap, "`gap`: PT4H after the last one");
     check(gap(), "min_gap gap", seen, "less than 4 hours after a/b by email");
@@ -98,8 +108,15 @@ fn a_refusal_is_told_with_its_numbers() {
     }
     let address = Reason::new(Code::Unreachable, "no address for `sms`");
     check(address, "reachability", "no address for `sms`", "no address for sms");
+    let missing = "`customer.name` has no value for customer `ana`";
+    check(Reason::new(Code::Render, missing), "render", missing, missing);
     // As earlier releases recorded them.
-    check(cap(), "frequency_cap caps", "2 of 2 in calendar month: a/b", "2 of 2 in calendar month");
+    check(
+        cap(),
+        "frequency_cap caps",
+        "2 of 2 in calendar month: a/b",
+        "frequency cap of policy caps reached (2 of 2 in calendar month)",
+    );
     check(gap(), "min_gap gap", "until 2026-03-03T14:00:00Z", "too soon after another message");
     // What was typed by somebody stays on the line.
     let typed = Reason::new(Code::Operator, "dropped by jo\n\u{1b}[2J");
