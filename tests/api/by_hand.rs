@@ -166,8 +166,26 @@ async fn the_quickstart_goes_as_it_is_written() {
     // These pages use the journeys and customers of the quickstart.
     hands.follow("docs/guides/statistics.md").await;
     hands.follow("docs/guides/privacy.md").await;
-    let erased = hands.run("baton customer get ada").await;
-    assert!(!erased.contains("ada@example.com"), "{erased}");
+    the_privacy_requests_took_effect(&hands).await;
+}
+
+/// The privacy guide exports and erases Ada, allows her id again, and erases Cem and Dana by file.
+async fn the_privacy_requests_took_effect(hands: &Hands) {
+    for file in ["ada.json", "ada-events.jsonl"] {
+        let exported = std::fs::read_to_string(hands.folder.path().join(file)).unwrap();
+        assert!(exported.contains("ada@example.com") && exported.contains("Order Completed"), "{file}: {exported}");
+    }
+    assert_eq!(hands.run("cat erasures.jsonl").await.lines().count(), 3);
+    // Exit code 4 means "not found".
+    for customer in ["ada", "cem", "dana"] {
+        hands.run(&format!("baton customer get {customer}; test $? = 4")).await;
+    }
+    let entries = hands.run("baton suppression list ada@example.com").await;
+    assert!(entries.contains("(erased)") && !entries.contains("ada@example.com"), "{entries}");
+
+    hands.run("baton event send ada --trait plan=free").await;
+    let returned = hands.run("baton customer get ada").await;
+    assert!(returned.contains("denied") && !returned.contains("ada@example.com"), "{returned}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

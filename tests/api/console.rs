@@ -11,7 +11,7 @@ use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, identify, tra
 /// Each page but those of a message, with the acts that it has forms for.
 const PAGES: [(&str, &str); 16] = [
     ("customers", ""),
-    ("customer?id=ada", "end pause"),
+    ("customer?id=ada", "end pause erase"),
     ("why?customer=ada&journey=refund", ""),
     ("export?id=ada", ""),
     ("messages?customer=ada", "retry drop"),
@@ -72,10 +72,11 @@ async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
     let (support, acts) = ("pause resume end resend retry drop", "pause resume end resend retry drop approve reject");
     let mut other_token = String::new();
     for (role, may, also) in [
-        ("admin", acts, "hold release publish rest balance apply cancel"),
+        ("admin", acts, "hold release publish rest balance apply cancel erase"),
         ("approver", acts, ""),
         ("operator", support, "hold release rest balance apply cancel"),
         ("author", "", "hold release publish"),
+        ("privacy", "", "erase"),
         ("read", "", ""),
     ] {
         let key = troubles.admin.does(&format!("key create as-{role} --role {role}")).await;
@@ -105,7 +106,7 @@ async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
             assert_eq!(sends(&token).await, if may.contains(act) { 404 } else { 403 }, "{act} as {role}");
             assert_eq!(sends(&other_token).await, 403, "{act} as {role}, with the token of another");
         }
-        for act in "hold release publish rest balance apply cancel".split(' ') {
+        for act in "hold release publish rest balance apply cancel erase".split(' ') {
             let status = session.asks(act, &["--data", &format!("id=0&text0=a&token={token}")]).await.status;
             assert_eq!(status != 403, also.contains(act), "{act} as {role}: {status}");
         }
@@ -115,6 +116,35 @@ async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
     for (key, status) in [(shop.as_str(), 403), ("baton_guessed", 401), ("hello", 401)] {
         assert_eq!(Session::begin(&troubles, key).await.err().unwrap().status, status, "{key}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_erase_form_needs_a_reason_and_suppresses_addresses_on_request() {
+    let troubles = Troubles::start(1).await;
+    let key = troubles.admin.does("key create dpo --role privacy").await;
+    let session = Session::begin(&troubles, &key).await.unwrap();
+    let page = session.asks("customer?id=ada", &[]).await.body;
+    assert!(page.contains("<select name=\"suppress\">"), "{page}");
+    let erase = async |fields: &str| {
+        session.asks("erase", &["--data", &format!("{fields}&token={}", field(&page, "token"))]).await
+    };
+    assert_eq!(erase("customer=ada&suppress=&reason=").await.status, 400);
+    assert_eq!(session.asks("customer?id=ada", &[]).await.status, 200);
+
+    // Ada has a dead letter, and Cleo is parked.
+    for (customer, suppress) in [("ada", "1"), ("cleo", "")] {
+        let reply = erase(&format!("customer={customer}&suppress={suppress}&reason=ticket+1")).await;
+        assert_eq!((reply.status, reply.header("location")), (303, Some("/console/customers?done=erase")));
+        for page in ["customer", "export"] {
+            assert_eq!(session.asks(&format!("{page}?id={customer}"), &[]).await.status, 404, "{page} of {customer}");
+        }
+        let shown: Value = troubles.admin.does(&format!("erasure show {customer} -o json")).await.parse().unwrap();
+        assert_eq!(json!([shown["by"], shown["reason"]]), json!(["Eve (key dpo)", "ticket 1"]));
+        assert_eq!(shown["suppress_time"].is_null(), suppress.is_empty(), "{shown}");
+    }
+    assert!(session.asks("customers?done=erase", &[]).await.body.contains("The customer was erased."));
+    let dead = troubles.admin.does("message list --state dead -o json").await;
+    assert!(dead.contains("\"ben\"") && !dead.contains("\"ada\""), "{dead}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -16,6 +16,7 @@ mod crash;
 mod delivery;
 mod demo;
 mod endings;
+mod erasure;
 mod expensive_rules;
 mod explain;
 mod failed_disk;

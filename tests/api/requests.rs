@@ -49,12 +49,13 @@ async fn an_action_for_a_customer_needs_an_author_and_a_reason() {
     let resend = signed(json!({"message_id": "9".repeat(32), "request_id": "1"}));
     let (pausing, ending, resending) =
         ("v1.CustomerService/Pause", "v1.JourneyService/EndJourney", "v1.MessageService/Resend");
+    let erase = ("v1.CustomerService/Erase", &pause);
     let unsigned = [
         (json!({"by": ""}), "by"),
         (json!({"reason": " "}), "reason"),
         (json!({"reason": "x".repeat(1_025)}), "reason"),
     ];
-    for (method, valid) in [(pausing, &pause), (ending, &end), (resending, &resend)] {
+    for (method, valid) in [(pausing, &pause), (ending, &end), (resending, &resend), erase] {
         refuses(&caller, method, valid, &unsigned).await;
     }
     refuses(&caller, ending, &end, &[(json!({"journey": ""}), "journey"), (json!({"key": "x".repeat(257)}), "key")])
@@ -72,6 +73,10 @@ async fn requests_about_customers_and_messages_are_checked() {
     let (_node, caller) = start().await;
     let (ada, id) = (json!({"customer_id": "ada"}), "9".repeat(32));
     refuses(&caller, "v1.CustomerService/Explain", &ada, &[(json!({}), "subject")]).await;
+    let token = [(json!({"page_token": "17"}), "page_token")];
+    refuses(&caller, "v1.CustomerService/Export", &ada, &token).await;
+    refuses(&caller, "v1.CustomerService/ListErasures", &json!({}), &token).await;
+    refuses(&caller, "v1.CustomerService/Allow", &ada, &[(json!({"by": ""}), "by")]).await;
     refuses(&caller, "v1.MessageService/List", &json!({}), &[(json!({"state": "floating"}), "state")]).await;
     let decide = json!({"customer_id": "ada", "approval_id": id, "by": "grace"});
     refuses(&caller, "v1.ApprovalService/Decide", &decide, &[(json!({}), "answer")]).await;

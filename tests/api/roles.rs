@@ -97,7 +97,7 @@ fn the_manual_has_the_role_table_of_the_code() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn everybody_may_do_what_the_table_says() {
-    use Role::{Admin, Approver, Author, Ingest, Operator, Read};
+    use Role::{Admin, Approver, Author, Ingest, Operator, Privacy, Read};
     let (cluster, admin) = closed("telemetry.json = true\npublic.listen = '127.0.0.1:0'").await;
     let site: Value = admin.does("key create site --browser -o json").await.parse().unwrap();
     let site = Caller { key: site["secret"].as_str().map(str::to_owned), ..admin.clone() };
@@ -110,9 +110,9 @@ async fn everybody_may_do_what_the_table_says() {
         (site, Err("ROLE_REQUIRED")),
         (admin.with_key("create prometheus --metrics-only").await, Ok(vec![])),
     ];
-    let everything = vec![Admin, Ingest, Read, Author, Approver, Operator];
-    for roles in [vec![Ingest], vec![Read], vec![Author, Read], vec![Approver, Read], vec![Operator, Read], everything]
-    {
+    let everything = vec![Admin, Ingest, Read, Author, Approver, Operator, Privacy];
+    let staff = [Author, Approver, Operator, Privacy].map(|role| vec![role, Read]);
+    for roles in [vec![Ingest], vec![Read]].into_iter().chain(staff).chain([everything]) {
         callers.push((admin.with_key(&format!("create as-{0} --role {0}", roles[0])).await, Ok(roles)));
     }
     for (caller, roles) in callers {

@@ -1,5 +1,6 @@
 //! What a customer gets in their language, what a preview shows of it beforehand, and a test of it that reaches nobody else.
 
+use baton_model::redaction::Pseudonym;
 use baton_providers::file::read;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
@@ -162,6 +163,8 @@ async fn a_test_goes_to_one_address_and_is_no_message_to_the_customer() {
     let entry = &audit["entries"][0];
     assert_eq!((&entry["by"], &entry["action"]), (&json!("eve"), &json!("send-test welcome")), "{audit}");
     assert!(entry.to_string().contains("app to me@shop.example"), "{entry}");
+    let rendered_for = format!("rendered for {}", Pseudonym::of("ben"));
+    assert!(entry.to_string().contains(&rendered_for), "the entry outlives an erasure, so it has no id: {entry}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

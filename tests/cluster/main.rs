@@ -25,6 +25,7 @@ mod control_plane;
 mod deaths;
 mod demo;
 mod dev;
+mod erasure;
 mod exactness;
 mod full_disk;
 mod joining;

@@ -6,6 +6,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod catch_up;
+mod erasures;
 mod everything;
 mod figures;
 mod golden;
@@ -382,7 +383,7 @@ fn keys_are_written_and_read_as_ever() {
     let at = |second| Timestamp::from_second(second).unwrap();
     let key = Key {
         name: "shop".parse().unwrap(),
-        roles: Role::ALL.into(),
+        roles: vec![Role::Ingest, Role::Read, Role::Author, Role::Approver, Role::Operator, Role::Admin],
         hash: KeyHash(vec![1; 32]),
         previous: Some((KeyHash(vec![2; 32]), at(20))),
         issued_at: at(10),

@@ -34,7 +34,7 @@ pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
     troubles.cluster.node_mut(2).start().unwrap();
     troubles.cluster.node_mut(2).wait_until_ready(WAIT_MAX).await.unwrap();
     let mut keys = json!({});
-    for role in ["read", "author", "approver", "operator", "admin"] {
+    for role in ["read", "author", "approver", "operator", "privacy", "admin"] {
         keys[role] = troubles.admin.does(&format!("key create {role}s --role {role}")).await.into();
     }
     let stage = json!({"demo": said, "troubles": troubles.console(1), "keys": keys, "odd": ODD});

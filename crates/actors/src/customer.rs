@@ -178,7 +178,9 @@ impl Handler<Decide> for CustomerActor {
                 ctx.wait(tokio::task::yield_now().into_actor(self).map(|(), actor, ctx| actor.handle(again, ctx)));
             }
             Ok((decision, mut written)) => {
-                written.writes.extend(provider_ids::row(&self.context, &self.id, &kept));
+                if !customer.is_erased() {
+                    written.writes.extend(provider_ids::row(&self.context, &self.id, &kept));
+                }
                 let settles = if let Command::Settle { send, .. } = kept { Some(send) } else { None };
                 let mut decided = self.decided(number, decision, written, settles);
                 if at.is_none() {
@@ -295,7 +297,10 @@ impl Handler<Evict> for CustomerActor {
 
     fn handle(&mut self, Evict { hand_off_to }: Evict, ctx: &mut Context<Self>) {
         if let Some(standby) = hand_off_to {
-            let rows = if let State::Ready(customer) = &self.state { Some(CustomerRows::of(customer)) } else { None };
+            let rows = match &self.state {
+                State::Ready(customer) if !customer.is_erased() => Some(CustomerRows::of(customer)),
+                _ => None,
+            };
             standby.take_hand_off(&self.id, self.context.epoch, rows);
         }
         ctx.stop();

@@ -5,6 +5,7 @@ use std::time::Duration;
 use actix::{Actor, Addr, Message};
 use actix_rt::ArbiterHandle;
 use baton_customer::{Answer, Command};
+use baton_model::erasure::Tombstone;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::attempts::HeldAttempt;
@@ -19,7 +20,7 @@ use crate::ports::ShardPorts;
 use crate::shard::decided::Fate;
 use crate::shard::leadership_transfer::PrepareTransfer;
 use crate::shard::{
-    Adopt, AdvanceClock, Ask, BeginRest, FollowLeadership, Ingest, ShardActor, Stop, TellAttempts, Write, retry,
+    Adopt, AdvanceClock, Ask, BeginRest, Erase, FollowLeadership, Ingest, ShardActor, Stop, TellAttempts, Write, retry,
 };
 
 /// How long a busy shard may take to listen to what must not be refused.
@@ -124,6 +125,13 @@ impl ShardHandle {
             Ok(Fate::Failed(detail)) => Err(CommandError::Failed(detail)),
             Ok(Fate::Unknown(_)) | Err(_) => Err(CommandError::Unknown),
         }
+    }
+
+    /// Erases a customer, and answers when all their rows are deleted. If an erasure of theirs is in progress, it waits for that one.
+    pub async fn erase(&self, customer: CustomerId, tombstone: Tombstone) -> Result<(), CommandError> {
+        let (done, erased) = oneshot::channel();
+        self.submit(Erase { customer, tombstone, done }).map_err(CommandError::Retry)?;
+        erased.await.map_err(|_| CommandError::Unknown)?.map_err(CommandError::Retry)
     }
 
     /// Writes rows that are no customer's; answers whether they are applied. In another epoch than that they certainly are not.

@@ -13,6 +13,7 @@ use baton_ports::attempts::OtherReplicas;
 use baton_ports::channel::Renderer;
 use baton_ports::clock::Clock;
 use baton_ports::courier::{Courier, Obstacle};
+use baton_ports::erasure::ErasureIds;
 use baton_ports::items::Items;
 use baton_ports::preferences::UnsubscribeLinks;
 use baton_ports::replica::Replica;
@@ -38,6 +39,8 @@ pub struct ShardPorts {
     pub items: Arc<dyn Items>,
     /// Makes the links by which customers unsubscribe.
     pub links: Arc<dyn UnsubscribeLinks>,
+    /// Finds the tombstones of erased customers.
+    pub erasure_ids: Arc<dyn ErasureIds>,
     /// Makes attempts.
     pub courier: Arc<dyn Courier>,
     /// The documents this node knows; replaced as a whole at each publish.
@@ -122,6 +125,8 @@ pub trait Observer: Send + Sync {
     fn attempted(&self, channel: &ChannelId, outcome: &'static str, took: Duration);
     /// A rule of a document, such as `segment buyers`, was too expensive in a decision about that customer.
     fn rule_failed(&self, document: &str, customer: &CustomerId);
+    /// An erasure is complete.
+    fn erased(&self);
     /// An enrolment without a wake source was found.
     fn wake_violation(&self);
 }

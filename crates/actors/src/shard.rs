@@ -15,6 +15,7 @@ pub(crate) mod counts;
 pub(crate) mod dead_letter;
 pub(crate) mod decided;
 mod delivery;
+mod erasures;
 mod figures;
 mod housekeeping;
 mod ingest;
@@ -31,6 +32,7 @@ pub(crate) mod writer;
 pub(crate) use activation::FollowLeadership;
 pub use delivery::rendering;
 pub(crate) use delivery::{BeginRest, TellAttempts};
+pub(crate) use erasures::Erase;
 #[cfg(test)]
 pub(crate) use ingest::RETRY_DURING_TRANSFER;
 pub(crate) use ingest::{Ingest, retry};
@@ -62,6 +64,7 @@ use catch_up::CatchingUp;
 use context::ShardContext;
 use decided::{CommandNumber, CommandsInFlight, Fate, Reply};
 use delivery::Deliveries;
+use erasures::Erasures;
 use housekeeping::HOUSEKEEPING_EVERY;
 use ingest::Turns;
 use leadership_transfer::Transfers;
@@ -90,6 +93,7 @@ pub struct ShardActor {
     deliveries: Deliveries,
     adoption: Adoption,
     backlogs: Backlogs,
+    erasures: Erasures,
     catching_up: CatchingUp,
     unheld: Unheld,
     walk: Option<Walk>,
@@ -154,6 +158,7 @@ impl ShardActor {
             deliveries,
             adoption: Adoption::default(),
             backlogs: Backlogs::default(),
+            erasures: Erasures::default(),
             catching_up: CatchingUp::default(),
             unheld: Unheld::default(),
             walk: None,
@@ -211,6 +216,9 @@ impl ShardActor {
         reply: Reply,
         ctx: &mut Context<Self>,
     ) {
+        if self.erasures.is_pending(id) && !matches!(command, Command::Erase(_)) {
+            return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
+        }
         let active = self.customers.get_or_start(id, context, &self.config);
         let number = self.in_flight.begin(reply, Some(active.busy.begin()));
         let decide = Decide { number, command, at, alone: active.busy.get() == 1 };

@@ -9,6 +9,7 @@ mod bounds;
 mod commit;
 mod dead_letters;
 mod epochs;
+mod erasure;
 mod figures;
 mod parking;
 mod queues;

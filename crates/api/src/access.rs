@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use baton_control::access::{draw_secret, draw_signing_secret};
 use baton_control::system::audit::Call;
-use baton_model::access::{Browser, Key, KeyHash, Keyring, WebOrigin};
+use baton_model::access::{Browser, Key, KeyHash, Keyring, Role, WebOrigin};
+use baton_model::format::Format;
 use baton_model::text_id::KeyName;
 use baton_model::time::{saturating_add, to_millis};
 use baton_rpc::forward::Forwarder;
@@ -35,6 +36,9 @@ impl pb::access_service_server::AccessService for AccessService {
         let here = async |request: pb::CreateKeyRequest| {
             let (secret, hash) = draw_secret();
             let key = new_key(&request, hash, to_millis(self.keys.system.now()))?;
+            if key.roles.contains(&Role::Privacy) {
+                self.keys.system.check_format(Format::ERASURES)?;
+            }
             let call = Call::new("key create", who(request.by)?);
             Ok(issued(self.keys.change(call, |keyring| keyring.create(key)).await?, secret))
         };

@@ -1,5 +1,6 @@
 //! `baton.admin.v1.BackupService`: everything a cluster knows, part by part. The node that leads a part answers.
 
+mod erasures;
 mod read;
 mod restore;
 
@@ -23,6 +24,7 @@ use baton_shard_protocol::gate::Gate;
 use baton_storage::records::resharding::PieceOrigin;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::backup_service_client::BackupServiceClient;
+use baton_wire::pb::admin::v1::restore_piece_request::Stage;
 use baton_worker::shards::Shards;
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt};
@@ -76,6 +78,8 @@ struct Piece {
     origin: Option<PieceOrigin>,
     /// With [`Part::Keys`]: the names of keys that are not restored.
     excluded_keys: Vec<String>,
+    /// With [`Part::Documents`]: what is done with it.
+    stage: Stage,
 }
 
 /// The pieces of a part.
@@ -120,6 +124,19 @@ impl pb::backup_service_server::BackupService for BackupService {
             }
         })
         .await
+    }
+
+    async fn restore_erasures(
+        &self,
+        request: Request<pb::RestoreErasuresRequest>,
+    ) -> Result<Response<pb::RestoreErasuresResponse>, Status> {
+        let shard = ShardId(request.get_ref().shard);
+        if shard.0 >= self.shard_count {
+            return Err(Failure::from(wrong("shard", format!("must be less than {}", self.shard_count))).into());
+        }
+        let (here, there) =
+            (|request| self.restore_erasures_here(request), method!(BackupServiceClient::restore_erasures));
+        self.forwarder.ask_leader(shard, request, here, there).await
     }
 }
 
@@ -178,6 +195,7 @@ fn part(shard: Option<u32>) -> Part {
 }
 
 fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
+    let stage = request.stage();
     let pb::RestorePieceRequest {
         backup,
         shard,
@@ -189,6 +207,7 @@ fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
         excluded_keys,
         cluster_id,
         backup_time,
+        stage: _,
     } = request;
     if backup.is_empty() {
         return Err(wrong("backup", "is required: specify the id of the backup"));
@@ -203,7 +222,7 @@ fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
     let cluster =
         (!cluster_id.is_empty()).then(|| cluster_id.parse()).transpose().map_err(|error| wrong("cluster_id", error))?;
     let backup_at = request::instant("backup_time", backup_time)?.unwrap_or(as_of.at);
-    Ok(Piece { backup, cluster, backup_at, part, as_of, rows, by: who(by)?, origin, excluded_keys })
+    Ok(Piece { backup, cluster, backup_at, part, as_of, rows, by: who(by)?, origin, excluded_keys, stage })
 }
 
 fn as_of_from_pb(as_of: pb::AsOf) -> Result<Gate, RequestError> {

@@ -1,8 +1,11 @@
-//! `baton.v1.CustomerService`: asks about one customer, and pauses one. The node that leads the customer's shard answers,
+//! `baton.v1.CustomerService`: reads, pauses, exports and erases customers. The node that leads the customer's shard answers,
 //! or any that has a replica of it if the answer may be stale.
 
 pub mod addresses;
+mod erasing;
+pub(crate) mod erasures;
 mod explain;
+mod export;
 mod overview;
 mod search;
 mod segments;
@@ -12,6 +15,7 @@ use std::sync::Arc;
 
 use baton_actors::WaitingSends;
 use baton_control::definitions::DefinitionStore;
+use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_customer::Command;
 use baton_model::profile::Pause;
@@ -31,6 +35,7 @@ pub(crate) struct CustomerService {
     pub(crate) system: Arc<SystemGroup>,
     pub(crate) definitions: Arc<DefinitionStore>,
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) list: Arc<SuppressionList>,
     pub(crate) waiting: Arc<WaitingSends>,
     pub(crate) forwarder: Forwarder,
 }
@@ -77,6 +82,34 @@ impl pb::customer_service_server::CustomerService for CustomerService {
             Ok(pb::ResumeCustomerResponse {})
         };
         self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::resume)).await
+    }
+
+    async fn export(
+        &self,
+        request: Request<pb::ExportCustomerRequest>,
+    ) -> Result<Response<pb::ExportCustomerResponse>, Status> {
+        let here = |request, customer| self.export_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::export)).await
+    }
+
+    async fn erase(
+        &self,
+        request: Request<pb::EraseCustomerRequest>,
+    ) -> Result<Response<pb::EraseCustomerResponse>, Status> {
+        let here = |request, customer| self.erase_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::erase)).await
+    }
+
+    async fn allow(&self, request: Request<pb::AllowCustomerRequest>) -> Result<Response<pb::Erasure>, Status> {
+        let here = |request, customer| self.allow_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::allow)).await
+    }
+
+    async fn list_erasures(
+        &self,
+        request: Request<pb::ListErasuresRequest>,
+    ) -> Result<Response<pb::ListErasuresResponse>, Status> {
+        self.erasures(request).await
     }
 
     async fn list_segments(

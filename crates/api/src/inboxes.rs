@@ -189,7 +189,7 @@ fn acts(request: &pb::UpdateInboxRequest) -> Result<Vec<(SendId, InboxAct)>, Req
     all.map(|(field, id, act)| Ok((id.parse().map_err(|error| wrong(field, error))?, act))).collect()
 }
 
-fn to_pb((send, InboxMessage { title, text, data }): (Send, InboxMessage)) -> pb::InboxMessage {
+pub(crate) fn to_pb((send, InboxMessage { title, text, data }): (Send, InboxMessage)) -> pb::InboxMessage {
     let data = data.to_fields();
     pb::InboxMessage {
         id: send.id.to_string(),

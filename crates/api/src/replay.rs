@@ -6,7 +6,7 @@ use baton_model::decision::DecisionRecord;
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::AskError;
-use baton_storage::records::inputs;
+use baton_storage::records::{has_customer, inputs};
 use baton_worker::customers::{LocalCustomers, no_customer};
 use jiff::Timestamp;
 
@@ -23,7 +23,10 @@ pub(crate) struct Replayed {
 /// Everything that is kept of what happened to a customer.
 pub(crate) async fn recorded(customers: &LocalCustomers, customer: &CustomerId) -> Result<Recorded, AskError> {
     let id = customer.clone();
-    let mut rows = customers.read(customer, move |records| inputs(records, &id, u64::MAX, usize::MAX)).await?;
+    let read = customers.read(customer, move |records| {
+        if has_customer(records, &id)? { inputs(records, &id, u64::MAX, usize::MAX) } else { Ok(Vec::new()) }
+    });
+    let mut rows = read.await?;
     if rows.is_empty() {
         return Err(no_customer(customer));
     }

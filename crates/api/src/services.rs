@@ -247,6 +247,7 @@ impl Api {
             system: Arc::clone(&self.system),
             definitions: Arc::clone(&self.definitions),
             clock: Arc::clone(&self.clock),
+            list: Arc::clone(&self.list),
             waiting: Arc::clone(&self.providers.waiting),
             forwarder: self.forwarder(port),
         }

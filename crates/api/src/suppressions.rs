@@ -2,7 +2,7 @@
 //! out.
 
 mod changes;
-mod list;
+pub(crate) mod list;
 
 use std::sync::Arc;
 

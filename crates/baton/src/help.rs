@@ -11,7 +11,7 @@ type Group = (&'static str, &'static [&'static str]);
 const GROUPS: &[Group] = &[
     ("Run Baton", &["dev", "demo", "serve", "config"]),
     ("Documents", &["apply", "validate", "list", "get", "delete", "schema"]),
-    ("Events and customers", &["event", "source", "customer", "segment"]),
+    ("Events and customers", &["event", "source", "customer", "segment", "erasure"]),
     ("Journeys and messages", &["journey", "approval", "message", "template", "catalog", "suppression", "provider"]),
     ("Operate a cluster", &["cluster", "backup", "restore", "bench"]),
     ("Security", &["key", "cert"]),

@@ -17,6 +17,7 @@ use crate::visitor::Visitor;
 pub(crate) enum Act {
     Pause,
     Resume,
+    Erase,
     EndJourney,
     Resend,
     Retry,
@@ -33,9 +34,10 @@ pub(crate) enum Act {
 }
 
 impl Act {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 16] = [
         Self::Pause,
         Self::Resume,
+        Self::Erase,
         Self::EndJourney,
         Self::Resend,
         Self::Retry,
@@ -74,6 +76,7 @@ impl Act {
         match self {
             Self::Pause => ("pause", "/baton.v1.CustomerService/Pause", "The customer is paused."),
             Self::Resume => ("resume", "/baton.v1.CustomerService/Resume", "The customer is no longer paused."),
+            Self::Erase => ("erase", "/baton.v1.CustomerService/Erase", "The customer was erased."),
             Self::EndJourney => {
                 ("end", "/baton.v1.JourneyService/EndJourney", "The journey has ended for this customer.")
             }
@@ -115,6 +118,12 @@ pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Addre
             api.customers().pause(pb::PauseCustomerRequest { workspace, customer_id, by, reason, until }).await?;
         }
         Act::Resume => drop(api.customers().resume(pb::ResumeCustomerRequest { workspace, customer_id, by }).await?),
+        Act::Erase => {
+            let suppress = !form.get("suppress").is_empty();
+            let request = pb::EraseCustomerRequest { workspace, customer_id, by, reason, suppress, dry_run: false };
+            api.customers().erase(request).await?;
+            back = Address::of("customers");
+        }
         Act::EndJourney => {
             let key = form.owned("key");
             api.journeys()

@@ -5,6 +5,7 @@
 //! keeps confirming that the copy is current ([`freshness`]). Below format 8 there is no group, and the system group holds the numbers that
 //! replied STOP ([`migration`]).
 
+mod erasure;
 mod events;
 mod freshness;
 mod group;
@@ -136,6 +137,11 @@ impl Hasher {
 
     /// The records of all the forms under which an address may be listed.
     pub fn records(&self, records: &dyn Records, destination: &Destination) -> Result<Vec<Record>, ReadError> {
+        let keys = self.keys(records, destination)?;
+        keys.into_iter().filter_map(|key| rows::record(records, key).transpose()).collect()
+    }
+
+    fn keys(&self, records: &dyn Records, destination: &Destination) -> Result<Vec<ListKey>, ReadError> {
         let Destination { address: CanonicalAddress { kind, text }, stored_digits, national_digits, .. } = destination;
         let mut keys: Vec<ListKey> =
             std::iter::once(text).chain(stored_digits).map(|text| self.address(*kind, text)).collect();
@@ -144,7 +150,7 @@ impl Hasher {
         }
         keys.sort_unstable();
         keys.dedup();
-        keys.into_iter().filter_map(|key| rows::record(records, key).transpose()).collect()
+        Ok(keys)
     }
 
     fn national(&self, kind: ChannelKind, digits: &str) -> ListKey {

@@ -1,4 +1,4 @@
-//! A backup: a file for each shard, one for the documents, one for the keys, and a manifest, which is written last.
+//! A backup: a file for each shard, one for the documents, one for the keys, one for the erasures, and a manifest, which is written last.
 //!
 //! * [`Address`] is what people write, [`Place`] what it leads to: a folder, or a bucket of an S3-compatible server.
 //! * [`Manifest`] has the SHA-256 of every file, so that damage is found. Without it there is no backup.

@@ -11,6 +11,7 @@ mod context;
 mod customer;
 mod delete;
 pub mod documents;
+mod erasure;
 mod event;
 mod get;
 mod journey;
@@ -54,9 +55,12 @@ pub enum Verb {
     /// Inspect event sources and test payloads
     #[command(subcommand)]
     Source(source::SourceVerb),
-    /// Inspect, pause and resume customers
+    /// Inspect, pause, export and erase customers
     #[command(subcommand)]
     Customer(customer::CustomerVerb),
+    /// List and export the records of erased customers
+    #[command(subcommand)]
+    Erasure(erasure::ErasureVerb),
     /// Inspect, retry and resend messages, and report their delivery status
     #[command(subcommand)]
     Message(message::MessageVerb),
@@ -136,6 +140,7 @@ impl Verb {
                 Self::Event(verb) => verb.run(&connect().await?).await,
                 Self::Source(verb) => verb.run(&connect().await?).await,
                 Self::Customer(verb) => verb.run(&connect().await?).await,
+                Self::Erasure(verb) => verb.run(&connect().await?).await,
                 Self::Segment(verb) => verb.run(&connect().await?).await,
                 Self::Message(verb) => verb.run(&connect().await?).await,
                 Self::Suppression(verb) => verb.run(&connect().await?).await,

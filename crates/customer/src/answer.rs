@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use baton_governance::{Attempt, Carried};
+use baton_model::erasure::Tombstone;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
 use baton_model::language::Language;
 use baton_model::profile::Device;
@@ -27,6 +28,8 @@ pub enum Answer {
     Done,
     /// These enrolments were ended.
     Ended(Vec<EnrolmentId>),
+    /// The customer has no state any more: store this tombstone. An event that gets this answer is rejected, and only its opt-out is kept.
+    Erased(Box<Tombstone>),
     /// The command makes no sense as things stand, for reading; nothing was written.
     Refused(String),
     /// A command that failed was set aside.

@@ -1,6 +1,7 @@
 //! What a customer can be asked to do.
 
 use baton_governance::{Asked, Attempt, AttemptOutcome, Carried};
+use baton_model::erasure::Tombstone;
 use baton_model::event::Event;
 use baton_model::ids::{EnrolmentId, Epoch, SendId};
 use baton_model::profile::Pause;
@@ -143,6 +144,15 @@ pub enum Command {
     },
     /// Decides about a newly published version without other input: segments are evaluated, what it faulted is tried again.
     Adopt,
+    /// Removes the customer, even a parked one, and leaves this tombstone with their opt-outs added. Repeating it changes nothing.
+    Erase(Box<Tombstone>),
+    /// Makes an erased customer accept events again.
+    Allow {
+        /// When.
+        at: Timestamp,
+        /// Who.
+        by: Owner,
+    },
     /// Records that a decision about this command failed, so that a retry is a repeat and a timer does not fire for ever.
     SetAside {
         /// The command that failed.

@@ -12,17 +12,20 @@ mod redeliver;
 mod report;
 mod resend;
 mod resume;
+mod returned;
 mod set_aside;
 mod settle;
 mod unhold;
+
+use baton_model::erasure::Kept;
 
 use crate::catch_up::waits_for_hold;
 use crate::phases::fire;
 use crate::turn::{GivenUp, Turn};
 use crate::{Answer, Command};
 
-/// Carries a command out; due timers come first.
-pub(crate) fn run(turn: &mut Turn<'_>, command: Command) -> Result<Answer, GivenUp> {
+/// Carries a command out; due timers come first. `kept` is set for the first command of a customer who returns after an erasure.
+pub(crate) fn run(turn: &mut Turn<'_>, command: Command, kept: Option<Kept>) -> Result<Answer, GivenUp> {
     if let Command::Screen(event) = command {
         return Err(ingest::screen(turn, *event).err().unwrap_or(GivenUp::Parked));
     }
@@ -34,6 +37,9 @@ pub(crate) fn run(turn: &mut Turn<'_>, command: Command) -> Result<Answer, Given
     }
     if !only_notes {
         adopt::follow(turn);
+    }
+    if let Some(kept) = kept {
+        returned::run(turn, kept);
     }
     match command {
         Command::Ingest(event) => ingest::run(turn, *event),
@@ -67,7 +73,9 @@ pub(crate) fn run(turn: &mut Turn<'_>, command: Command) -> Result<Answer, Given
             unhold::run(turn);
             Ok(Answer::Unknown)
         }
-        Command::Screen(_) | Command::CatchUp { .. } => Err(GivenUp::Unknown),
+        Command::Screen(_) | Command::CatchUp { .. } | Command::Erase(_) | Command::Allow { .. } => {
+            Err(GivenUp::Unknown)
+        }
         Command::SetAside { failed, dead_letter } => Ok(set_aside::run(turn, *failed, &dead_letter)),
     }
 }

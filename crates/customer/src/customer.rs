@@ -1,5 +1,6 @@
 //! A customer in memory.
 
+pub(crate) mod erasure;
 mod explain;
 pub(crate) mod facts;
 pub(crate) mod prospect;
@@ -17,6 +18,7 @@ use baton_model::text_id::CustomerId;
 use baton_rules::{RuleState, StoredRules};
 use jiff::Timestamp;
 
+use self::erasure::Absence;
 use crate::event_log::EventLog;
 use crate::phases::finish::{Finished, finish};
 use crate::phases::pass::touched::Touched;
@@ -45,19 +47,21 @@ pub struct Customer {
     id: CustomerId,
     state: State,
     log: EventLog,
+    /// Set from an erasure until the customer returns. The state is empty in that time.
+    absence: Option<Box<Absence>>,
 }
 
 impl Customer {
     /// A customer nothing is known of.
     pub fn new(id: CustomerId) -> Self {
-        Self { id, state: State::default(), log: EventLog::default() }
+        Self { id, state: State::default(), log: EventLog::default(), absence: None }
     }
 
     /// A customer as stored.
     pub fn restore(id: CustomerId, stored: Stored) -> Self {
         let rules = RuleState::restore(stored.rules, stored.sections.head.first_input);
         let log = EventLog::of_rows(stored.on_disk, stored.events, stored.seen, rules);
-        Self { id, log, state: State::of_sections(stored.sections) }
+        Self { id, log, state: State::of_sections(stored.sections), absence: None }
     }
 
     /// Who it is.
@@ -141,6 +145,10 @@ impl Customer {
     }
 
     fn decide(&mut self, command: Command, environment: &Environment<'_>, is_sliced: bool) -> Decision {
+        if let Some(decision) = self.decide_erasure(&command, environment) {
+            return decision;
+        }
+        let kept = self.absence.as_deref().map(|absence| absence.kept().clone());
         let is_catch_up = matches!(command, Command::CatchUp { .. });
         let (command, at) = catch_up::resolve(self, command, environment);
         let is_last_step = matches!(command, Command::CatchUp { .. });
@@ -151,7 +159,7 @@ impl Customer {
         if is_sliced {
             turn.log.rules.slice();
         }
-        let decided = commands::run(&mut turn, command).and_then(|answer| Ok((answer, finish(&mut turn)?)));
+        let decided = commands::run(&mut turn, command, kept).and_then(|answer| Ok((answer, finish(&mut turn)?)));
         let decided = if turn.log.rules.is_unfinished() { Err(GivenUp::Unfinished) } else { decided };
         let decided = if turn.log.take_missed() { Err(GivenUp::EventsNeeded) } else { decided };
         match decided {
@@ -250,7 +258,7 @@ impl Customer {
         } else {
             Vec::new()
         };
-        self.state = state;
+        (self.state, self.absence) = (state, None);
         self.log.remove_before(self.state.head.first_input);
         self.log.seen.forget(removed.seen.len());
         for seen in &removed.outliving {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use baton_governance::{Asked, AttemptOutcome, Carried};
+use baton_model::erasure::Kept;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Epoch, SendId};
 use baton_model::profile::Pause;
@@ -157,6 +158,8 @@ pub enum Input {
         /// It was dropped instead of being kept for later.
         drop: bool,
     },
+    /// The first input of a customer who was erased and allowed again.
+    Returned(Kept),
     /// New documents were taken over.
     Adopted(DefinitionsVersion),
     /// A decision failed and its command was set aside.

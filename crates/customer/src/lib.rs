@@ -43,6 +43,7 @@ pub use baton_governance::{Asked, Attempt, AttemptOutcome, Carried, OutboxChange
 pub use baton_rules::{EventFields, Match, StoredRules, Track};
 pub use command::{Choice, Command};
 pub use customer::Customer;
+pub use customer::erasure::opt_outs_in;
 pub use customer::facts::Before;
 pub use customer::prospect::Prospect;
 pub use customer::sample::{Sample, SampleOf};
@@ -54,7 +55,7 @@ pub use event_log::seen::Seen;
 pub use event_log::tracked::CHECKPOINT_INPUTS;
 pub use failures::{Failure, Failures, Parked};
 pub use history_row::{HistoryRow, Input};
-pub use profile::device::{REMOVED as DEVICE_REMOVED, registered_device};
+pub use profile::device::{REMOVED as DEVICE_REMOVED, registered_device, token_in};
 pub use render_inputs::RenderInputs;
 pub use state::enrolment::{Departure, Enrolment, Position};
 pub use state::enrolments::{Enrolments, Exposure, OpenGoal, RunKey, Runs};

@@ -207,6 +207,10 @@ impl<'s> Replay<'s> {
             // Under other documents the message was sent when it was released.
             Input::Overdue { .. } if self.versions.is_none() => return Ok(Answer::Done),
             Input::Overdue { send, drop } => Command::Overdue { send, drop },
+            Input::Returned(kept) => {
+                self.customer.allow_with(kept);
+                return Ok(Answer::Done);
+            }
             Input::Adopted(_) => Command::Adopt,
             // Under other documents it need not fail.
             Input::SetAside { event, dead_letter } if self.versions.is_some() => {

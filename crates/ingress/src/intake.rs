@@ -84,6 +84,7 @@ impl LibraryIntake {
 
     fn note_rejection(&self, key: &Key, answer: &EventAnswer, customer: Option<&CustomerId>) {
         let EventAnswer::Rejected { reason, field } = answer else { return };
+        let customer = customer.filter(|_| reason.code != ReasonCode::Erased);
         let message = format!("a call with API key `{}` was rejected: {}", key.name, reason.detail);
         self.warnings.note(&EventWarning::new("rejected", field.as_deref().unwrap_or("call"), message), customer);
     }

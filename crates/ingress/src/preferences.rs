@@ -13,6 +13,7 @@ use baton_delivery::links::{Links, Named};
 use baton_journey::definitions::Definitions;
 use baton_model::event::{Event, EventKind};
 use baton_model::profile::{ALL_TOPICS, Stated, Subscription, applicable};
+use baton_model::reason::ReasonCode;
 use baton_model::send::{Category, MessageStatus};
 use baton_model::suppression::{Action, CanonicalAddress, Cause, Record, Scope, Statement, Subject};
 use baton_model::taxonomy::ChannelKind;
@@ -157,12 +158,20 @@ impl CustomerPreferences {
                 IngestEvent { customer: named.customer.clone(), event }
             };
             let answers = self.calls.ingest(missing.iter().map(event).collect(), WhenParked::Store, CALL_MAX).await;
-            if let Some(EventAnswer::Rejected { reason, .. }) =
-                answers.iter().find(|answer| matches!(answer, EventAnswer::Rejected { .. }))
-            {
-                return Err(unavailable(format!("the customer's preference change was rejected: {reason}")));
+            let rejection = answers.iter().find_map(|answer| match answer {
+                EventAnswer::Rejected { reason, .. } => Some(reason),
+                _ => None,
+            });
+            if let Some(reason) = rejection {
+                if reason.code != ReasonCode::Erased {
+                    return Err(unavailable(format!("the customer's preference change was rejected: {reason}")));
+                }
+                // The list has the wish, and applies it if the address is ever used again.
+                if let Some(address) = &named.address {
+                    self.list.conceal(address).await.map_err(unavailable)?;
+                }
             }
-            if answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))) {
+            if rejection.is_some() || answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))) {
                 self.count(named, wish).await;
                 let (at, source) = (self.clock.now(), source(wish));
                 in_effect.extend(

@@ -17,6 +17,7 @@ pub mod catch_up;
 pub mod clock_time;
 pub mod decision;
 pub mod encoding;
+pub mod erasure;
 pub mod event;
 pub mod explain;
 pub mod format;

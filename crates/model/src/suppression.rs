@@ -208,6 +208,7 @@ impl Record {
             self.seen.remove(0);
         }
         self.seen.push(hash);
+        let is_concealed = self.address.is_none() && !self.entries.is_empty();
         self.address = Some(statement.address.clone());
         // What is stated now is the newest, also if the node that wrote before had a faster clock.
         let newest = self.entries.iter().map(|entry| entry.at).fold(now, Timestamp::max);
@@ -222,7 +223,12 @@ impl Record {
             by: by.clone(),
             detail: detail.clone(),
         };
-        pairs.into_iter().map(entry).fold(false, |turned, entry| self.put(entry) | turned)
+        let is_turned = pairs.into_iter().map(entry).fold(false, |turned, entry| self.put(entry) | turned);
+        // After an erasure, only a new opt-out makes the address readable again, so that exports have it.
+        if is_concealed && !(is_turned && is_active) {
+            self.conceal();
+        }
+        is_turned
     }
 
     /// Adds the entries of another record of the same address, where they are newer.
@@ -230,6 +236,15 @@ impl Record {
         self.address = self.address.take().or(other.address);
         for entry in other.entries {
             self.put(entry);
+        }
+    }
+
+    /// Removes everything readable that could identify the recipient. The entries still apply.
+    pub fn conceal(&mut self) {
+        self.address = None;
+        for entry in &mut self.entries {
+            entry.id.clear();
+            entry.detail.clear();
         }
     }
 

@@ -12,6 +12,7 @@ pub mod callbacks;
 pub mod channel;
 pub mod clock;
 pub mod courier;
+pub mod erasure;
 pub mod errors;
 pub mod events;
 pub mod gatekeeper;

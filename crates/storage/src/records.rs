@@ -8,9 +8,11 @@
 //! 0x10  u16        customer 0x00 0x81 number           a message id of a customer whose event was removed
 //! 0x11  u16        customer 0x00 number                one decision record
 //! 0x12  u16        customer 0x00 send                  what the text of a send was rendered from
+//! 0x13  u16        slot hash                           the tombstone of an erased customer
 //! 0x20  u16        due customer 0x00 timer             an armed timer
 //! 0x21  u16        send                                a released send, and its queue
 //! 0x22  u16        customer 0x00 number                an event that waits for its parked customer
+//! 0x23  u16        customer 0x00                       an erasure in progress
 //! 0x30  u16        segment 0x00 customer               one member of a segment
 //! 0x31  u16        customer 0x00 enrolment             an enrolment that waits for a person
 //! 0x32  u16        segment                             how many members a segment has
@@ -69,6 +71,7 @@ mod customer_rows;
 mod decision;
 mod documents;
 mod enrolments;
+pub mod erasures;
 mod event_pages;
 mod experiments;
 mod failures;
@@ -118,7 +121,9 @@ pub use cluster::{
     ClusterRecord, NodeRecord, PlacedReplica, ShardRecord, cluster, cluster_write, node_forget, node_write, nodes,
     shard_write, shards,
 };
-pub use customer::{decision_writes, each_customer, inputs, load_customer, load_customer_at_rest, load_events};
+pub use customer::{
+    decision_writes, each_customer, has_customer, inputs, load_customer, load_customer_at_rest, load_events,
+};
 pub use customer_rows::CustomerRows;
 pub use decision::decision_records;
 pub use documents::{

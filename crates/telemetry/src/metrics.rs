@@ -83,6 +83,8 @@ pub struct Metrics {
     standby_customers_memory: Family<ShardLabel, Gauge>,
     /// Reads of a customer's records before a decision, because the customer was not in memory.
     pub customer_reads: Counter,
+    /// Erasures of customers that this node completed.
+    pub erasures: Counter,
     /// How long the core took for one decision, in seconds.
     pub decision: Histogram,
     /// How many decisions went into one proposal.
@@ -140,6 +142,7 @@ impl Metrics {
             standby_customers: Family::default(),
             standby_customers_memory: Family::default(),
             customer_reads: Counter::default(),
+            erasures: Counter::default(),
             accepted: Default::default(),
             decision: Histogram::new(decades(-6, 0)),
             batch_decisions: Histogram::new((0..=12).map(|power| f64::from(1 << power))),
@@ -196,11 +199,9 @@ impl Metrics {
             Unit::Bytes,
             self.standby_customers_memory.clone(),
         );
-        r.register(
-            "customer_reads",
-            "Reads of a customer's records before a decision, because they were not in memory",
-            self.customer_reads.clone(),
-        );
+        let reads = "Reads of a customer's records before a decision, because they were not in memory";
+        r.register("customer_reads", reads, self.customer_reads.clone());
+        r.register("erasures", "Erasures of customers that this node completed", self.erasures.clone());
         r.register("batch_decisions", "Decisions per Raft proposal", self.batch_decisions.clone());
         r.register("apply_lag_entries", "Log entries committed and not yet applied, by shard", self.apply_lag.clone());
         r.register("outbox_sends", "Sends in the outbox that have not finished, by shard", self.outbox_sends.clone());

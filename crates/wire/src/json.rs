@@ -127,8 +127,13 @@ fn as_written(value: Value) -> Value {
 }
 
 /// The objects of the contract that have a text beside them.
-const EXACT_TEXTS: [(&str, &str); 4] =
-    [("properties", "properties_json"), ("context", "context_json"), ("traits", "traits_json"), ("data", "data_json")];
+const EXACT_TEXTS: [(&str, &str); 5] = [
+    ("properties", "properties_json"),
+    ("context", "context_json"),
+    ("traits", "traits_json"),
+    ("data", "data_json"),
+    ("values", "values_json"),
+];
 
 /// `8` for a double of 8.0: nobody wrote the fraction.
 fn whole(number: Number) -> Value {

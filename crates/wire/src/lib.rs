@@ -17,6 +17,7 @@ pub mod decision;
 pub mod document_faults;
 pub mod event;
 pub mod explain;
+pub mod export;
 pub mod fields;
 pub mod health;
 mod hidden_links;

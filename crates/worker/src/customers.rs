@@ -10,6 +10,7 @@ use baton_control::settings::SettingsKeeper;
 use baton_control::system::SystemGroup;
 use baton_customer::{Answer, Command, Customer, Environment, Settings};
 use baton_journey::library::Library;
+use baton_model::erasure::Tombstone;
 use baton_model::ids::{ClusterId, Epoch, ShardId, Slot, WorkspaceId};
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::Clock;
@@ -171,20 +172,13 @@ impl LocalCustomers {
             return Err(AskError::unavailable(shard, "the disk is almost full"));
         }
         let answer = self.served(shard)?.handle.command(customer, command).await;
-        answer.map(|(answer, _)| answer).map_err(|error| match error {
-            CommandError::Retry(RetryReason::CustomerBusy) => exhausted("customer_queue"),
-            CommandError::Retry(RetryReason::ShardBusy) => exhausted("shard_queue"),
-            CommandError::Retry(RetryReason::CustomerParked) => {
-                AskError::unavailable(shard, "the customer is parked: publish a fix, or resume the customer")
-            }
-            CommandError::Retry(RetryReason::Predecessor) => AskError::NotYet {
-                reason: "the cluster is catching up after a restore: try again when the catch-up has finished"
-                    .to_owned(),
-            },
-            CommandError::Retry(reason) => AskError::unavailable(shard, reason.as_str()),
-            CommandError::Unknown => AskError::Unknown,
-            CommandError::Failed(detail) => AskError::Internal { detail },
-        })
+        answer.map(|(answer, _)| answer).map_err(|error| not_carried_out(shard, error))
+    }
+
+    /// Erases a customer, and returns when all their rows are deleted.
+    pub async fn erase(&self, customer: CustomerId, tombstone: Tombstone) -> Result<(), AskError> {
+        let shard = self.shard_of(&customer);
+        self.served(shard)?.handle.erase(customer, tombstone).await.map_err(|error| not_carried_out(shard, error))
     }
 
     /// Has a command carried out that answers nothing else.
@@ -239,4 +233,20 @@ pub fn no_customer(customer: &CustomerId) -> AskError {
 
 fn exhausted(bound: &'static str) -> AskError {
     AskError::Exhausted { bound, after: RETRY_WITHOUT_LEADER }
+}
+
+fn not_carried_out(shard: ShardId, error: CommandError) -> AskError {
+    match error {
+        CommandError::Retry(RetryReason::CustomerBusy) => exhausted("customer_queue"),
+        CommandError::Retry(RetryReason::ShardBusy) => exhausted("shard_queue"),
+        CommandError::Retry(RetryReason::CustomerParked) => {
+            AskError::unavailable(shard, "the customer is parked: publish a fix, or resume the customer")
+        }
+        CommandError::Retry(RetryReason::Predecessor) => AskError::NotYet {
+            reason: "the cluster is catching up after a restore: try again when the catch-up has finished".to_owned(),
+        },
+        CommandError::Retry(reason) => AskError::unavailable(shard, reason.as_str()),
+        CommandError::Unknown => AskError::Unknown,
+        CommandError::Failed(detail) => AskError::Internal { detail },
+    }
 }

@@ -81,6 +81,10 @@ impl Observer for ShardObserver {
         self.rules.note(document, customer);
     }
 
+    fn erased(&self) {
+        self.metrics.erasures.inc();
+    }
+
     fn wake_violation(&self) {
         self.metrics.wake_source_violations.inc();
     }

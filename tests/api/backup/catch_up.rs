@@ -14,7 +14,7 @@ use tests::curl::{curl, public_address};
 use tests::stand_in::{StandIn, Told};
 
 use super::{back_up, refusal, run};
-use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, identify, ingest, life, track};
+use crate::harness::{Node, accepted, apply, eventually, identify, ingest, life, track};
 
 const DOCUMENTS: &str = r#"
 {kind: Channel, id: app, type: email}
@@ -187,7 +187,7 @@ async fn a_call_is_made_after_the_catch_up_instead_of_timing_out() {
         "[delivery.providers.crm]\ntype = 'call'\nhosts = ['{}']\n[delivery.channels.call]\nproviders = ['crm']",
         crm.origin()
     );
-    let (old, new) = (with_carts(&[]).await, node_with(1, RESTORE, &provider).await);
+    let (old, new) = (with_carts(&[]).await, Node::with_test_clock(1, RESTORE, &provider).await);
     restore_held(&old, &new).await;
     let call = format!("{{id: ask, call: {{url: '{}/paid', timeout: 1m, on_timeout: done}}}}", crm.origin());
     let steps = format!("[{call}, {{id: tell, message: {{channel: app, template: hello}}}}, {{id: done, exit: done}}]");
@@ -240,17 +240,7 @@ async fn a_plain_restore_acts_at_once() {
 
 /// A node of a cluster of its own, whose test clock starts at that time.
 pub(super) async fn node(shard_count: u32, now: &str) -> Node {
-    node_with(shard_count, now, "").await
-}
-
-pub(super) async fn node_with(shard_count: u32, now: &str, settings: &str) -> Node {
-    let folder = Node::folder();
-    let config = format!(
-        "node = {{grpc = '127.0.0.1:0', peer = '127.0.0.1:0', http = '127.0.0.1:0'}}\npublic.listen = '127.0.0.1:0'\n\
-         telemetry.json = true\nstorage.dir = 'data'\ncluster.shard_count = {shard_count}\nclock.test_start = '{now}'\n{settings}\n{FILE_SINK}"
-    );
-    std::fs::write(folder.path().join("node.toml"), config).unwrap();
-    Node::open(folder).await
+    Node::with_test_clock(shard_count, now, "").await
 }
 
 pub(super) fn backups(node: &Node) -> PathBuf {

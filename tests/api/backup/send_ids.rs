@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::catch_up::{advance, backups, deliveries, node, node_with, texts};
+use super::catch_up::{advance, backups, deliveries, node, texts};
 use super::{back_up, run};
 use crate::harness::{Node, accepted, apply, eventually, track};
 
@@ -45,10 +45,10 @@ async fn a_repeated_message_has_the_same_id_after_each_restore() {
 /// A restore below format 8 gives later messages ids of another lineage.
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_of_an_earlier_lineage_keep_their_values() {
-    let first = node_with(1, START, "cluster.format_max = 7").await;
+    let first = Node::with_test_clock(1, START, "cluster.format_max = 7").await;
     order(&first).await;
     back_up(&first, &backups(&first), &[]).await;
-    let second = restore(&first, node_with(1, START, "cluster.format_max = 7").await).await;
+    let second = restore(&first, Node::with_test_clock(1, START, "cluster.format_max = 7").await).await;
     back_up(&second, &backups(&second), &[]).await;
     shows_and_resends(&restore(&second, node(1, START).await).await).await;
 }

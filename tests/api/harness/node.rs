@@ -72,6 +72,19 @@ impl Node {
         Self::start_in(Self::folder(), Vec::new(), sections).await
     }
 
+    /// Starts a node of a cluster of its own, with the file sink, a public listener and a test clock that starts at
+    /// `now`. `settings` are further lines of its configuration.
+    pub(crate) async fn with_test_clock(shard_count: u32, now: &str, settings: &str) -> Self {
+        let folder = Self::folder();
+        let config = format!(
+            "node = {{grpc = '127.0.0.1:0', peer = '127.0.0.1:0', http = '127.0.0.1:0'}}\n\
+             public.listen = '127.0.0.1:0'\ntelemetry.json = true\nstorage.dir = 'data'\n\
+             cluster.shard_count = {shard_count}\nclock.test_start = '{now}'\n{settings}\n{FILE_SINK}"
+        );
+        std::fs::write(folder.path().join("node.toml"), config).unwrap();
+        Self::open(folder).await
+    }
+
     /// A folder for a node.
     pub(crate) fn folder() -> TempDir {
         tempfile::Builder::new().prefix("baton-api-").tempdir().unwrap()

@@ -347,13 +347,35 @@ async function whatWaitsIsDecided() {
   await look(page);
 }
 
+async function aPrivacyOfficerErasesACustomer() {
+  const page = await logIn("privacy", "customer?id=ben");
+  await page.getByText("Erase…").click();
+  await sees(page, "cannot be undone");
+  await page.getByLabel("Their addresses").selectOption({ label: "suppress all messages" });
+  await page.locator(".ask[open]").getByLabel("Reason").fill("Ticket 1");
+  await look(page);
+  await press(page, "Erase");
+  await sees(page, "The customer was erased.");
+  assert.equal((await page.goto(`${troubles}/customer?id=ben`)).status(), 404);
+}
+
+const STORIES = [
+  aSupportAgentAsksWhy, aMarketerAsksWhetherItWorks, everyRoleSeesEveryPage, textsStayTexts, whatWaitsIsDecided,
+  twoAuthorsEditOneJourney, anOperatorMendsTheCluster, aPrivacyOfficerErasesACustomer,
+];
+
 try {
-  for (const story of [aSupportAgentAsksWhy, aMarketerAsksWhetherItWorks, everyRoleSeesEveryPage, textsStayTexts, whatWaitsIsDecided, twoAuthorsEditOneJourney, anOperatorMendsTheCluster]) {
+  for (const story of STORIES) {
     await story();
     await Promise.all(browser.contexts().map((context) => context.close()));
   }
   assert.deepEqual(complaints, []);
   console.log(`axe has looked at ${looks} pages, in light and in dark`);
+} catch (error) {
+  for (const page of browser.contexts().flatMap((context) => context.pages())) {
+    console.error(`${page.url()} shows: ${(await page.locator("body").innerText()).slice(-1000)}`);
+  }
+  throw error;
 } finally {
   await browser.close();
 }

@@ -23,6 +23,7 @@ use crate::shard::catch_up::CatchingUp;
 use crate::shard::context::ShardContext;
 use crate::shard::counts::Counts;
 use crate::shard::decided::Fate;
+use crate::shard::erasures::Erasures;
 use crate::shard::unheld::Unheld;
 use crate::shard::writer::outcome;
 
@@ -54,6 +55,7 @@ struct Known {
     counts: Counts,
     adoption: Adoption,
     backlogs: Backlogs,
+    erasures: Erasures,
     is_caught_up: bool,
     indexed: Option<Indexed>,
     figures: (Option<records::Counting>, records::JournalPlace),
@@ -61,10 +63,13 @@ struct Known {
 
 impl Known {
     fn read(rows: &dyn Records) -> Result<Self, ReadError> {
+        let (erasures, mut backlogs) = (Erasures::of(records::erasures::pending(rows)?), records::backlogs(rows)?);
+        backlogs.retain(|customer, _| !erasures.is_pending(customer));
         Ok(Self {
             counts: Counts::read(rows)?,
             adoption: records::adoption(rows)?,
-            backlogs: Backlogs::of(records::backlogs(rows)?),
+            backlogs: Backlogs::of(backlogs),
+            erasures,
             is_caught_up: records::is_caught_up(rows)?,
             indexed: records::indexed(rows)?,
             figures: (records::counting(rows)?, records::journal_place(rows)?),
@@ -148,6 +153,7 @@ impl ShardActor {
         self.adoption.stop();
         self.unheld = Unheld::default();
         self.backlogs = Backlogs::default();
+        self.erasures = Erasures::default();
         // Also those that wait in a customer's mailbox: whatever it still decides, nobody writes.
         for number in self.in_flight.not_proposed() {
             self.answer(number, Fate::Retry(RetryReason::NoLeader), ctx);
@@ -229,7 +235,7 @@ impl ShardActor {
     }
 
     fn open(&mut self, epoch: Epoch, library: Arc<Library>, known: Known, ctx: &mut Context<Self>) {
-        let Known { counts, adoption, backlogs, is_caught_up, indexed, figures } = known;
+        let Known { counts, adoption, backlogs, erasures, is_caught_up, indexed, figures } = known;
         let at = self.ports.replica.gate().at;
         let (ports, attempts) = (self.ports.clone(), Rc::clone(&self.deliveries.attempts));
         let context = ShardContext::new(self.shard, epoch, ports, library, at, attempts, ctx.address());
@@ -237,6 +243,7 @@ impl ShardActor {
         self.writer.open(epoch, &self.config, counts);
         self.adoption.open(adoption);
         self.backlogs = backlogs;
+        self.erasures = erasures;
         self.catching_up = CatchingUp::new(is_caught_up);
         tracing::info!(shard = %self.shard, %epoch, "the shard is active on this node");
         // Before anything is decided.
@@ -248,6 +255,7 @@ impl ShardActor {
         self.let_everybody_look(&context, ctx);
         self.open_index(&context, indexed, ctx);
         self.remove_old_rows(&context, ctx);
+        self.start_erasures(&context, ctx);
         self.customers.standby().housekeeping_tick(&self.ports, true, &self.config);
         self.publish_status();
     }

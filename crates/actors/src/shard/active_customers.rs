@@ -15,8 +15,10 @@ use baton_journey::library::Library;
 use baton_model::ids::Epoch;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
+use baton_ports::erasure::ErasureIds;
+use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
-use baton_storage::records;
+use baton_storage::records::{self, ReadError, erasures};
 use tokio::sync::oneshot;
 
 use crate::config::ActorsConfig;
@@ -127,9 +129,10 @@ impl ActiveCustomers {
         let loads = mem::take(&mut self.to_load);
         context.ports.observer.read(loads.len());
         let library = Arc::clone(&context.library.borrow());
+        let erasure_ids = Arc::clone(&context.ports.erasure_ids);
         let read = read_rows(Arc::clone(&context.ports.replica), move |rows| {
             for (id, loaded) in loads {
-                let customer = records::load_customer_at_rest(rows, &id).map(|customer| customer.map(Box::new));
+                let customer = load(rows, &id, &*erasure_ids).map(|customer| customer.map(Box::new));
                 if let Ok(Some(customer)) = &customer {
                     load_versions(customer, &library);
                 }
@@ -241,6 +244,15 @@ impl ActiveCustomers {
             active.end(None);
         }
     }
+}
+
+/// Reads a customer. Only for an id without one does it look for a tombstone.
+fn load(rows: &dyn Records, id: &CustomerId, erasure_ids: &dyn ErasureIds) -> Result<Option<Customer>, ReadError> {
+    if let Some(customer) = records::load_customer_at_rest(rows, id)? {
+        return Ok(Some(customer));
+    }
+    let Some(erasure) = erasure_ids.erasure_id(id) else { return Ok(None) };
+    Ok(erasures::tombstone(rows, erasure)?.map(|tombstone| Customer::erased(id.clone(), tombstone)))
 }
 
 /// Loads the versions of the documents that a customer's next decision needs, so that the arbiter does not have to.

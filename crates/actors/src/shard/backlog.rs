@@ -109,6 +109,11 @@ impl Backlogs {
         removed
     }
 
+    /// Forgets all events of a customer who is being erased.
+    pub(super) fn discard(&mut self, customer: &CustomerId) {
+        self.by_id.remove(customer);
+    }
+
     /// The number of one more event; `None` if there is no room.
     fn append(&mut self, customer: &CustomerId) -> Option<u64> {
         let Backlog { numbers, .. } = self.by_id.entry(customer.clone()).or_insert_with(|| {
@@ -145,6 +150,9 @@ impl ShardActor {
         reply: Reply,
         ctx: &mut Context<Self>,
     ) {
+        if self.erasures.is_pending(customer) {
+            return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
+        }
         let Some(number) = self.backlogs.append(customer) else {
             self.ports.observer.refused(Bound::CustomerSize);
             let advice = if self.is_catching_up() {

@@ -25,6 +25,7 @@ impl ShardActor {
             self.release_idle_versions(&context);
             self.read_ahead(&context, ctx);
             self.backlogs.retry_busy();
+            self.erasures.retry_failed();
             self.deliveries.outbox.expire(context.now());
             self.begin_index(&context, ctx);
             self.begin_counting(&context, ctx);
@@ -69,6 +70,7 @@ impl ShardActor {
         if self.transfers.is_in_progress() {
             return;
         }
+        self.start_erasures(context, ctx);
         self.start_waiting_calls(context, ctx);
         self.continue_catch_up(context, ctx);
         self.wake_customers(context, ctx);

@@ -248,6 +248,7 @@ fn event_answer(fate: Fate) -> EventAnswer {
             IngestAnswer::Duplicate => EventAnswer::Duplicate,
             IngestAnswer::Rejected(rejection) => rejected(rejection),
         },
+        Fate::Applied(Answer::Erased(tombstone), _) => rejected(Rejection::after(&tombstone)),
         Fate::Applied(other, _) => internal(format!("unexpected response to an event: {other:?}")),
         Fate::Retry(reason) => retry(reason),
         Fate::Unknown(_) => EventAnswer::Unknown,

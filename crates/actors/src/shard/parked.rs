@@ -51,6 +51,11 @@ impl Parked {
         }
     }
 
+    /// Forgets a customer who was erased.
+    pub(crate) fn forget(&mut self, customer: &CustomerId) {
+        self.by_id.remove(customer);
+    }
+
     /// Forgets all: the epoch has ended.
     pub(crate) fn clear(&mut self) {
         self.by_id.clear();

@@ -10,6 +10,7 @@ use baton_customer::Settings;
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
 use baton_journey::text::Source;
+use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
 use baton_model::format::Format;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, NodeId, SendId, ShardId};
@@ -22,6 +23,7 @@ use baton_ports::attempts::{HeldElsewhere, OtherReplicas};
 use baton_ports::channel::{Delivery, Note, Outcome, RenderError, RenderRequest, Rendered, Renderer};
 use baton_ports::clock::{Clock, MachineTime};
 use baton_ports::courier::{Admission, Attempted, Courier, Obstacle, Screening};
+use baton_ports::erasure::ErasureIds;
 use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
 use baton_ports::preferences::UnsubscribeLinks;
 use baton_ports::replica::Leadership;
@@ -121,6 +123,7 @@ impl World {
             renderer: templates.clone(),
             items: templates.clone(),
             links: templates.clone(),
+            erasure_ids: templates.clone(),
             courier: Arc::new(Post(courier.clone())),
             library: library.clone(),
             settings: Arc::clone(&settings),
@@ -361,6 +364,10 @@ impl Courier for Post {
     fn obstacle(&self, _: &Route) -> Obstacle {
         Obstacle { provider: Some("post".to_owned()), reason: "busy".to_owned() }
     }
+
+    fn reports_by_id(&self, _: &str) -> bool {
+        true
+    }
 }
 
 impl Admission for Slot {
@@ -446,6 +453,13 @@ impl UnsubscribeLinks for Plain {
     }
 }
 
+impl ErasureIds for Plain {
+    fn erasure_id(&self, customer: &CustomerId) -> Option<ErasureId> {
+        let hash = customer.as_str().bytes().fold(0_u128, |hash, byte| hash.rotate_left(8) ^ u128::from(byte));
+        Some(ErasureId { slot: baton_model::ids::Slot(0), hash })
+    }
+}
+
 /// Counts refusals, decisions and readings.
 #[derive(Default)]
 pub(super) struct Counts {
@@ -474,6 +488,7 @@ impl Counts {
 }
 
 impl Observer for Counts {
+    fn erased(&self) {}
     fn decided(&self, _: Duration) {
         self.decided.fetch_add(1, Ordering::SeqCst);
     }

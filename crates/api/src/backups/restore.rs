@@ -17,7 +17,7 @@ use baton_model::suppression::{self, Action, Record, Statement};
 use baton_model::text_id::KeyName;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
-use baton_ports::replica::{Replica, read_rows};
+use baton_ports::replica::read_rows;
 use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use baton_shard_protocol::gate::Gate;
 use baton_storage::records::resharding::Share;
@@ -28,7 +28,7 @@ use baton_storage::records::{
 };
 use baton_wire::pb::admin::v1 as pb;
 
-use super::{BackupService, Part, Piece};
+use super::{BackupService, Part, Piece, Stage};
 
 /// The opt-outs of an older backup that are written to the suppression list in one batch.
 const OPT_OUTS_AT_ONCE: usize = 2_000;
@@ -58,11 +58,13 @@ impl BackupService {
             if piece.part == Part::Documents && self.has_documents(rows).await? {
                 return Ok(pb::RestorePieceResponse::default());
             }
-            return Err(ClusterError::refused(format!(
-                "the cluster already has documents (version {version}): restore into a newly initialised cluster"
-            )));
+            return Err(already_published(version));
         }
         match piece.part {
+            Part::Documents if piece.stage == Stage::Publish => {
+                self.restore_documents(&piece, rows, chunk.last.then_some(switches)).await?;
+                Ok(pb::RestorePieceResponse::default())
+            }
             Part::Documents | Part::Keys => {
                 if let Some(link_key) = link_key {
                     self.restore_link_key(&piece, link_key).await?;
@@ -74,15 +76,15 @@ impl BackupService {
                         .state(some.iter().map(|(number, said)| statement_of_opt_out(number, said.clone())).collect())
                         .await?;
                 }
-                self.restore_documents(&piece, rows, chunk.last.then_some(switches)).await?;
-                Ok(pb::RestorePieceResponse::default())
+                if piece.stage != Stage::Data {
+                    self.restore_documents(&piece, rows, chunk.last.then_some(switches)).await?;
+                    return Ok(pb::RestorePieceResponse::default());
+                }
+                self.restore_documents(&piece, rows, None).await?;
+                Ok(pb::RestorePieceResponse { secret_id: self.list.hasher()?.secret_id(), ..Default::default() })
             }
             Part::Shard(shard) | Part::Offsets(shard) => self.restore_share(shard, &piece, chunk.number, rows).await,
         }
-    }
-
-    fn activate(&self, piece: &Piece) -> Activate {
-        Activate { node: self.system.node(), at: self.clock.now(), above: piece.as_of.epoch }
     }
 
     /// Writes the rows of a piece that belong to a shard: all of them, unless the backup has a different number of shards.
@@ -93,17 +95,15 @@ impl BackupService {
         number: u32,
         rows: Vec<RowWrite>,
     ) -> Result<pb::RestorePieceResponse, ClusterError> {
-        let (replica, activate) = (self.replica(shard)?, self.activate(piece));
         let Some(origin) = piece.origin else {
-            return restore_shard(replica, activate, piece, |_| Ok(rows))
-                .await
-                .map(|()| pb::RestorePieceResponse::default());
+            self.restore_shard(shard, &piece.backup, piece.as_of, |_| Ok(rows)).await?;
+            return Ok(pb::RestorePieceResponse::default());
         };
         self.system.check_format(Format::PORTABLE_BACKUPS).map_err(ClusterError::refused)?;
         let share = Share::of(origin, number, rows, shard, self.shard_count);
         let share = share.map_err(damaged)?;
         let other_shards = share.other_shards.iter().map(|shard| shard.0).collect();
-        restore_shard(replica, activate, piece, |records| share.writes(records)).await?;
+        self.restore_shard(shard, &piece.backup, piece.as_of, |records| share.writes(records)).await?;
         Ok(pb::RestorePieceResponse { other_shards, ..pb::RestorePieceResponse::default() })
     }
 
@@ -216,43 +216,52 @@ impl BackupService {
         let keys = keys.into_iter().map(|(old, new)| (old.to_string(), new.to_string())).collect();
         Ok(pb::RestorePieceResponse { keys, ..pb::RestorePieceResponse::default() })
     }
+
+    /// Writes rows of a shard that knows of no customer, or of those of the same backup only. `writes` reads the shard under the new
+    /// activation, so its batch is refused if anything else was written in between.
+    pub(super) async fn restore_shard(
+        &self,
+        shard: ShardId,
+        backup: &str,
+        as_of: Gate,
+        writes: impl FnOnce(&dyn Records) -> Result<Vec<RowWrite>, ReadError> + Send + 'static,
+    ) -> Result<(), ClusterError> {
+        let replica = self.replica(shard)?;
+        let activate = Activate { node: self.system.node(), at: self.clock.now(), above: as_of.epoch };
+        let epoch = match replica.propose(Entry::Activate(activate)).await.map_err(ClusterError::unavailable)? {
+            Applied::Activated(epoch) => epoch,
+            other => return Err(ClusterError::unavailable(format!("the shard could not be activated: {other:?}"))),
+        };
+        let read = read_rows(Arc::clone(&replica), |records| Ok::<_, ReadError>((whose(records)?, writes(records)?)));
+        let (known, mut writes) = read.await.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)?;
+        match known {
+            Whose::Nobody => writes.push(restored_write(backup)),
+            Whose::Backup(id) if id == backup => {}
+            Whose::Backup(id) => {
+                return Err(ClusterError::refused(format!(
+                    "the shard already contains data from backup {id}: restore this backup into a newly initialised cluster"
+                )));
+            }
+            Whose::Customers => {
+                let reason = "the shard already contains customers: restore into a newly initialised cluster";
+                return Err(ClusterError::refused(reason));
+            }
+        }
+        // The backup may be from before the index and the figures, or from the midst of their making.
+        writes.extend([indexed_write(None), counting_write(None)]);
+        let Gate { definitions_version, at, .. } = as_of;
+        match replica.propose(Entry::Batch(Batch { epoch, seq: Seq(1), definitions_version, at, writes })).await {
+            Ok(Applied::Taken) => Ok(()),
+            Ok(_) => Err(ClusterError::unavailable("another writer activated the shard during the restore")),
+            Err(error) => Err(ClusterError::unavailable(error)),
+        }
+    }
 }
 
-/// Writes rows of a shard that knows of no customer, or of those of the same backup only. `writes` reads the shard under the new
-/// activation, so its batch is refused if anything else was written in between.
-async fn restore_shard(
-    replica: Arc<dyn Replica>,
-    activate: Activate,
-    piece: &Piece,
-    writes: impl FnOnce(&dyn Records) -> Result<Vec<RowWrite>, ReadError> + Send + 'static,
-) -> Result<(), ClusterError> {
-    let epoch = match replica.propose(Entry::Activate(activate)).await.map_err(ClusterError::unavailable)? {
-        Applied::Activated(epoch) => epoch,
-        other => return Err(ClusterError::unavailable(format!("the shard could not be activated: {other:?}"))),
-    };
-    let read = read_rows(Arc::clone(&replica), |records| Ok::<_, ReadError>((whose(records)?, writes(records)?)));
-    let (known, mut writes) = read.await.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)?;
-    match known {
-        Whose::Nobody => writes.push(restored_write(&piece.backup)),
-        Whose::Backup(id) if id == piece.backup => {}
-        Whose::Backup(id) => {
-            return Err(ClusterError::refused(format!(
-                "the shard already contains data from backup {id}: restore this backup into a newly initialised cluster"
-            )));
-        }
-        Whose::Customers => {
-            let reason = "the shard already contains customers: restore into a newly initialised cluster";
-            return Err(ClusterError::refused(reason));
-        }
-    }
-    // The backup may be from before the index and the figures, or from the midst of their making.
-    writes.extend([indexed_write(None), counting_write(None)]);
-    let Gate { definitions_version, at, .. } = piece.as_of;
-    match replica.propose(Entry::Batch(Batch { epoch, seq: Seq(1), definitions_version, at, writes })).await {
-        Ok(Applied::Taken) => Ok(()),
-        Ok(_) => Err(ClusterError::unavailable("another writer activated the shard during the restore")),
-        Err(error) => Err(ClusterError::unavailable(error)),
-    }
+pub(super) fn already_published(version: DefinitionsVersion) -> ClusterError {
+    ClusterError::refused(format!(
+        "the cluster already has documents (version {version}): restore into a newly initialised cluster"
+    ))
 }
 
 /// Of whom a shard knows.

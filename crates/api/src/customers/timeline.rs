@@ -8,7 +8,7 @@ use baton_model::value::Fields;
 use baton_ports::record_store::Records;
 use baton_rpc::page;
 use baton_rpc::status::Failure;
-use baton_storage::records::{ReadError, decision_records, inputs};
+use baton_storage::records::{ReadError, decision_records, has_customer, inputs};
 use baton_wire::pb::v1 as pb;
 use baton_wire::summary;
 use baton_wire::{decision, fields, instant, stored_event};
@@ -36,12 +36,15 @@ impl CustomerService {
 }
 
 /// The entries before an input, and the number of the oldest of them if there are older ones.
-fn read_timeline(
+pub(super) fn read_timeline(
     records: &dyn Records,
     customer: &CustomerId,
     before: u64,
     limit: usize,
 ) -> Result<(Vec<pb::TimelineEntry>, Option<u64>), ReadError> {
+    if !has_customer(records, customer)? {
+        return Ok((Vec::new(), None));
+    }
     let rows = inputs(records, customer, before, limit + 1)?;
     let more = rows.len() > limit;
     let mut entries: Vec<_> = rows.into_iter().take(limit).map(|row| entry(customer, row)).collect();
@@ -91,6 +94,7 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
             other(format!("{send} was due before the failure that led to a restore"))
         }
         Input::Overdue { send, drop: false } => routine(format!("{send} was due during a catch-up")),
+        Input::Returned(_) => other("the customer returned after an erasure, with their earlier opt-outs".to_owned()),
         Input::Adopted(version) => routine(format!("version {version} of the documents was adopted")),
         Input::SetAside { dead_letter, .. } => other(format!("a command was set aside as {dead_letter}")),
     };

@@ -77,7 +77,7 @@ impl DefinitionService {
         let change = Change {
             what: format!("{channel} to {to}"),
             before: String::new(),
-            after: format!("rendered for customer {customer}"),
+            after: format!("rendered for {}", customer.pseudonym()),
         };
         let noted = self.system.note(Call::new(format!("send-test {template}"), by), vec![change]).await;
         noted.map_err(ClusterError::unavailable)?;

@@ -1,6 +1,6 @@
 //! `JourneyService.Stats`: each node answers for the shards that it leads, and the one that was asked adds up and judges the experiments.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use baton_rpc::deadline::CALL_MAX;
 use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
 use baton_rpc::status::Failure;
 use baton_stats::{By, Calendar, Counts, Depth, Grain, Measure, Query, Subject, Table, Variant};
-use baton_storage::records::{Counting, Figures, ReadError, Whose, counting};
+use baton_storage::records::{Counting, Figures, ReadError, Whose, counting, has_customer};
 use baton_wire::instant;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
@@ -96,11 +96,24 @@ fn read(records: &dyn Records, query: &Query, calendar: &Calendar) -> Result<Par
     if let Some(journey) = &query.journey {
         totals.append(&mut figures.totals(Depth::Steps, Whose::Journey(journey))?);
     }
-    Ok(Part {
-        table: figures.table(query, calendar)?,
-        totals,
-        is_whole: counting(records)? == Some(Counting::Everybody),
-    })
+    let mut table = figures.table(query, calendar)?;
+    omit_erased(records, &mut table)?;
+    Ok(Part { table, totals, is_whole: counting(records)? == Some(Counting::Everybody) })
+}
+
+/// Removes the examples that the shard has no customer for.
+fn omit_erased(records: &dyn Records, table: &mut Table) -> Result<(), ReadError> {
+    let named = table.0.values().flat_map(BTreeMap::values).flat_map(|sum| &sum.customers);
+    let mut erased = BTreeSet::new();
+    for customer in named.collect::<BTreeSet<_>>() {
+        if !has_customer(records, customer)? {
+            erased.insert(customer.clone());
+        }
+    }
+    for sum in table.0.values_mut().flat_map(BTreeMap::values_mut) {
+        sum.customers.retain(|customer| !erased.contains(customer));
+    }
+    Ok(())
 }
 
 fn check_size(rows: usize) -> Result<(), RequestError> {

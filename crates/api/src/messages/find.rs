@@ -7,7 +7,7 @@ use baton_rpc::deadline::Deadline;
 use baton_rpc::method;
 use baton_rpc::request::{check_workspace, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::send_of;
+use baton_storage::records::{has_customer, send_of};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
 
@@ -46,9 +46,16 @@ impl MessageService {
         for served in self.customers.led() {
             let (provider, ids) = (provider.clone(), ids.clone());
             let search = move |records: &dyn Records| {
-                let known =
-                    |id: String| send_of(records, &provider, &id, now).map(|send| Some((id, send?))).transpose();
-                ids.into_iter().filter_map(known).collect::<Result<Vec<_>, _>>()
+                let mut found = Vec::new();
+                for id in ids {
+                    // The rows of an erased customer stay until they expire.
+                    if let Some(send) = send_of(records, &provider, &id, now)?
+                        && has_customer(records, &send.0)?
+                    {
+                        found.push((id, send));
+                    }
+                }
+                Ok(found)
             };
             sends.extend(served.read(search).await?);
             shards.push(served.shard.0);

@@ -8,6 +8,7 @@ use baton_model::address::Address;
 use baton_model::event::EventWarning;
 use baton_model::format::Format;
 use baton_model::printable::one_line;
+use baton_model::reason::ReasonCode;
 use baton_model::source::{Found, Leftover, LeftoverKind, Mark, Payload, SourceCounts};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
@@ -42,6 +43,8 @@ pub struct Batch {
     /// Not answered for good yet.
     pub(crate) events: Vec<Addressed>,
     pub(crate) left: Vec<(usize, Left)>,
+    /// The payloads that name an erased customer. No excerpt of them is kept.
+    erased: BTreeSet<usize>,
     /// Why the last payload cannot be read at all, if it cannot.
     pub unreadable: Option<String>,
     /// The bytes of the events, roughly.
@@ -68,6 +71,7 @@ impl Batch {
             drafts: Vec::new(),
             events: Vec::new(),
             left: Vec::new(),
+            erased: BTreeSet::new(),
             unreadable: None,
             weight: 0,
             durable: 0,
@@ -172,6 +176,7 @@ impl Batch {
                     self.warn(warnings, &addressed);
                 }
                 EventAnswer::Rejected { reason, field } => {
+                    self.erased.extend((reason.code == ReasonCode::Erased).then_some(addressed.payload));
                     let field = field.map(|field| format!(".{field}")).unwrap_or_default();
                     let reason = format!("{}{field}: {}", addressed.origin, reason.detail);
                     self.set_aside(addressed.payload, addressed.place, reason);
@@ -205,9 +210,9 @@ impl Batch {
             last.extend(alike.split_off(alike.len().saturating_sub(Leftover::KEPT)));
         }
         let leftover = |(payload, Left { kind, place, reason }): &(usize, Left)| {
-            let payload = &self.payloads[*payload];
+            let (is_erased, payload) = (self.erased.contains(payload), &self.payloads[*payload]);
             let item = self.source.later_item(payload, place);
-            let body = item.as_ref().map_or(&payload.body[..], String::as_bytes);
+            let body = if is_erased { &[] } else { item.as_ref().map_or(&payload.body[..], String::as_bytes) };
             let mut excerpt = String::from_utf8_lossy(&body[..body.len().min(EXCERPT_BYTES_MAX)]).into_owned();
             excerpt.extend((body.len() > EXCERPT_BYTES_MAX).then_some('…'));
             let (offset, reason) = (are_records.then_some(payload.offset), one_line(reason, REASON_CHARS_MAX));

@@ -58,6 +58,8 @@ impl SuppressionService {
         let destinations = address.map(|address| self.destinations(&WrittenAddress { kind: filter.kind, ..address }));
         let read = self.list.read(move |records, hasher| {
             let Some(destinations) = destinations else { return scan(records, filter, after, limit) };
+            // The destinations are of that type. The record of an erased customer does not say which it has.
+            let filter = Filter { kind: None, ..filter };
             let found = destinations.iter().map(|one| hasher.records(records, one)).collect::<Result<Vec<_>, _>>()?;
             Ok((found.into_iter().flatten().filter_map(|record| matching(record, filter)).collect(), None))
         });
@@ -97,7 +99,7 @@ fn matching(mut record: Record, filter: Filter) -> Option<Record> {
     (is_of_kind && !record.entries.is_empty()).then_some(record)
 }
 
-fn to_pb(Record { address, entries, .. }: Record) -> impl Iterator<Item = pb::Suppression> {
+pub(crate) fn to_pb(Record { address, entries, .. }: Record) -> impl Iterator<Item = pb::Suppression> {
     entries.into_iter().map(move |Entry { cause, scope, is_active, at, id, by, detail }| pb::Suppression {
         address: address.as_ref().map(|address| address.text.clone()).unwrap_or_default(),
         channel_type: address.as_ref().map(|address| address.kind.name().to_owned()).unwrap_or_default(),

@@ -43,6 +43,9 @@ pub(crate) struct Manifest {
     /// The API keys and browser keys. They are not among the parts, all of which older releases restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) keys: Option<Part>,
+    /// All erasures up to the end of the backup, for restoring an older one. A cluster without any has no such file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) erasures: Option<Part>,
     /// The age public keys that all files are encrypted to; empty if they are not encrypted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) recipients: Vec<String>,
@@ -112,6 +115,7 @@ impl Manifest {
             lost: Vec::new(),
             parts,
             keys: None,
+            erasures: None,
             recipients: Vec::new(),
         };
         manifest.lost = manifest.missing();
@@ -125,7 +129,7 @@ impl Manifest {
 
     /// Every file.
     pub(crate) fn files(&self) -> impl Iterator<Item = &Part> {
-        self.parts.iter().chain(&self.keys)
+        self.parts.iter().chain(&self.keys).chain(&self.erasures)
     }
 
     /// Whether its cluster was waiting for a restore: it had no documents, and either no customers or those of an unfinished restore,

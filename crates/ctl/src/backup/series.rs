@@ -6,7 +6,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Manifest, Place};
+use super::{Address, Manifest, Place};
 use crate::{Exit, Failure};
 
 /// UTC, without signs that a file system or a shell has its own mind about. In order of name is in order of time.
@@ -106,6 +106,22 @@ pub(crate) async fn delete_older(place: &Place, newest: &Manifest, keep: usize) 
         place.within(name).delete().await?;
     }
     Ok(older)
+}
+
+/// The place of the series that a backup belongs to; `None` unless the backup is named by its time.
+pub(crate) fn parent(backup: &Address) -> Option<Address> {
+    let is_member = |name: &str| DateTime::strptime(NAME, name).is_ok();
+    match backup {
+        Address::Folder(folder) => {
+            let folder = std::path::absolute(folder).ok()?;
+            is_member(folder.file_name()?.to_str()?).then_some(Address::Folder(folder.parent()?.to_owned()))
+        }
+        Address::Bucket { bucket, path } => {
+            let mut parts: Vec<_> = path.parts().collect();
+            is_member(parts.pop()?.as_ref())
+                .then(|| Address::Bucket { bucket: bucket.clone(), path: parts.into_iter().collect() })
+        }
+    }
 }
 
 async fn names(place: &Place) -> Result<Vec<String>, Failure> {

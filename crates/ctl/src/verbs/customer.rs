@@ -1,6 +1,8 @@
 //! `baton customer`
 
+mod erase;
 mod explain;
+mod export;
 mod find;
 mod get;
 mod pause;
@@ -10,7 +12,7 @@ mod timeline;
 
 use crate::{Answer, Connection, Failure};
 
-/// Inspect, pause and resume customers.
+/// Inspect, pause, export and erase customers.
 #[derive(Debug, clap::Subcommand)]
 pub enum CustomerVerb {
     /// Show a customer's profile, segments, enrolments and pending messages
@@ -32,6 +34,17 @@ pub enum CustomerVerb {
     ///
     /// Timers that became due during the pause fire in order.
     Resume(resume::Resume),
+    /// Write everything that is stored about a customer to a file
+    Export(export::Export),
+    /// Delete a customer permanently, or all customers in a file
+    ///
+    /// Events for an erased ID are rejected until you run `baton customer allow`. Opt-outs survive as keyed hashes. If
+    /// the command is interrupted, run it again.
+    Erase(erase::Erase),
+    /// Allow events for an erased ID again
+    ///
+    /// The next event creates a customer who has nothing but the earlier opt-outs.
+    Allow(erase::Allow),
 }
 
 impl CustomerVerb {
@@ -43,6 +56,9 @@ impl CustomerVerb {
             Self::Explain(verb) => verb.run(connection).await,
             Self::Pause(verb) => verb.run(connection).await,
             Self::Resume(verb) => verb.run(connection).await,
+            Self::Export(verb) => verb.run(connection).await,
+            Self::Erase(verb) => verb.run(connection).await,
+            Self::Allow(verb) => verb.run(connection).await,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! `baton restore`
 
 mod choice;
+mod erasures;
 mod keys;
 mod pieces;
 
@@ -15,6 +16,7 @@ use indicatif::HumanBytes;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use self::erasures::ErasureOptions;
 use self::keys::KeyOptions;
 use self::pieces::Sender;
 use super::backup::{bar, cluster, is_complete, named, settings};
@@ -43,6 +45,8 @@ pub struct Restore {
     #[command(flatten)]
     keys: KeyOptions,
     #[command(flatten)]
+    erasures: ErasureOptions,
+    #[command(flatten)]
     identity: IdentityOption,
     #[command(flatten)]
     server: Server,
@@ -63,6 +67,8 @@ impl Restore {
         fits(manifest, &target, &settings)?;
         choice::refuse_own(&whole, connection, &target.id).await?;
         look(place, manifest).await?;
+        let mut erasures = self.erasures.read(&whole, &self.identity, &self.server, surroundings).await?;
+        erasures.check_format(&target)?;
         let bar = bar(manifest.bytes(), "restoring {bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}");
         let (shards, documents): (Vec<&Part>, Vec<&Part>) =
             manifest.parts.iter().partition(|part| part.shard.is_some());
@@ -75,13 +81,20 @@ impl Restore {
         };
         // Nothing is decided before they are there: what is damaged is found in time.
         for part in documents {
-            sender.restore(part, &bar).await?;
+            if erasures.is_empty() {
+                sender.restore(part, &bar).await?;
+            } else {
+                let (publish, secret_id) = sender.restore_unpublished(part, &bar).await?;
+                erasures.restore(connection, manifest, settings.shard_count, &secret_id).await?;
+                sender.send(publish).await?;
+            }
         }
         bar.finish_and_clear();
         let version = manifest.parts.iter().map(|part| part.definitions_version).max().unwrap_or(0);
         let decide = decide(connection, version).await?;
         let catch_up = baton_wire::catch_up::finding(&cluster(connection).await?).map(|finding| finding.text);
-        Ok(keys::add_to(answer(&whole, decide, catch_up), &whole, keys.as_ref()))
+        let answer = erasures.finish(connection, answer(&whole, decide, catch_up)).await;
+        Ok(keys::add_to(answer, &whole, keys.as_ref()))
     }
 }
 

@@ -150,7 +150,7 @@ impl ListEntries {
         let row = |entry: &pb::Suppression| {
             let pb::Suppression { address, channel_type, cause, scope, time, by, detail, lifted, .. } = entry.clone();
             [
-                address,
+                if address.is_empty() { "(erased)".to_owned() } else { address },
                 channel_type,
                 if lifted { format!("{cause} (lifted)") } else { cause },
                 scope,

@@ -17,7 +17,7 @@ use baton_stats::{Amount, Fact, Figure, Measure, Subject};
 use jiff::Timestamp;
 
 use super::Customer;
-use crate::{Assignment, Decision, Enrolments, Failures, Head, SectionSet};
+use crate::{Answer, Assignment, Decision, Enrolments, Failures, Head, SectionSet};
 
 /// A customer before a decision, as far as figures go.
 #[derive(Debug, Clone, Default)]
@@ -50,7 +50,11 @@ impl Customer {
     /// What the last decision adds.
     pub fn facts(&self, before: &Before, decision: &Decision, library: &Library) -> Vec<Fact> {
         let mut facts = Facts { customer: &self.id, library, all: Vec::new() };
-        if !decision.sections.is_empty() {
+        if matches!(decision.answer, Answer::Erased(_)) {
+            enrolments::recorded(&mut facts, &decision.records, &before.enrolments, &before.enrolments);
+            messages::erased(&mut facts, decision.at, &before.ledger, &before.enrolments.experiments.assignments);
+            self.change_gauges(&mut facts, before, SectionSet::ALL);
+        } else if !decision.sections.is_empty() {
             enrolments::recorded(&mut facts, &decision.records, &before.enrolments, &self.state.enrolments);
             enrolments::experiments(&mut facts, &before.enrolments, &self.state.enrolments);
             messages::decided(&mut facts, decision, &before.ledger, &self.state);
@@ -91,8 +95,8 @@ impl Customer {
                 }
             }
         }
-        if !before.is_known {
-            facts.of_customers(DefinitionsVersion(0), Measure::Customers, 1);
+        if before.is_known == self.is_erased() {
+            facts.of_customers(DefinitionsVersion(0), Measure::Customers, if before.is_known { -1 } else { 1 });
         }
     }
 }

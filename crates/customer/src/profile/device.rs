@@ -32,6 +32,11 @@ pub fn registered_device(event: &Event) -> Option<String> {
     registration(event).map(|(token, _)| token)
 }
 
+/// The push token that the context of an event names, whether or not the event registers it.
+pub fn token_in(context: &Packed) -> Option<String> {
+    Some(token(&context.get(FIELD)?)?.0.into_owned())
+}
+
 /// Whether the event is one that removes a device.
 pub(crate) fn is_removal(event: &Event) -> bool {
     event.kind == EventKind::Track && [REMOVED, DELETED].contains(&event.name.as_str())

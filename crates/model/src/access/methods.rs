@@ -38,6 +38,7 @@ const READ: Need = Need::OneOf(&[Role::Read]);
 const AUTHOR: Need = Need::OneOf(&[Role::Author]);
 const APPROVER: Need = Need::OneOf(&[Role::Approver]);
 const OPERATOR: Need = Need::OneOf(&[Role::Operator]);
+const PRIVACY: Need = Need::OneOf(&[Role::Privacy]);
 const ADMIN: Need = Need::OneOf(&[Role::Admin]);
 const SUPPORT: Need = Need::OneOf(&[Role::Approver, Role::Operator]);
 const EMERGENCY: Need = Need::OneOf(&[Role::Author, Role::Operator]);
@@ -58,6 +59,10 @@ pub const METHODS: &[Method] = &[
     unary("/baton.v1.CustomerService/ListMembers", READ),
     unary("/baton.v1.CustomerService/Pause", SUPPORT),
     unary("/baton.v1.CustomerService/Resume", SUPPORT),
+    unary("/baton.v1.CustomerService/Export", READ),
+    unary("/baton.v1.CustomerService/Erase", PRIVACY),
+    unary("/baton.v1.CustomerService/Allow", PRIVACY),
+    unary("/baton.v1.CustomerService/ListErasures", PRIVACY),
     unary("/baton.v1.MessageService/List", READ),
     unary("/baton.v1.MessageService/GetContent", READ),
     unary("/baton.v1.MessageService/ReportOutcome", INGEST),
@@ -124,6 +129,7 @@ pub const METHODS: &[Method] = &[
     unary("/baton.admin.v1.ClusterService/RenewJoinToken", ADMIN),
     stream("/baton.admin.v1.BackupService/ReadPart", ADMIN),
     unary("/baton.admin.v1.BackupService/RestorePiece", ADMIN),
+    unary("/baton.admin.v1.BackupService/RestoreErasures", ADMIN),
     unary("/baton.admin.v1.AccessService/CreateKey", Need::AdminAlways),
     unary("/baton.admin.v1.AccessService/ListKeys", Need::AdminAlways),
     unary("/baton.admin.v1.AccessService/RotateKey", Need::AdminAlways),

@@ -16,18 +16,21 @@ pub enum Role {
     Approver,
     /// Looks after nodes and shards.
     Operator,
+    /// Erases customers.
+    Privacy,
     /// Everything.
     Admin,
 }
 
 /// A word that names no role.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown role `{0}`: expected ingest, read, author, approver, operator or admin")]
+#[error("unknown role `{0}`: expected ingest, read, author, approver, operator, privacy or admin")]
 pub struct UnknownRole(String);
 
 impl Role {
     /// Every role.
-    pub const ALL: [Self; 6] = [Self::Ingest, Self::Read, Self::Author, Self::Approver, Self::Operator, Self::Admin];
+    pub const ALL: [Self; 7] =
+        [Self::Ingest, Self::Read, Self::Author, Self::Approver, Self::Operator, Self::Privacy, Self::Admin];
 
     /// As people write it.
     pub fn as_str(self) -> &'static str {
@@ -37,6 +40,7 @@ impl Role {
             Self::Author => "author",
             Self::Approver => "approver",
             Self::Operator => "operator",
+            Self::Privacy => "privacy",
             Self::Admin => "admin",
         }
     }

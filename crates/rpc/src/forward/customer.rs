@@ -49,7 +49,8 @@ about_customer!(
     |_| false;
     PauseCustomerRequest, ResumeCustomerRequest, ListMessagesRequest, ReportOutcomeRequest, RetryMessageRequest,
     DropMessageRequest, ResendMessageRequest, GetMessageContentRequest, EndJourneyRequest, DecideApprovalRequest,
-    SimulateRequest, PreviewTemplateRequest
+    SimulateRequest, PreviewTemplateRequest, ExportCustomerRequest, EraseCustomerRequest, AllowCustomerRequest,
+    ListErasuresRequest
 );
 
 impl Forwarder {

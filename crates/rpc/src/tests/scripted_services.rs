@@ -74,6 +74,10 @@ service! {
     list_members(pb::ListMembersRequest) -> pb::ListMembersResponse;
     search(pb::SearchCustomersRequest) -> pb::SearchCustomersResponse;
     find(pb::FindCustomersRequest) -> pb::FindCustomersResponse;
+    export(pb::ExportCustomerRequest) -> pb::ExportCustomerResponse;
+    erase(pb::EraseCustomerRequest) -> pb::EraseCustomerResponse;
+    allow(pb::AllowCustomerRequest) -> pb::Erasure;
+    list_erasures(pb::ListErasuresRequest) -> pb::ListErasuresResponse;
 }
 
 impl Customers {

@@ -10,10 +10,11 @@
 use std::ops::{Bound, ControlFlow, Range};
 
 use baton_customer::{
-    Customer, Decision, EventAtRest, EventsOnDisk, Head, HistoryRow, SectionSet, Seen, Stored, StoredRules,
+    Answer, Customer, Decision, EventAtRest, EventsOnDisk, Head, HistoryRow, SectionSet, Seen, Stored, StoredRules,
     StoredSections, TimerChange,
 };
 use baton_governance::OutboxChange;
+use baton_model::decision::DecisionRecord;
 use baton_model::format::Format;
 use baton_model::history::InputNumber;
 use baton_model::ids::DefinitionsVersion;
@@ -27,9 +28,26 @@ use super::history::LookedOver;
 use super::key::{self, CustomerPart, Kind};
 use super::layout::{Malformed, read_row, row};
 use super::{
-    ReadError, decision, enrolments, event_pages, failures, head, history, ledger, marks, outbox, profile, rules, seen,
-    segments, timers,
+    ReadError, attention_write, decision, enrolments, erasures, event_pages, failures, head, history, ledger, marks,
+    outbox, profile, rules, seen, segments, timers,
 };
+
+/// The numbers of all sections.
+const SECTIONS: [u8; 10] = [
+    head::SECTION,
+    profile::SECTION,
+    segments::SECTION,
+    enrolments::SECTION,
+    ledger::SECTION,
+    marks::SECTION,
+    timers::SECTION,
+    failures::SECTION,
+    rules::SECTION,
+    rules::POSITION_SECTION,
+];
+
+/// The number of a customer's first input, which implies the head.
+const FIRST_INPUT: u64 = 1;
 
 /// The rows that a decision writes, for nodes that read that format. `customer` is the customer after it.
 pub fn decision_writes(customer: &Customer, decision: &Decision, format: Format) -> Vec<RowWrite> {
@@ -53,8 +71,17 @@ pub fn decision_writes(customer: &Customer, decision: &Decision, format: Format)
     for input in &decision.history {
         writes.push(put(key::input(id, input.number.0), row(history::VERSION, input)));
     }
-    for record in &decision.records {
-        writes.push(put(key::decision(id, record.number), row(decision::VERSION, record)));
+    if let Answer::Erased(tombstone) = &decision.answer {
+        if !decision.history_removed.is_empty() {
+            // Without these and the first input there is no customer, so readers ignore the rest until the shard has removed it.
+            writes.extend(SECTIONS.map(|section| delete(key::section(id, section))));
+            writes.push(attention_write(id, false));
+        }
+        writes.push(erasures::tombstone_write(tombstone));
+    } else {
+        let record_row =
+            |record: &DecisionRecord| put(key::decision(id, record.number), row(decision::VERSION, record));
+        writes.extend(decision.records.iter().map(record_row));
     }
     for membership in &decision.memberships {
         let key = key::member(&membership.segment, id);
@@ -155,7 +182,7 @@ pub fn load_customer(records: &dyn Records, id: &CustomerId) -> Result<Option<Cu
 
 /// Reads a customer for deciding: of all but the newest events only what each decision must know. `None` if there are no rows.
 pub fn load_customer_at_rest(records: &dyn Records, id: &CustomerId) -> Result<Option<Customer>, ReadError> {
-    if !has_rows(records, id)? {
+    if !has_customer(records, id)? {
         return Ok(None);
     }
     let mut reading = Reading::by_pages();
@@ -166,18 +193,20 @@ pub fn load_customer_at_rest(records: &dyn Records, id: &CustomerId) -> Result<O
     Ok(if reading.found { Some(reading.finish(id.clone())) } else { None })
 }
 
-/// Whether there are rows of a customer: there is a head, or the first input implies it.
+/// Whether a customer exists: there is a head, or the first input implies it.
 ///
 /// Most who are asked for and have none are new, and the store knows that of a single key without looking for it. To look where their
 /// rows would be takes it more than ten times as long.
-fn has_rows(records: &dyn Records, id: &CustomerId) -> Result<bool, RecordError> {
+pub fn has_customer(records: &dyn Records, id: &CustomerId) -> Result<bool, RecordError> {
     let has = |key: Bytes| records.get(&key).map(|row| row.is_some());
-    let has_rows = has(key::section(id, head::SECTION))? || has(key::input(id, Head::default().first_input.0))?;
+    let has_head = has(key::section(id, head::SECTION))? || has(key::input(id, FIRST_INPUT))?;
     debug_assert!(
-        has_rows || records.range(KeyRange::prefix(key::customer_prefix(Kind::Customer, id))).next().is_none(),
+        has_head
+            || has(erasures::pending_key(id))?
+            || records.range(KeyRange::prefix(key::customer_prefix(Kind::Customer, id))).next().is_none(),
         "{id:?} has rows and no head"
     );
-    Ok(has_rows)
+    Ok(has_head)
 }
 
 /// Gives `take` the rows from which a customer becomes active, and hears each time below which input pages tell of all events.
@@ -237,6 +266,7 @@ pub fn each_customer(
         let row = row?;
         let (id, prefix_len) = key::customer_of(&row.key)?;
         if let Some((before, reading)) = current.take_if(|(before, _)| *before != id)
+            && reading.found
             && each(reading.finish(before)).is_break()
         {
             return Ok(());
@@ -244,7 +274,7 @@ pub fn each_customer(
         let (_, reading) = current.get_or_insert_with(|| (id, Reading::default()));
         reading.take_row(key::customer_part(&row.key, prefix_len)?, &row)?;
     }
-    if let Some((last, reading)) = current {
+    if let Some((last, reading)) = current.filter(|(_, reading)| reading.found) {
         // Nobody remains to stop before.
         let _ = each(reading.finish(last));
     }
@@ -264,7 +294,8 @@ pub(super) struct Reading {
     by_pages: bool,
     /// The first input of which no page has told.
     told_below: u64,
-    found: bool,
+    /// The rows are a customer's, and not what an erasure has yet to remove.
+    pub(super) found: bool,
 }
 
 impl Reading {
@@ -278,7 +309,7 @@ impl Reading {
     }
 
     pub(super) fn take(&mut self, part: CustomerPart, value: &[u8]) -> Result<(), Malformed> {
-        self.found = true;
+        self.found |= matches!(part, CustomerPart::Section(_) | CustomerPart::Input(FIRST_INPUT));
         match part {
             CustomerPart::Section(section) => self.take_section(section, value)?,
             CustomerPart::EventPage(page) => self.take_page(page, value)?,

@@ -40,6 +40,7 @@ layout_enum!(CustomerInput {
     16 => Resent { send, again, carried, by, reason },
     17 => JourneyEnded { journey, key, by, reason },
     18 => Overdue { send, drop },
+    19 => Returned(kept),
 });
 layout_struct!(Asked { provider, answer });
 layout_enum!(AttemptOutcome {

@@ -22,12 +22,16 @@ pub(crate) enum Kind {
     Decision = 0x11,
     /// What a send was rendered from.
     RenderInputs = 0x12,
+    /// The tombstone of an erased customer.
+    Tombstone = 0x13,
     /// An armed timer.
     Timer = 0x20,
     /// A released send.
     Outbox = 0x21,
     /// An event that waits for its parked customer.
     Deferred = 0x22,
+    /// An erasure in progress.
+    PendingErasure = 0x23,
     /// A member of a segment.
     Member = 0x30,
     /// An enrolment that waits for a person.

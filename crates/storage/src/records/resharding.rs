@@ -2,7 +2,7 @@
 //!
 //! | rows | go to |
 //! |---|---|
-//! | of a customer, including timers, the outbox, memberships and indexes | the customer's shard |
+//! | of a customer, including timers, the outbox, indexes and tombstones | the customer's shard |
 //! | the offset of a partition | the shard that reads the partition |
 //! | statistics and tallies | one shard, where they are added up; queries sum all shards |
 //! | segment sizes | nowhere: they are counted from the members that arrive |
@@ -23,7 +23,7 @@ use bytes::Bytes;
 use super::figures::merge_figures;
 use super::key::{self, Kind, MalformedKey};
 use super::layout::read_row;
-use super::{ReadError, cluster, outbox, segment_size_write, segment_sizes, tallies, tally_write};
+use super::{ReadError, cluster, erasures, outbox, segment_size_write, segment_sizes, tallies, tally_write};
 
 /// The shard of the backup from which a piece was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,6 +65,7 @@ impl Share {
             let row = Row { key, value: value.unwrap_or_default() };
             let to = match owner(&row)? {
                 Owner::Customer(customer) => Slot::of(WorkspaceId(0), &customer).shard(shard_count),
+                Owner::Slot(slot) => slot.shard(shard_count),
                 Owner::Partition(partition) => partition.shard(shard_count),
                 Owner::Totals => ShardId(origin.shard.0 * shard_count / origin.shard_count),
                 Owner::Recounted => continue,
@@ -96,6 +97,7 @@ impl Share {
 /// What decides the shard of a row.
 enum Owner {
     Customer(CustomerId),
+    Slot(Slot),
     Partition(PartitionId),
     Totals,
     Recounted,
@@ -106,7 +108,14 @@ fn owner(row: &Row) -> Result<Owner, ReadError> {
     let malformed = || MalformedKey::new("restored", key);
     let rest = key.get(PREFIX_BYTES..).ok_or_else(malformed)?;
     let is_any = |kinds: &[Kind]| kinds.iter().any(|kind| is(row, *kind));
-    let customer = if is_any(&[Kind::Customer, Kind::Decision, Kind::RenderInputs, Kind::Deferred, Kind::Approval]) {
+    let customer = if is_any(&[
+        Kind::Customer,
+        Kind::Decision,
+        Kind::RenderInputs,
+        Kind::Deferred,
+        Kind::PendingErasure,
+        Kind::Approval,
+    ]) {
         key::customer_of(key)?.0
     } else if is_any(&[Kind::Member, Kind::Address, Kind::Attention]) {
         let last = rest.rsplit(|byte| *byte == 0).next().unwrap_or_default();
@@ -118,6 +127,10 @@ fn owner(row: &Row) -> Result<Owner, ReadError> {
     } else if is(row, Kind::ProviderId) {
         let send = read_row::<(CustomerId, SendId)>(cluster::VERSION, value);
         send.map_err(|cause| ReadError::row("provider id", key, cause))?.0
+    } else if is(row, Kind::Tombstone) {
+        return Ok(Owner::Slot(
+            erasures::decode(value).map_err(|cause| ReadError::row("tombstone", key, cause))?.id.slot,
+        ));
     } else if is(row, Kind::Progress) {
         return Ok(Owner::Partition(partition(rest).ok_or_else(malformed)?));
     } else if is_any(&[Kind::Tally, Kind::Figures]) {
@@ -176,12 +189,14 @@ fn merge_tallies(records: &dyn Records, rows: &[Row]) -> Result<Vec<RowWrite>, R
 
 #[cfg(test)]
 mod tests {
+    use baton_model::erasure::{ErasureId, Tombstone};
     use baton_ports::record_store::{KeyRange, KeyspaceName, RecordStore};
     use jiff::Timestamp;
 
     use super::*;
     use crate::engine::fjall::FjallStore;
     use crate::records::layout::row;
+    use crate::records::tests::made_up::{Choices, MadeUp};
     use crate::records::{attention_write, provider_id_write};
 
     /// Rows that the tests of whole nodes do not have in their backups.
@@ -196,7 +211,11 @@ mod tests {
             let home = Slot::of(WorkspaceId(0), &customer).shard(5);
             let deferred = [key::customer_prefix(Kind::Deferred, &customer), vec![0; 8]].concat();
             let offset = [&key::prefix(Kind::Progress)[..], b"orders\0shop/orders\0", &number.to_be_bytes()].concat();
+            let id = ErasureId { slot: Slot::of(WorkspaceId(0), &customer), hash: number.into() };
+            let tombstone = Tombstone { id, ..Tombstone::make_up(&mut Choices::new(&[])) };
             for (shard, write) in [
+                (home, erasures::tombstone_write(&tombstone)),
+                (home, erasures::pending_write(&customer, &tombstone)),
                 (home, RowWrite { key: key::outbox(send), value: Some(row(1, &customer)) }),
                 (home, RowWrite { key: deferred.into(), value: Some(Bytes::new()) }),
                 (home, attention_write(&customer, true)),

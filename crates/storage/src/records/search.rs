@@ -7,7 +7,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 
 use super::ReadError;
-use super::customer::Reading;
+use super::customer::{Reading, has_customer};
 use super::key::{self, CustomerPart, Kind};
 
 /// So many rows of a customer's past are stepped over. Behind them it is quicker to seek the next customer.
@@ -37,7 +37,7 @@ pub fn each_without_past(
             }
             next = rows.next().transpose()?;
         }
-        if each(reading.finish(id)).is_break() {
+        if (reading.found || has_customer(records, &id)?) && each(reading.finish(id)).is_break() {
             return Ok(next.is_none());
         }
     }

@@ -28,6 +28,7 @@ fn start_of_customer(key: &[u8]) -> Option<usize> {
         Kind::Timer,
         Kind::Member,
         Kind::Deferred,
+        Kind::PendingErasure,
         Kind::Attention,
     ];
     let kind = kinds.into_iter().find(|kind| key.first() == Some(&(*kind as u8)))?;
@@ -51,7 +52,7 @@ mod tests {
     use jiff::Timestamp;
 
     use super::*;
-    use crate::records::key;
+    use crate::records::{erasures, key};
 
     #[test]
     fn a_key_is_shown_with_the_pseudonym_of_its_customer() {
@@ -60,6 +61,7 @@ mod tests {
             (key::section(&ada, 2), "100000", "0002"),
             (key::decision(&ada, 1), "110000", "000000000000000001"),
             (key::timer(Timestamp::UNIX_EPOCH, &ada, TimerKey::Sends), "2000008000000000000000", "0007"),
+            (erasures::pending_key(&ada), "230000", "00"),
             (key::member(&SegmentId::new("s").unwrap(), &ada), "3000007300", ""),
             (key::approval(&ada, EnrolmentId(1)).slice(..6), "310000", ""),
         ] {

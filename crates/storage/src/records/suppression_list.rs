@@ -60,6 +60,8 @@ pub enum Change {
     Claim(ListKey, TokenOwner),
     /// The owner of a token no longer has it. Its row is removed, unless there was another claim meanwhile.
     Release(ListKey, TokenOwner),
+    /// Removes what is readable of an address, if it is listed.
+    Conceal(ListKey),
     /// A row is written or removed. The entries of an address are merged with those that are there.
     Row {
         /// Its key.
@@ -83,7 +85,7 @@ pub enum Effect {
 layout_words!(ListKey);
 layout_struct!(ListGroup { founders, first, lacks_opt_outs });
 layout_struct!(TokenOwner { customer, at });
-layout_enum!(Change { 1 => State { key, national, statement }, 2 => Claim(key, owner), 3 => Row { key, value }, 4 => Release(key, owner) });
+layout_enum!(Change { 1 => State { key, national, statement }, 2 => Claim(key, owner), 3 => Row { key, value }, 4 => Release(key, owner), 5 => Conceal(key) });
 layout_enum!(Effect { 1 => None, 2 => Turned, 3 => Lost(customer, at) });
 layout_enum!(ChannelKind { 1 => Email, 2 => Sms, 3 => Whatsapp, 4 => Push, 5 => Chat, 6 => Inbox, 7 => Webhook });
 layout_enum!(Cause { 1 => Stop, 2 => Bounce, 3 => Complaint, 4 => Manual, 5 => Unsubscribe });
@@ -241,6 +243,10 @@ impl Overlay<'_> {
                 if self.get(&key)? == Some(owner) {
                     self.written.insert(key, None);
                 }
+                Ok(Effect::None)
+            }
+            Change::Conceal(address) => {
+                self.update(key_of(Kind::Suppression, &[address]), Record::conceal)?;
                 Ok(Effect::None)
             }
             Change::Row { key, value: Some(value) } if key.starts_with(&key::prefix(Kind::Suppression)) => {

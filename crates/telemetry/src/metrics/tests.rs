@@ -24,6 +24,7 @@ fn used() -> Metrics {
     metrics.set_active_customers(ShardId(3), 6, 6_000);
     metrics.set_standby_customers(ShardId(3), 9, 9_000);
     metrics.customer_reads.inc();
+    metrics.erasures.inc();
     metrics.decision.observe(0.000_2);
     metrics.batch_decisions.observe(48.0);
     metrics.log_append.observe(0.002);
@@ -67,7 +68,7 @@ fn state() -> NodeState {
 }
 
 /// Family, type, unit, help, and one line that it has after [`used`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 61] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 62] = [
     (
         "access_refusals",
         "counter",
@@ -228,6 +229,7 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 61] = [
         "Reads of a customer's records before a decision, because they were not in memory.",
         "customer_reads_total 1",
     ),
+    ("erasures", "counter", "", "Erasures of customers that this node completed.", "erasures_total 1"),
     ("batch_decisions", "histogram", "", "Decisions per Raft proposal.", "batch_decisions_bucket{le=\"64.0\"} 1"),
     (
         "apply_lag_entries",

@@ -20,6 +20,13 @@ pub(super) fn show(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock, pub
             @for (hours, words) in [(24, "1 day"), (168, "1 week"), (720, "30 days")] { option value=(hours) { (words) } }
         } }
     };
+    let before_erasing = html! {
+        p.soft { "This permanently deletes the customer and cannot be undone. The reason is kept, so do not name the person in it." }
+        label { "Their addresses" select name="suppress" {
+            option value="" { "keep only their opt-outs" }
+            option value="1" { "suppress all messages" }
+        } }
+    };
     html! {
         aside aria-label="Current status" {
             section #journeys.sheet data-region { (journeys(forms, customer, clock)) }
@@ -38,6 +45,7 @@ pub(super) fn show(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock, pub
             div #acts.acts data-region {
                 @if customer.pause.is_none() { (forms.with_reason(Act::Pause, &[("customer", id)], "Pause", &for_how_long)) }
                 a.button href=(Address::of("export").with("id", id)) { "Export" }
+                (forms.with_reason(Act::Erase, &[("customer", id)], "Erase", &before_erasing))
             }
         }
     }

@@ -9,7 +9,7 @@ use baton_model::suppression::{Action, Cause, Scope, Statement};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
-use baton_storage::records::{ReadError, each_without_past, inputs};
+use baton_storage::records::{ReadError, each_without_past, erasures, inputs};
 use jiff::Timestamp;
 
 use super::{AT_ONCE, BY};
@@ -35,6 +35,10 @@ pub(super) fn read_page(records: &dyn Records, after: Option<&CustomerId>) -> Re
         if page.len() < AT_ONCE { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })?;
     for Stored { id, profile, changes } in &mut page {
+        // A restore has repeated this erasure, and its tombstone has brought the opt-outs without the addresses.
+        if erasures::is_pending(records, id)? {
+            *profile = Profile::default();
+        }
         let has_former = profile.barred.iter().any(|barred| cause(&barred.stated).is_some());
         if has_former || profile.subscriptions.values().any(is_by_link) {
             changes.extend(inputs(records, id, u64::MAX, INPUTS_MAX)?.into_iter().filter_map(|row| match row.input {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use baton_model::format::Format;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
+use baton_wire::pb::v1::ListErasuresRequest;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
@@ -16,6 +17,7 @@ use tonic::Streaming;
 use super::{bar, cluster, settings};
 use crate::backup::{Manifest, Part, PartWriter, Place, RecipientOptions, Recipients, Whole};
 use crate::verbs::cluster::quorum;
+use crate::verbs::erasure;
 use crate::{Connection, Exit, Failure};
 
 /// How often a part is read from its beginning because the node that gave it went away.
@@ -99,6 +101,9 @@ impl Reading {
         if format >= Format::PORTABLE_BACKUPS.0 && !self.without_keys {
             keys = Some(source.read_part(admin::ReadPartRequest { keys: true, ..self.request(None) }).await?.part);
         }
+        // Read after the shards, so that it also has the customers who were erased meanwhile.
+        let has_erasures = format >= Format::ERASURES.0 && self.survivors_of.is_none();
+        let erasures = if has_erasures { source.read_erasures().await? } else { None };
         bar.finish_and_clear();
         let unchanged = read.iter().filter(|read| read.is_unchanged).count();
         let parts = read.into_iter().map(|read| read.part).collect();
@@ -106,7 +111,8 @@ impl Reading {
         // The format may have grown meanwhile.
         let after = cluster(connection).await?;
         self.check_catch_up(before.catch_up.is_some() && after.catch_up.is_none())?;
-        let manifest = Manifest::new(id, &after, &settings, parts).with(keys, recipients.names);
+        let mut manifest = Manifest::new(id, &after, &settings, parts).with(keys, recipients.names);
+        manifest.erasures = erasures;
         to.end(&manifest).await?;
         Ok(Taken { manifest, unchanged })
     }
@@ -171,6 +177,20 @@ impl Source<'_> {
             }
             read => Ok((shard, read?)),
         }
+    }
+
+    /// Writes the file of erasures, with one line in each piece, unless there are none.
+    async fn read_erasures(&self) -> Result<Option<Part>, Failure> {
+        let erasures = again(async || erasure::all(self.connection, ListErasuresRequest::default()).await).await?;
+        if erasures.is_empty() {
+            return Ok(None);
+        }
+        let part = Part { file: self.recipients.file_name("erasures"), confirmed: true, ..Part::default() };
+        let mut file = self.to.write(&part.file, self.recipients.encryption()?)?;
+        for one in erasures.chunks(1) {
+            file.push(erasure::lines(one).into()).await?;
+        }
+        file.finish(part).await.map(Some)
     }
 
     async fn read_part(&self, request: admin::ReadPartRequest) -> Result<Read, Failure> {

@@ -2,6 +2,7 @@
 
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
+use baton_wire::pb::admin::v1::restore_piece_request::Stage;
 use futures::future::try_join_all;
 use indicatif::ProgressBar;
 use tokio::sync::Mutex;
@@ -54,6 +55,34 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
+    /// Restores the documents without publishing them. Returns the request that publishes them, and the id of the backup's secret.
+    pub(super) async fn restore_unpublished(
+        &self,
+        part: &Part,
+        bar: &ProgressBar,
+    ) -> Result<(admin::RestorePieceRequest, String), Failure> {
+        let (mut file, mut request, mut secret_id) = (self.read(part), self.request(part), String::new());
+        request.set_stage(Stage::Data);
+        while let Some(rows) = file.next_piece().await? {
+            bar.inc(rows.len() as u64 + 4);
+            request.rows = rows;
+            secret_id = self.send(request.clone()).await?.secret_id;
+        }
+        request.set_stage(Stage::Publish);
+        Ok((request, secret_id))
+    }
+
+    /// The newest position of those parts.
+    pub(super) fn as_of<'p>(parts: impl Iterator<Item = &'p Part> + Clone) -> admin::AsOf {
+        let max = |field: fn(&Part) -> u64| parts.clone().map(field).max().unwrap_or_default();
+        admin::AsOf {
+            epoch: max(|part| part.epoch),
+            seq: max(|part| part.seq),
+            definitions_version: max(|part| part.definitions_version),
+            at: parts.map(|part| part.at).max().map(instant::to_pb),
+        }
+    }
+
     pub(super) fn read<'p>(&'p self, part: &'p Part) -> PartReader<'p> {
         PartReader::new(&self.from.place, part, self.identities.as_ref())
     }
@@ -64,14 +93,7 @@ impl<'a> Sender<'a> {
         let origin = part.shard.filter(|_| manifest.shard_count != self.shard_count);
         let origin = origin.map(|shard| admin::PieceOrigin { shard, shard_count: manifest.shard_count });
         // A shard that gets rows of several must not be behind any of them.
-        let parts = || manifest.parts.iter().filter(|_| origin.is_some()).chain([part]);
-        let max = |field: fn(&Part) -> u64| parts().map(field).max().unwrap_or_default();
-        let as_of = admin::AsOf {
-            epoch: max(|part| part.epoch),
-            seq: max(|part| part.seq),
-            definitions_version: max(|part| part.definitions_version),
-            at: parts().map(|part| part.at).max().map(instant::to_pb),
-        };
+        let as_of = Self::as_of(manifest.parts.iter().filter(|_| origin.is_some()).chain([part]));
         admin::RestorePieceRequest {
             backup: manifest.id.clone(),
             // Any shard names the others. This one is likely to need the piece itself.

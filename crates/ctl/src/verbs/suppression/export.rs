@@ -34,7 +34,7 @@ impl Export {
         writer
             .write_record(["address", "type", "cause", "scope", "time", "id", "by", "detail"])
             .map_err(|error| failed(error.into()))?;
-        let (mut filter, mut count) = (filter.request(), 0_u64);
+        let (mut filter, mut count, mut erased) = (filter.request(), 0_u64, 0_u64);
         loop {
             let request = pb::ExportSuppressionsRequest { filter: Some(filter.clone()), by: by.clone() };
             let page = connection
@@ -42,6 +42,10 @@ impl Export {
                 .ask(request, async |node, request| node.suppressions().export(request).await)
                 .await?;
             for pb::Suppression { address, channel_type, cause, scope, time, id, by, detail, .. } in page.suppressions {
+                if address.is_empty() {
+                    erased += 1;
+                    continue;
+                }
                 let time =
                     time.and_then(|time| instant::from_pb(time).ok()).map(|time| time.to_string()).unwrap_or_default();
                 let cells = [address, channel_type, cause, scope, time, id, by, detail].map(as_text);
@@ -55,7 +59,10 @@ impl Export {
         }
         let complete = writer.into_inner().map_err(|error| failed(error.into_error()))?;
         complete.persist(&file).map_err(|error| failed(error.error))?;
-        let text = format!("{} written to {}", counted(count, "entry"), file.display());
+        let omitted = (erased > 0).then(|| {
+            format!("\nomitted {} without a readable address, because of an erasure", counted(erased, "entry"))
+        });
+        let text = format!("{} written to {}{}", counted(count, "entry"), file.display(), omitted.unwrap_or_default());
         Ok(Answer::new(json!({"entries": count}), text))
     }
 }

@@ -45,6 +45,16 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
     }
 }
 
+/// The pending messages of a customer who is erased are not sent, but an attempt that has begun may still arrive.
+pub(super) fn erased(facts: &mut Facts<'_>, at: Timestamp, ledger: &Ledger, assignments: &[Assignment]) {
+    for send in ledger.pending().filter(|send| send.kind.channel.as_str() != CALL) {
+        let is_attempted = matches!(send.state, SendState::Attempting { .. });
+        let end =
+            if is_attempted { Measure::Unknown } else { Measure::NotSent(ReasonCode::Erased.as_str().to_owned()) };
+        facts.happened(place(send, &variants(send, assignments)), at, end, 0.0);
+    }
+}
+
 /// All that is true of a message for good, with the instant for which it counts.
 fn outcomes(send: &Send, ledger: &Ledger) -> Vec<(Timestamp, Measure)> {
     let not_sent = |at, reason: &str| Some((at, Measure::NotSent(reason.to_owned())));

@@ -87,6 +87,7 @@ pub(super) async fn start(
         items: Arc::clone(&items),
         courier: Arc::new(courier.clone()),
         links,
+        list: Arc::clone(list),
         memory: Arc::new(CustomerMemory::new(config.actors.memory_mib << 20)),
         neighbours: Neighbours { system: Arc::clone(system), peers: raft.peers.clone() },
     };
@@ -121,6 +122,7 @@ struct World {
     definitions: Arc<DefinitionStore>,
     items: Arc<CatalogItems>,
     links: Arc<dyn UnsubscribeLinks>,
+    list: Arc<SuppressionList>,
     courier: Arc<dyn Courier>,
     memory: Arc<CustomerMemory>,
     neighbours: Neighbours,
@@ -138,6 +140,7 @@ impl World {
             renderer: self.definitions.templates(),
             items: Arc::clone(&self.items) as _,
             links: Arc::clone(&self.links),
+            erasure_ids: Arc::clone(&self.list) as _,
             courier: Arc::clone(&self.courier),
             library: self.definitions.library(),
             settings: Arc::clone(&self.settings),

@@ -1,6 +1,7 @@
 //! Keys sort as they mean and are read back.
 
 use baton_customer::TimerKey;
+use baton_model::erasure::Tombstone;
 use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
 use baton_model::time::from_millis;
@@ -10,6 +11,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::made_up::{Choices, MadeUp};
+use crate::records::erasures;
 use crate::records::key::{self, CustomerPart, Kind};
 
 fn customer(id: &str) -> CustomerId {
@@ -52,8 +54,10 @@ fn kinds_keep_apart() {
     check_order(&[
         key::input(&ana, u64::MAX),
         key::decision(&ana, 0),
+        erasures::tombstone_write(&Tombstone::make_up(&mut Choices::new(&[]))).key,
         key::timer(Timestamp::UNIX_EPOCH, &ana, TimerKey::PauseEnd),
         key::outbox(SendId(0)),
+        erasures::pending_key(&ana),
         key::member(&baton_model::text_id::SegmentId::new("s").unwrap(), &ana),
         key::document("Journey", "welcome", baton_model::ids::DefinitionsVersion(1)),
     ]);

@@ -1,6 +1,7 @@
 //! A customer who is read from rows before every command decides as one who stays in memory, through whole lives under the
 //! example documents; and what is too old is gone from the rows.
 
+mod erasure;
 mod rules;
 
 use std::path::Path;

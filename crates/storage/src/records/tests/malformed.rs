@@ -1,6 +1,7 @@
 //! Bytes that follow no layout, each with what is said of it.
 
 use baton_model::explain::Explain;
+use baton_model::ids::Slot;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
@@ -24,6 +25,7 @@ fn what_is_wrong_is_said() {
     check::<u64>(&[1, 0, 0, 0], "2 unexpected bytes after the end of the value");
     check::<u64>(&[1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2], "an encoded number is too long");
     check::<u32>(&[1, 0x80, 0x80, 0x80, 0x80, 0x10], "an encoded number is too long");
+    check::<Slot>(&row(1, &u32::from(Slot::COUNT)), "an encoded number is too long");
     check::<bool>(&[1, 2], "unknown tag 2 for bool");
     check::<Value>(&[1, 9], "unknown tag 9 for Value");
     check::<String>(&[1, 1, 0xff], "invalid utf-8 sequence of 1 bytes from index 0");

@@ -4,8 +4,10 @@ use baton_customer::{
     Enrolments, EventAtRest, EventSource, Failures, Head, HistoryRow, Input, Marks, Seen, Segments, Timers,
 };
 use baton_governance::Ledger;
+use baton_model::access::Role;
 use baton_model::audit::AuditRecord;
 use baton_model::decision::DecisionRecord;
+use baton_model::erasure::Tombstone;
 use baton_model::profile::Profile;
 use baton_model::text_id::CustomerId;
 use baton_placement::balancer::Balancer;
@@ -22,6 +24,7 @@ use crate::records::history::{LookedOver, look_over};
 use crate::records::layout::{Layout, read_row, row};
 use crate::records::outbox::OutboxRow;
 use crate::records::placement::{DutyRecord, PlacementRecord};
+use crate::records::suppression_list::Change;
 
 const VERSION: u8 = 1;
 /// Bytes of a row that are changed in one case: enough over all cases, few enough for a test of milliseconds.
@@ -55,6 +58,9 @@ proptest! {
         check::<OutboxRow>(&choices, flip);
         check::<baton_customer::RenderInputs>(&choices, flip);
         check::<baton_stats::Figure>(&choices, flip);
+        check::<Tombstone>(&choices, flip);
+        check::<Change>(&choices, flip);
+        check::<Role>(&choices, flip);
     }
 }
 

@@ -1,0 +1,164 @@
+//! Erases customers, in three steps. The next leader repeats them from the second, which is harmless.
+//!
+//! 1. A row records the request. A restore writes such rows too.
+//! 2. The customer decides. That batch writes the tombstone, and deletes the sections, timers, outbox and index rows.
+//! 3. The history is deleted in further batches. The last one also deletes the row of the request.
+//!
+//! Invariant: while that row exists, no other command reaches the customer and no event is stored for them. So nothing is sent, and a
+//! customer who returns never meets rows from before the erasure.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
+use baton_customer::Command;
+use baton_model::erasure::Tombstone;
+use baton_model::text_id::CustomerId;
+use baton_ports::events::RetryReason;
+use baton_ports::replica::read_rows;
+use baton_storage::records::erasures;
+use tokio::sync::oneshot;
+
+use crate::shard::ShardActor;
+use crate::shard::context::ShardContext;
+use crate::shard::decided::{Fate, Reply};
+
+/// The most customers that are erased at once, and the rows of one that go into a batch. Together they limit the delay of other decisions.
+const RUNNING_MAX: usize = 16;
+const ROWS_AT_ONCE: usize = 1_000;
+
+/// Erases a customer, and answers when their last row is gone. If the epoch ends before that, `done` is dropped.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(crate) struct Erase {
+    pub(crate) customer: CustomerId,
+    pub(crate) tombstone: Tombstone,
+    pub(crate) done: Done,
+}
+
+type Done = oneshot::Sender<Result<(), RetryReason>>;
+
+/// The erasures of a shard that are in progress.
+#[derive(Default)]
+pub(super) struct Erasures {
+    by_id: BTreeMap<CustomerId, Pending>,
+    /// Those that start next.
+    ready: VecDeque<CustomerId>,
+    /// Those that start again with the next housekeeping tick.
+    failed: Vec<CustomerId>,
+    running: usize,
+}
+
+struct Pending {
+    tombstone: Tombstone,
+    callers: Vec<Done>,
+}
+
+impl Erasures {
+    /// Those that the rows record.
+    pub(super) fn of(stored: BTreeMap<CustomerId, Tombstone>) -> Self {
+        let ready = stored.keys().cloned().collect();
+        let pending = |(customer, tombstone)| (customer, Pending { tombstone, callers: Vec::new() });
+        Self { by_id: stored.into_iter().map(pending).collect(), ready, ..Self::default() }
+    }
+
+    pub(super) fn is_pending(&self, customer: &CustomerId) -> bool {
+        self.by_id.contains_key(customer)
+    }
+
+    pub(super) fn retry_failed(&mut self) {
+        self.ready.extend(self.failed.drain(..));
+    }
+
+    fn fail(&mut self, customer: CustomerId) {
+        self.running -= 1;
+        self.failed.push(customer);
+    }
+}
+
+impl Handler<Erase> for ShardActor {
+    type Result = ();
+
+    fn handle(&mut self, Erase { customer, tombstone, done }: Erase, ctx: &mut Context<Self>) {
+        let Some(context) = self.deciding() else {
+            // The caller may have given up. So also below.
+            let _ = done.send(Err(RetryReason::NoLeader));
+            return;
+        };
+        if let Some(pending) = self.erasures.by_id.get_mut(&customer) {
+            pending.callers.retain(|caller| !caller.is_closed());
+            return pending.callers.push(done);
+        }
+        if self.erasures.by_id.len() >= self.config.shard_queue_max {
+            let _ = done.send(Err(RetryReason::ShardBusy));
+            return;
+        }
+        // The decision follows this row in the log, so it need not wait for it.
+        self.push_rows(vec![erasures::pending_write(&customer, &tombstone)], Box::new(|_, _, _| {}));
+        self.backlogs.discard(&customer);
+        self.erasures.by_id.insert(customer.clone(), Pending { tombstone, callers: vec![done] });
+        self.erasures.ready.push_back(customer);
+        self.start_erasures(&context, ctx);
+        self.propose_batches(&context, ctx);
+    }
+}
+
+impl ShardActor {
+    /// Has the customers decide whose erasure is next.
+    pub(super) fn start_erasures(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+        while self.erasures.running < RUNNING_MAX
+            && let Some(customer) = self.erasures.ready.pop_front()
+        {
+            let Some(pending) = self.erasures.by_id.get(&customer) else { continue };
+            let command = Command::Erase(Box::new(pending.tombstone.clone()));
+            let (sent_in, erased) = (Rc::clone(context), customer.clone());
+            let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
+                _ if !actor.leads_with(&sent_in) => {}
+                Fate::Applied(..) => actor.remove_history(&sent_in, erased, ctx),
+                _ => actor.erasures.fail(erased),
+            });
+            self.erasures.running += 1;
+            self.send_at(context, &customer, (command, None), reply, ctx);
+            self.customers.start_loads(context);
+        }
+    }
+
+    fn remove_history(&mut self, context: &Rc<ShardContext>, customer: CustomerId, ctx: &mut Context<Self>) {
+        let (id, context) = (customer.clone(), Rc::clone(context));
+        let read = read_rows(Arc::clone(&self.ports.replica), move |rows| erasures::removal(rows, &id, ROWS_AT_ONCE));
+        ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
+            let read = read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string()));
+            let (rows, is_last) = match read {
+                _ if !actor.leads_with(&context) => return,
+                _ if actor.transfers.is_in_progress() => return actor.erasures.fail(customer),
+                Ok(removal) => removal,
+                Err(error) => {
+                    tracing::warn!(customer = %customer.pseudonym(), error, "an erasure failed and will be retried");
+                    return actor.erasures.fail(customer);
+                }
+            };
+            let written_in = Rc::clone(&context);
+            let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
+                _ if !actor.leads_with(&written_in) => {}
+                Fate::Applied(..) if is_last => actor.finish_erasure(&written_in, &customer, ctx),
+                Fate::Applied(..) => actor.remove_history(&written_in, customer, ctx),
+                _ => actor.erasures.fail(customer),
+            });
+            actor.push_rows(rows, reply);
+            actor.propose_batches(&context, ctx);
+        }));
+    }
+
+    fn finish_erasure(&mut self, context: &Rc<ShardContext>, customer: &CustomerId, ctx: &mut Context<Self>) {
+        self.erasures.running -= 1;
+        self.ports.observer.erased();
+        for caller in self.erasures.by_id.remove(customer).into_iter().flat_map(|pending| pending.callers) {
+            let _ = caller.send(Ok(()));
+        }
+        self.timers.parked.forget(customer);
+        if !self.transfers.is_in_progress() {
+            self.start_erasures(context, ctx);
+        }
+    }
+}

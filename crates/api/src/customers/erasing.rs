@@ -1,0 +1,249 @@
+//! Erases a customer, and allows their id again.
+//!
+//! The suppression list is changed before the shard, because afterwards nothing knows the customer's addresses. If the call fails in
+//! between, the caller repeats it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use baton_customer::{Command, Input, opt_outs_in, token_in};
+use baton_model::erasure::{ErasureId, HashedAddress, Kept, Tombstone};
+use baton_model::event::EventKind;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::profile::Profile;
+use baton_model::suppression::Destination;
+use baton_model::taxonomy::{Channel, ChannelKind};
+use baton_model::text_id::CustomerId;
+use baton_model::time::{saturating_add, to_millis};
+use baton_model::value::{Fields, Packed};
+use baton_ports::errors::{AskError, ClusterError};
+use baton_ports::record_store::Records;
+use baton_rpc::request::{note, owner};
+use baton_rpc::status::Failure;
+use baton_storage::records::suppression_list::is_copied;
+use baton_storage::records::{Deferred, ReadError, backlog, deferred, erasures, inputs, load_customer_at_rest};
+use baton_wire::pb::v1 as pb;
+use jiff::SignedDuration;
+use tokio::time::sleep;
+
+use super::CustomerService;
+use super::erasures::to_pb;
+
+/// The events that are in memory at once while a customer's history is searched for addresses.
+const EVENTS_AT_ONCE: u16 = 256;
+
+/// How often, and how many times, a call checks whether the opt-outs of an older data format have been copied to the suppression list.
+const COPIED_CHECK_EVERY: Duration = Duration::from_millis(100);
+const COPIED_CHECKS_MAX: u32 = 50;
+
+/// What a shard has about one id.
+#[derive(Default)]
+struct Found {
+    /// Of an earlier erasure.
+    tombstone: Option<Tombstone>,
+    /// Empty if there is no customer.
+    profile: Profile,
+    /// Whether there is a customer, and not only stored events.
+    has_customer: bool,
+    /// The addresses and push tokens, beginning with those in the profile.
+    addresses: Vec<(ChannelKind, String)>,
+    /// The newest address, by the position of its channel.
+    current: BTreeMap<usize, (ChannelKind, String)>,
+    /// The opt-outs among the stored events.
+    opt_outs: Kept,
+    response: pb::EraseCustomerResponse,
+}
+
+impl CustomerService {
+    pub(super) async fn erase_here(
+        &self,
+        request: pb::EraseCustomerRequest,
+        customer: CustomerId,
+    ) -> Result<pb::EraseCustomerResponse, Failure> {
+        let (by, reason, hasher) = (owner(&request.by)?, note(request.reason)?, self.hasher()?);
+        let (id, name, channels) = (hasher.erasure_id(&customer), customer.clone(), self.address_channels());
+        if !request.dry_run {
+            self.wait_for_copied_opt_outs().await?;
+        }
+        let found = self.customers.read(&customer, move |records| Found::read(records, &name, id, &channels)).await?;
+        if request.dry_run {
+            let erasure = found.tombstone.map(|tombstone| to_pb(&tombstone, &hasher));
+            return Ok(pb::EraseCustomerResponse { erasure, ..found.response });
+        }
+        let (now, addresses) = (to_millis(self.clock.now()), self.hashed_addresses(&found).await?);
+        let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
+        let (tokens, kept) = (tokens.map(|(_, token)| hasher.token(token).0).collect(), found.opt_outs);
+        let new =
+            Tombstone { id, erased_at: now, by, reason, allowed: None, suppressed_at: None, kept, addresses, tokens };
+        let mut tombstone = match found.tombstone {
+            Some(known) if known.allowed.is_none() => known,
+            Some(earlier) => following(earlier, new, found.has_customer),
+            None => new,
+        };
+        // The list has the other opt-outs already, or has lifted them since an earlier erasure.
+        let mut for_list = tombstone.clone();
+        for_list.addresses.iter_mut().for_each(|address| address.opt_outs.clear());
+        if request.suppress {
+            tombstone.suppress(now);
+            for_list.suppress(now);
+        }
+        self.list.erase(vec![for_list]).await.map_err(ClusterError::from)?;
+        self.customers.erase(customer.clone(), tombstone.clone()).await?;
+        let mut erasure = self.erasure_of(&customer).await?;
+        if request.suppress && erasure.suppress_time.is_none() {
+            // This call has only waited for another one.
+            self.customers.erase(customer.clone(), tombstone).await?;
+            erasure = self.erasure_of(&customer).await?;
+        }
+        Ok(pb::EraseCustomerResponse { erasure: Some(erasure), ..found.response })
+    }
+
+    pub(super) async fn allow_here(
+        &self,
+        request: pb::AllowCustomerRequest,
+        customer: CustomerId,
+    ) -> Result<pb::Erasure, Failure> {
+        let (at, by) = (to_millis(self.clock.now()), owner(&request.by)?);
+        self.erasure_of(&customer).await?;
+        self.customers.command(customer.clone(), Command::Allow { at, by }).await?;
+        self.erasure_of(&customer).await
+    }
+
+    /// One channel for each place in a profile that can hold an address.
+    pub(super) fn address_channels(&self) -> Vec<Channel> {
+        let kinds = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp];
+        let usual = kinds.into_iter().filter_map(|kind| Some(Channel::new(kind.name().parse().ok()?, kind)));
+        let library = self.definitions.newest();
+        let chats = library.current().taxonomy.channels.values().filter(|channel| channel.kind == ChannelKind::Chat);
+        usual.chain(chats.cloned()).collect()
+    }
+
+    /// Where a message to the address goes, without the numbers of other countries that have the same national digits.
+    pub(super) fn own_destination(&self, kind: ChannelKind, written: &str, country: &Fields) -> Option<Destination> {
+        Some(Destination { national_digits: Vec::new(), ..self.list.destination(kind, written, country)? })
+    }
+
+    async fn erasure_of(&self, customer: &CustomerId) -> Result<pb::Erasure, Failure> {
+        let hasher = self.hasher()?;
+        let id = hasher.erasure_id(customer);
+        let tombstone = self.customers.read(customer, move |records| erasures::tombstone(records, id)).await?;
+        let missing = || AskError::NotFound { what: "an erasure of customer", id: customer.to_string() };
+        Ok(to_pb(&tombstone.ok_or_else(missing)?, &hasher))
+    }
+
+    async fn hashed_addresses(&self, found: &Found) -> Result<Vec<HashedAddress>, ClusterError> {
+        let country = found.profile.country_traits();
+        let destination = |address @ (kind, written): &(ChannelKind, String)| {
+            let is_current = found.current.values().any(|current| current == address);
+            Some((self.own_destination(*kind, written, &country)?, is_current))
+        };
+        let destinations: Vec<(Destination, bool)> = found.addresses.iter().filter_map(destination).collect();
+        self.list.catch_up().await?;
+        let hashed = self.list.read(move |records, hasher| {
+            let each = destinations.iter().map(|(one, is_current)| hasher.hashed(records, one, *is_current));
+            each.collect::<Result<Vec<_>, _>>()
+        });
+        Ok(hashed.await?.concat())
+    }
+
+    /// After an upgrade or a restore, a profile may have the only copy of a bounce or a complaint.
+    async fn wait_for_copied_opt_outs(&self) -> Result<(), ClusterError> {
+        for _ in 0..COPIED_CHECKS_MAX {
+            if self.definitions.version() == DefinitionsVersion(0)
+                || self.list.read(|records, _| is_copied(records, None)).await?
+            {
+                return Ok(());
+            }
+            sleep(COPIED_CHECK_EVERY).await;
+        }
+        Err(ClusterError::unavailable(
+            "opt-outs are still being copied to the suppression list after an upgrade or a restore",
+        ))
+    }
+}
+
+/// The tombstone of a further erasure of an id. It includes the earlier one, because a backup from before that may still be restored.
+fn following(earlier: Tombstone, mut new: Tombstone, has_returned: bool) -> Tombstone {
+    new.erased_at = new.erased_at.max(saturating_add(earlier.erased_at, SignedDuration::from_millis(1)));
+    for old in earlier.addresses {
+        if new.addresses.len() < Tombstone::HASHES_MAX && new.addresses.iter().all(|known| known.key != old.key) {
+            new.addresses.push(HashedAddress { is_current: old.is_current && !has_returned, ..old });
+        }
+    }
+    new.tokens.extend(earlier.tokens);
+    new.tokens.truncate(Tombstone::HASHES_MAX);
+    new
+}
+
+impl Found {
+    fn read(
+        records: &dyn Records,
+        customer: &CustomerId,
+        id: ErasureId,
+        channels: &[Channel],
+    ) -> Result<Self, ReadError> {
+        let mut found = Self { tombstone: erasures::tombstone(records, id)?, ..Self::default() };
+        if let Some(known) = load_customer_at_rest(records, customer)? {
+            let sections = known.sections();
+            found.response.enrolments = sections.enrolments.live.len() as u64;
+            found.response.pending_messages = sections.ledger.pending().len() as u64;
+            (found.profile, found.has_customer) = (sections.profile.clone(), true);
+            found.current = found.note(channels, sections.profile.traits.clone(), &Packed::default());
+            for token in sections.profile.devices.keys() {
+                found.add(ChannelKind::Push, token);
+            }
+        }
+        let stored = backlog(records, customer)?;
+        found.response.found = found.has_customer || !stored.is_empty();
+        for first in stored.step_by(EVENTS_AT_ONCE.into()) {
+            let some = deferred(records, customer, first..first + u64::from(EVENTS_AT_ONCE))?;
+            found.opt_outs.add(&opt_outs_in(some.iter().map(|stored| (&stored.event, stored.received_at))));
+            found.response.events += some.len() as u64;
+            // The traits of a `group` event are a company's.
+            for Deferred { event, .. } in some.into_iter().filter(|stored| stored.event.kind != EventKind::Group) {
+                let stated = found.note(channels, event.traits, &event.context);
+                found.current.extend(stated);
+            }
+        }
+        let mut before = found.has_customer.then_some(u64::MAX);
+        while let Some(number) = before {
+            let some = inputs(records, customer, number, EVENTS_AT_ONCE.into())?;
+            before = some.last().map(|oldest| oldest.number.0);
+            for row in some {
+                if let Input::Event { event, traits, .. } = row.input {
+                    found.response.events += 1;
+                    let traits = if event.kind == EventKind::Group { Fields::new() } else { traits };
+                    found.note(channels, traits, &event.context);
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Adds the addresses in the traits and the token in the context. Returns the addresses by the position of their channel.
+    fn note(
+        &mut self,
+        channels: &[Channel],
+        traits: Fields,
+        context: &Packed,
+    ) -> BTreeMap<usize, (ChannelKind, String)> {
+        let (profile, mut stated) = (Profile { traits, ..Profile::default() }, BTreeMap::new());
+        for (position, channel) in channels.iter().enumerate() {
+            if let Some(address) = channel.address(&profile) {
+                self.add(channel.kind, &address);
+                stated.insert(position, (channel.kind, address.into_owned()));
+            }
+        }
+        if let Some(token) = token_in(context) {
+            self.add(ChannelKind::Push, &token);
+        }
+        stated
+    }
+
+    fn add(&mut self, kind: ChannelKind, address: &str) {
+        let is_new = self.addresses.iter().all(|known| (known.0, known.1.as_str()) != (kind, address));
+        if is_new && self.addresses.len() < Tombstone::HASHES_MAX {
+            self.addresses.push((kind, address.to_owned()));
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Lists erasures shard by shard. A page token names the shard whose leader reads next, and the last erasure that was listed.
+
+use baton_control::suppression::Hasher;
+use baton_model::erasure::{ErasureId, Tombstone};
+use baton_model::format::Format;
+use baton_model::ids::ShardId;
+use baton_ports::errors::ClusterError;
+use baton_ports::record_store::Records;
+use baton_rpc::request::{RequestError, check_workspace};
+use baton_rpc::status::Failure;
+use baton_rpc::{method, page};
+use baton_storage::records::{ReadError, erasures};
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
+use tonic::{Request, Response, Status};
+
+use super::CustomerService;
+use crate::text;
+
+const LIST: &str = "erasures";
+
+/// A page ends once its tombstones name so many addresses, opt-outs and tokens, which take about 1 MB.
+const HASHES_MAX: usize = 15_000;
+
+impl CustomerService {
+    pub(super) async fn erasures(
+        &self,
+        request: Request<pb::ListErasuresRequest>,
+    ) -> Result<Response<pb::ListErasuresResponse>, Status> {
+        let there = method!(CustomerServiceClient::list_erasures);
+        if !request.get_ref().customer_id.is_empty() {
+            let here = |request: pb::ListErasuresRequest, customer| async move {
+                let hasher = self.hasher()?;
+                let (id, shard) = (hasher.erasure_id(&customer), self.customers.shard_of(&customer));
+                let read = move |records: &dyn Records| {
+                    if request.in_progress {
+                        Ok(erasures::pending(records)?.remove(&customer))
+                    } else {
+                        erasures::tombstone(records, id)
+                    }
+                };
+                let found = self.customers.served(shard)?.read(read).await?;
+                let erasures = found.iter().map(|tombstone| to_pb(tombstone, &hasher)).collect();
+                Ok(pb::ListErasuresResponse { erasures, next_page_token: String::new() })
+            };
+            return self.forwarder.ask_owner(request, here, there).await;
+        }
+        let (shard, after) = place(request.get_ref(), self.customers.shard_count).map_err(Failure::from)?;
+        let here = |request: pb::ListErasuresRequest| async move {
+            let (hasher, limit) = (self.hasher()?, page::size(request.page_size)?);
+            let read = move |records: &dyn Records| read_page(records, request.in_progress, after, limit);
+            let (found, has_more) = self.customers.served(shard)?.read(read).await?;
+            let last = found.last().filter(|_| has_more).map(|last| last.id);
+            let next = shard.0 + u32::from(!has_more);
+            let token =
+                (next < self.customers.shard_count).then(|| page::token(LIST, &format!("{next} {}", text(last))));
+            let erasures = found.iter().map(|tombstone| to_pb(tombstone, &hasher)).collect();
+            Ok(pb::ListErasuresResponse { erasures, next_page_token: token.unwrap_or_default() })
+        };
+        self.forwarder.ask_leader(shard, request, here, there).await
+    }
+
+    /// Fails unless the cluster can erase customers.
+    pub(super) fn hasher(&self) -> Result<Hasher, Failure> {
+        self.system.check_format(Format::ERASURES)?;
+        Ok(self.list.hasher().map_err(ClusterError::from)?)
+    }
+}
+
+fn place(request: &pb::ListErasuresRequest, shard_count: u32) -> Result<(ShardId, Option<ErasureId>), RequestError> {
+    check_workspace(request.workspace)?;
+    let Some(place) = page::place(LIST, &request.page_token)? else { return Ok((ShardId(0), None)) };
+    let parse = || {
+        let (shard, after) = place.split_once(' ')?;
+        let shard = shard.parse().ok().filter(|shard| *shard < shard_count)?;
+        Some((ShardId(shard), if after.is_empty() { None } else { Some(after.parse().ok()?) }))
+    };
+    parse().ok_or_else(page::invalid)
+}
+
+/// Also returns whether the shard has more.
+fn read_page(
+    records: &dyn Records,
+    in_progress: bool,
+    after: Option<ErasureId>,
+    limit: usize,
+) -> Result<(Vec<Tombstone>, bool), ReadError> {
+    let all: Box<dyn Iterator<Item = Result<Tombstone, ReadError>>> = if in_progress {
+        let mut pending: Vec<_> =
+            erasures::pending(records)?.into_values().filter(|one| Some(one.id) > after).collect();
+        pending.sort_by_key(|tombstone| tombstone.id);
+        Box::new(pending.into_iter().map(Ok))
+    } else {
+        Box::new(erasures::tombstones(records, after))
+    };
+    let (mut found, mut hashes) = (Vec::new(), 0);
+    for tombstone in all {
+        if found.len() == limit || hashes >= HASHES_MAX {
+            return Ok((found, true));
+        }
+        let tombstone = tombstone?;
+        hashes += tombstone.tokens.len() + tombstone.addresses.iter().map(|it| 1 + it.opt_outs.len()).sum::<usize>();
+        found.push(tombstone);
+    }
+    Ok((found, false))
+}
+
+pub(super) fn to_pb(tombstone: &Tombstone, hasher: &Hasher) -> pb::Erasure {
+    let allowed = tombstone.allowed.as_ref();
+    pb::Erasure {
+        id: tombstone.id.to_string(),
+        erase_time: Some(instant::to_pb(tombstone.erased_at)),
+        by: tombstone.by.to_string(),
+        reason: tombstone.reason.clone(),
+        suppress_time: tombstone.suppressed_at.map(instant::to_pb),
+        allow_time: allowed.map(|(at, _)| instant::to_pb(*at)),
+        allowed_by: text(allowed.map(|(_, by)| by)),
+        secret_id: hasher.secret_id(),
+        record: format!("{:x}", erasures::encode(tombstone)),
+    }
+}
+
+/// Reads the `record` of an erasure.
+pub(crate) fn from_record(record: &str) -> Option<Tombstone> {
+    let byte = |digits: &[u8]| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok();
+    erasures::decode(&record.as_bytes().chunks(2).map(byte).collect::<Option<Vec<_>>>()?).ok()
+}

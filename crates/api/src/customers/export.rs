@@ -1,0 +1,197 @@
+//! Exports all that is stored about a customer: their state, then pages of messages, of the timeline, and of stored events.
+
+use baton_customer::{Customer, RenderInputs};
+use baton_model::ids::{SendId, ShardId};
+use baton_model::profile::Profile;
+use baton_model::text_id::CustomerId;
+use baton_model::value::{Fields, Value};
+use baton_ports::errors::ClusterError;
+use baton_ports::record_store::Records;
+use baton_rpc::page;
+use baton_rpc::status::Failure;
+use baton_storage::records::{ReadError, backlog, deferred, has_customer, load_customer_at_rest, render_inputs};
+use baton_wire::event::CustomerEvent;
+use baton_wire::pb::v1 as pb;
+use baton_wire::{fields, instant};
+use baton_worker::customers::no_customer;
+
+use super::CustomerService;
+use super::timeline::read_timeline;
+use crate::messages::list::{MessageFilter, SendView, matching, parse_filter, views};
+use crate::{inboxes, suppressions};
+
+/// The messages, and the timeline entries or events, of one page. Even the largest then fit into a response.
+const MESSAGES_AT_ONCE: usize = 25;
+const EVENTS_AT_ONCE: u16 = 100;
+
+/// What a page begins with.
+#[derive(Clone, Copy)]
+enum Place {
+    State,
+    /// The messages from this id on.
+    Messages(SendId),
+    /// The inputs below this number.
+    Timeline(u64),
+    /// The stored events from this number on.
+    Stored(u64),
+}
+
+type Page = (pb::ExportCustomerResponse, Option<Place>);
+
+impl CustomerService {
+    pub(super) async fn export_here(
+        &self,
+        request: pb::ExportCustomerRequest,
+        customer: CustomerId,
+    ) -> Result<pb::ExportCustomerResponse, Failure> {
+        let (list, shard, id) = (format!("export {customer}"), self.customers.shard_of(&customer), customer.clone());
+        let place = page::place(&list, &request.page_token)?.map(|text| Place::parse(&text).ok_or_else(page::invalid));
+        let (place, all) =
+            (place.transpose()?.unwrap_or(Place::State), parse_filter(pb::ListMessagesRequest::default(), "")?);
+        let read = move |records: &dyn Records| {
+            // During a catch-up, an id may have stored events and no customer yet.
+            let known = match load_customer_at_rest(records, &id)? {
+                None if backlog(records, &id)?.is_empty() => return Ok(None),
+                known => known.unwrap_or_else(|| Customer::new(id.clone())),
+            };
+            let page = match place {
+                Place::State => (state(&known), Some(Place::Messages(SendId(0)))),
+                Place::Messages(first) => messages(records, shard, &known, &all, first)?,
+                Place::Timeline(before) => {
+                    let (timeline, next) = read_timeline(records, &id, before, EVENTS_AT_ONCE.into())?;
+                    (
+                        pb::ExportCustomerResponse { timeline, ..Default::default() },
+                        Some(next.map_or(Place::Stored(0), Place::Timeline)),
+                    )
+                }
+                Place::Stored(first) => stored_events(records, &id, first)?,
+            };
+            Ok(Some((page, known.sections().profile.clone(), has_customer(records, &id)?)))
+        };
+        let ((mut page, next), profile, is_known) =
+            self.customers.read(&customer, read).await?.ok_or_else(|| no_customer(&customer))?;
+        if matches!(place, Place::State) {
+            let request = pb::GetCustomerRequest { overview: true, ..Default::default() };
+            if is_known {
+                page.customer = Some(self.overview(request, customer).await?);
+            }
+            if self.list.exists() {
+                page.suppressions = self.suppressions_of(&profile).await?;
+            }
+        }
+        page.next_page_token = next.map(|next| page::token(&list, &next.text())).unwrap_or_default();
+        Ok(page)
+    }
+
+    async fn suppressions_of(&self, profile: &Profile) -> Result<Vec<pb::Suppression>, ClusterError> {
+        let (channels, country) = (self.address_channels(), profile.country_traits());
+        let destinations = channels
+            .iter()
+            .filter_map(|channel| self.own_destination(channel.kind, &channel.address(profile)?, &country));
+        let destinations: Vec<_> = destinations.collect();
+        self.list.catch_up().await?;
+        let found = self.list.read(move |records, hasher| {
+            destinations.iter().map(|one| hasher.records(records, one)).collect::<Result<Vec<_>, _>>()
+        });
+        Ok(found.await?.into_iter().flatten().flat_map(suppressions::list::to_pb).collect())
+    }
+}
+
+impl Place {
+    fn text(self) -> String {
+        match self {
+            Self::State => String::new(),
+            Self::Messages(first) => format!("messages {first}"),
+            Self::Timeline(before) => format!("timeline {before}"),
+            Self::Stored(first) => format!("stored {first}"),
+        }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        match text.split_once(' ')? {
+            ("messages", first) => first.parse().ok().map(Self::Messages),
+            ("timeline", before) => before.parse().ok().map(Self::Timeline),
+            ("stored", first) => first.parse().ok().map(Self::Stored),
+            _ => None,
+        }
+    }
+}
+
+fn state(customer: &Customer) -> pb::ExportCustomerResponse {
+    let (enrolments, ledger) = (customer.sections().enrolments, customer.sections().ledger);
+    let entry_counts = enrolments.runs.iter().map(|(journey, key, runs)| pb::EntryCount {
+        journey: journey.to_string(),
+        key: key.unwrap_or_default().to_owned(),
+        run: runs.last.0,
+        time: Some(instant::to_pb(runs.last_entry)),
+    });
+    let variants = enrolments.exposures.iter().map(|(exposure, variant)| pb::Assignment {
+        experiment: exposure.experiment.clone(),
+        unit: exposure.unit.clone(),
+        variant: variant.clone(),
+    });
+    let hold_outs = enrolments.experiments.trials.iter().map(|(journey, trial)| pb::Assignment {
+        experiment: journey.to_string(),
+        unit: String::new(),
+        variant: if trial.held_out { "held_out" } else { "entered" }.to_owned(),
+    });
+    let captured = enrolments.live.values().map(|enrolment| {
+        stored_values(
+            enrolment.id.to_string(),
+            &enrolment.context.as_ref().unwrap_or(&enrolment.event.properties).to_fields(),
+        )
+    });
+    let inbox = ledger.contents().inbox.iter().filter_map(|(id, message)| Some((ledger.get(*id)?, message.clone())));
+    pb::ExportCustomerResponse {
+        customer: Some(pb::Customer { customer_id: customer.id().to_string(), ..Default::default() }),
+        entry_counts: entry_counts.collect(),
+        assignments: variants.chain(hold_outs).collect(),
+        enrolment_values: captured.collect(),
+        inbox: inbox.map(inboxes::to_pb).collect(),
+        ..Default::default()
+    }
+}
+
+fn messages(
+    records: &dyn Records,
+    shard: ShardId,
+    customer: &Customer,
+    all: &MessageFilter,
+    first: SendId,
+) -> Result<Page, ReadError> {
+    let mut sends = matching(customer.sections().ledger, all);
+    sends.retain(|found| found.send.id >= first);
+    sends.sort_by_key(|found| found.send.id);
+    let next = sends.get(MESSAGES_AT_ONCE).map_or(Place::Timeline(u64::MAX), |next| Place::Messages(next.send.id));
+    sends.truncate(MESSAGES_AT_ONCE);
+    let mut message_values = Vec::new();
+    for id in sends.iter().map(|found| found.send.id) {
+        if let Some(RenderInputs { address, traits, event, captured, vars, .. }) =
+            render_inputs(records, customer.id(), id)?
+        {
+            let event = event.map(|event| event.properties.to_fields()).unwrap_or_default();
+            let maps = [("traits", traits), ("event", event), ("captured", captured), ("vars", vars)];
+            let values =
+                maps.map(|(name, map)| (name, Value::Map(map))).into_iter().chain([("to", Value::String(address))]);
+            message_values
+                .push(stored_values(id.to_string(), &values.map(|(name, value)| (name.to_owned(), value)).collect()));
+        }
+    }
+    let messages = views(records, shard, customer.id(), sends)?.iter().map(SendView::to_pb).collect();
+    Ok((pb::ExportCustomerResponse { messages, message_values, ..Default::default() }, Some(next)))
+}
+
+fn stored_events(records: &dyn Records, customer: &CustomerId, first: u64) -> Result<Page, ReadError> {
+    let numbers = backlog(records, customer)?;
+    let first = first.max(numbers.start);
+    let end = first.saturating_add(EVENTS_AT_ONCE.into());
+    let events = deferred(records, customer, first..end)?.into_iter();
+    let events = events
+        .map(|stored| CustomerEvent { customer: customer.clone(), event: stored.event.stamped(stored.received_at) });
+    let page = pb::ExportCustomerResponse { stored_events: events.map(Into::into).collect(), ..Default::default() };
+    Ok((page, (end < numbers.end).then_some(Place::Stored(end))))
+}
+
+fn stored_values(id: String, values: &Fields) -> pb::StoredValues {
+    pb::StoredValues { id, values: Some(fields::to_pb(values)), values_json: fields::exact_text(values) }
+}

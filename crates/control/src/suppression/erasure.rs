@@ -1,0 +1,113 @@
+//! What an erasure changes in the list: entries keep applying but lose their readable address, and push tokens lose their owner.
+//!
+//! These changes need only the keyed hashes in the tombstone, so a restore can repeat them.
+
+use baton_governance::destination;
+use baton_model::erasure::{ErasureId, HashedAddress, OptOut, Tombstone};
+use baton_model::ids::{Slot, WorkspaceId};
+use baton_model::suppression::{Action, CanonicalAddress, Destination, Entry, Statement};
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::CustomerId;
+use baton_ports::erasure::ErasureIds;
+use baton_ports::record_store::Records;
+use baton_storage::records::ReadError;
+use baton_storage::records::suppression_list::{self as rows, Change, ListKey};
+
+use super::{Hasher, ListError, SuppressionList, new_id};
+
+/// The most addresses and tokens in one write, so that an opt-out waits for little during a restore.
+const CHANGES_AT_ONCE: usize = 1_000;
+
+impl Hasher {
+    /// The id of a customer's tombstone.
+    pub fn erasure_id(&self, customer: &CustomerId) -> ErasureId {
+        ErasureId { slot: Slot::of(WorkspaceId(0), customer), hash: self.hash(&["customer", customer.as_str()]).0 }
+    }
+
+    /// Identifies the secret without revealing it. Hashes of different secrets cannot be compared.
+    pub fn secret_id(&self) -> String {
+        format!("{:016x}", self.hash(&["secret id"]).0 >> 64)
+    }
+
+    /// The forms under which an address is listed, and its canonical form if the customer still has the address.
+    pub fn hashed(
+        &self,
+        records: &dyn Records,
+        destination: &Destination,
+        is_current: bool,
+    ) -> Result<Vec<HashedAddress>, ReadError> {
+        let CanonicalAddress { kind, text } = &destination.address;
+        let national = destination::national_digits(&destination.address).map(|digits| self.national(*kind, &digits).0);
+        let mut forms = Vec::new();
+        for key in self.keys(records, destination)? {
+            let (record, is_canonical) = (rows::record(records, key)?, key == self.address(*kind, text));
+            let (is_listed, is_current) = (record.is_some(), is_current && is_canonical);
+            let active = record.into_iter().flat_map(|record| record.entries).filter(|entry| entry.is_active);
+            let opt_outs = active.map(|Entry { cause, scope, at, .. }| OptOut { cause, scope, at }).collect();
+            let form = HashedAddress { key: key.0, national: national.filter(|_| is_canonical), is_current, opt_outs };
+            forms.extend((is_listed || is_current).then_some(form));
+        }
+        Ok(forms)
+    }
+}
+
+impl ErasureIds for SuppressionList {
+    fn erasure_id(&self, customer: &CustomerId) -> Option<ErasureId> {
+        self.hasher().ok().map(|hasher| hasher.erasure_id(customer))
+    }
+}
+
+impl SuppressionList {
+    /// Removes what identifies erased customers, and adds the opt-outs of their addresses that the list lacks. Repeating it changes nothing.
+    pub async fn erase(&self, tombstones: Vec<Tombstone>) -> Result<(), ListError> {
+        self.catch_up().await?;
+        let changes = self.read(move |records, hasher| {
+            let mut changes = Vec::new();
+            for tombstone in &tombstones {
+                for address in &tombstone.addresses {
+                    let record = rows::record(records, ListKey(address.key))?;
+                    let is_missing = |OptOut { cause, scope, at }: &&OptOut| {
+                        record
+                            .as_ref()
+                            .and_then(|record| record.entry(*cause, scope))
+                            .is_none_or(|known| known.at < *at || (known.at == *at && !known.is_active))
+                    };
+                    let missing = address.opt_outs.iter().filter(is_missing);
+                    let mut of_address: Vec<_> = missing.map(|opt_out| restated(address, opt_out)).collect();
+                    if record.is_some() || !of_address.is_empty() {
+                        of_address.push(Change::Conceal(ListKey(address.key)));
+                        changes.push(of_address);
+                    }
+                }
+                for token in tombstone.tokens.iter().copied().map(ListKey) {
+                    let owner = rows::token_owner(records, token)?;
+                    let owner = owner.filter(|owner| hasher.erasure_id(&owner.customer) == tombstone.id);
+                    changes.extend(owner.map(|owner| vec![Change::Release(token, owner)]));
+                }
+            }
+            Ok(changes)
+        });
+        for some in changes.await?.chunks(CHANGES_AT_ONCE) {
+            self.write(some.concat()).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the readable form of one address, whose entries keep applying.
+    pub async fn conceal(&self, address: &CanonicalAddress) -> Result<(), ListError> {
+        self.write(vec![Change::Conceal(self.hasher()?.address(address.kind, &address.text))]).await.map(drop)
+    }
+}
+
+/// The change that adds an entry. It has no readable address, and must be followed by `Conceal`.
+fn restated(address: &HashedAddress, OptOut { cause, scope, at }: &OptOut) -> Change {
+    let statement = Statement {
+        address: CanonicalAddress { kind: ChannelKind::Email, text: String::new() },
+        action: Action::Suppress(*cause, scope.clone()),
+        at: Some(*at),
+        id: new_id(),
+        by: "erasure".to_owned(),
+        detail: String::new(),
+    };
+    Change::State { key: ListKey(address.key), national: address.national.map(ListKey), statement }
+}

@@ -1,0 +1,172 @@
+//! `baton customer erase` and `baton customer allow`
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use baton_model::plural::counted;
+use baton_model::text_id::CustomerId;
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use futures::{StreamExt, TryStreamExt, stream};
+use serde_json::json;
+
+use crate::import::{FileOptions, Import, OpenError, Options};
+use crate::reading::when;
+use crate::verbs::backup::bar;
+use crate::verbs::by::by;
+use crate::{Answer, Connection, Exit, Failure};
+
+/// The customers of a file that are erased in parallel.
+const AT_ONCE: usize = 32;
+
+/// The most invalid rows that are listed.
+const PROBLEMS_LISTED_MAX: usize = 20;
+
+/// Delete a customer permanently, or all customers in a file.
+#[derive(Debug, clap::Args)]
+pub struct Erase {
+    /// ID of the customer
+    #[arg(required_unless_present = "file", conflicts_with = "file")]
+    customer_id: Option<String>,
+    /// CSV, JSON or .xlsx file that lists the customers to erase
+    #[arg(long, value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// Column of the file that contains the customer IDs
+    #[arg(long, value_name = "COLUMN", default_value = "customer_id", requires = "file")]
+    column: String,
+    /// Reason, such as a ticket number; it is kept permanently, so it must not identify the customer
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+    /// Also suppress all messages to the customer's addresses, even if they return under another ID
+    #[arg(long)]
+    suppress: bool,
+    /// Show what would be erased, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Your name, for the record of the erasure
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    by: String,
+    #[command(flatten)]
+    file_options: FileOptions,
+}
+
+/// Allow events for an erased ID again.
+#[derive(Debug, clap::Args)]
+pub struct Allow {
+    /// ID of the erased customer
+    customer_id: String,
+    /// Your name, for the record of the erasure
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    by: String,
+}
+
+impl Erase {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        if let Some(file) = &self.file {
+            return self.erase_all(connection, self.read(file)?).await;
+        }
+        let customer = self.customer_id.as_deref().unwrap_or_default();
+        let response = self.erase(connection, customer).await?;
+        let earlier = response.erasure.as_ref().filter(|erasure| erasure.allow_time.is_none());
+        let text = match (response.found, self.dry_run, earlier) {
+            (true, true, _) => format!("would erase {customer}: {}", contents(&response)),
+            (true, false, _) => format!("erased {customer}: {}", contents(&response)),
+            (false, true, None) => {
+                format!("nothing is stored for {customer}; erasing would reject future events for this ID")
+            }
+            (false, _, erasure) => {
+                let since = when(erasure.and_then(|erasure| erasure.erase_time));
+                format!("nothing is stored for {customer}; events for this ID are rejected since {since}")
+            }
+        };
+        Ok(Answer::new(json::from_pb(&response), text))
+    }
+
+    async fn erase(&self, connection: &Connection, customer: &str) -> Result<pb::EraseCustomerResponse, Failure> {
+        let request = pb::EraseCustomerRequest {
+            workspace: 0,
+            customer_id: customer.to_owned(),
+            by: self.by.clone(),
+            reason: self.reason.clone(),
+            suppress: self.suppress,
+            dry_run: self.dry_run,
+        };
+        let call = async |node: baton_client::Node, request| node.customers().erase(request).await;
+        Ok(connection.client().ask_about(customer, request, call).await?)
+    }
+
+    async fn erase_all(&self, connection: &Connection, ids: BTreeSet<CustomerId>) -> Result<Answer, Failure> {
+        let bar = bar(ids.len() as u64, "{bar:30} {pos}/{len} customers {eta}");
+        let mut responses = stream::iter(&ids).map(|id| self.erase(connection, id.as_str())).buffer_unordered(AT_ONCE);
+        let (mut sum, mut found) = (pb::EraseCustomerResponse::default(), 0);
+        while let Some(response) = responses.try_next().await? {
+            found += usize::from(response.found);
+            sum.events += response.events;
+            sum.enrolments += response.enrolments;
+            sum.pending_messages += response.pending_messages;
+            bar.inc(1);
+        }
+        bar.finish_and_clear();
+        let (verb, absent) = (if self.dry_run { "would erase" } else { "erased" }, ids.len() - found);
+        let mut lines = vec![format!("{verb} {}: {}", counted(found, "customer"), contents(&sum))];
+        lines.extend(
+            (absent > 0)
+                .then(|| format!("nothing is stored for {} (unknown, or already erased)", counted(absent, "ID"))),
+        );
+        let value = json!({
+            "found": found, "not_found": absent, "events": sum.events, "enrolments": sum.enrolments,
+            "pending_messages": sum.pending_messages,
+        });
+        Ok(Answer::new(value, lines.join("\n")))
+    }
+
+    /// An erasure cannot be undone, so one invalid row refuses the whole file.
+    fn read(&self, path: &Path) -> Result<BTreeSet<CustomerId>, Failure> {
+        let options = Options { columns: Vec::new(), constants: Vec::new(), file: self.file_options.clone() };
+        let file = Import::of_items(path, &self.column, options).map_err(|error| match error {
+            OpenError::File(error) => Failure::file(path, &error),
+            error => {
+                Failure::new(Exit::Refused, error.to_string(), "use --column to name the column with the customer IDs")
+            }
+        })?;
+        let (mut ids, mut problems) = (BTreeSet::new(), Vec::new());
+        for item in file.items().map_err(|error| Failure::file(path, &error))? {
+            let id = item.map_err(|error| (error.line, error.message)).and_then(|item| match item.float_id() {
+                Some(message) => Err((item.line, message)),
+                None => CustomerId::new(item.id.trim()).map_err(|error| (item.line, error.to_string())),
+            });
+            match id {
+                Ok(id) => drop(ids.insert(id)),
+                Err((line, message)) => problems.push(format!("line {line}: {message}")),
+            }
+        }
+        if problems.is_empty() {
+            return Ok(ids);
+        }
+        let message = format!("{} has {}; nothing was erased", path.display(), counted(problems.len(), "invalid row"));
+        problems.truncate(PROBLEMS_LISTED_MAX);
+        Err(Failure {
+            details: problems,
+            ..Failure::new(Exit::Refused, message, "fix the file and run the command again")
+        })
+    }
+}
+
+impl Allow {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let Self { customer_id, by } = self;
+        let request = pb::AllowCustomerRequest { workspace: 0, customer_id: customer_id.clone(), by };
+        let call = async |node: baton_client::Node, request| node.customers().allow(request).await;
+        let erasure = connection.client().ask_about(&customer_id, request, call).await?;
+        let suppressed =
+            "\nthe erasure also suppressed their addresses; `baton suppression lift` allows messages to them";
+        let note = if erasure.suppress_time.is_some() { suppressed } else { "" };
+        Ok(Answer::new(json::from_pb(&erasure), format!("events for {customer_id} are accepted again{note}")))
+    }
+}
+
+fn contents(response: &pb::EraseCustomerResponse) -> String {
+    let pb::EraseCustomerResponse { events, enrolments, pending_messages, .. } = *response;
+    let (events, enrolments) = (counted(events, "event"), counted(enrolments, "active enrolment"));
+    format!("{events}, {enrolments}, {}", counted(pending_messages, "pending message"))
+}

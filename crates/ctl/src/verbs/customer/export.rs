@@ -1,0 +1,53 @@
+//! `baton customer export`
+
+use std::path::PathBuf;
+
+use baton_model::plural::counted;
+use baton_wire::pb::v1 as pb;
+use baton_wire::{export, json};
+use serde_json::json;
+
+use crate::{Answer, Connection, Failure, private_file};
+
+/// Write everything that is stored about a customer to a file.
+#[derive(Debug, clap::Args)]
+pub struct Export {
+    /// ID of the customer
+    customer_id: String,
+    /// JSON file to write; it is readable only by you, and appears only when it is complete
+    file: PathBuf,
+    /// Write only the events, oldest first, as lines that `baton event import` reads
+    ///
+    /// The events are marked as historical, so importing them starts no journeys.
+    #[arg(long)]
+    events: bool,
+}
+
+impl Export {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let Self { customer_id, file, events: only_events } = self;
+        let mut whole = pb::ExportCustomerResponse::default();
+        loop {
+            let page_token = whole.next_page_token.clone();
+            let request = pb::ExportCustomerRequest { workspace: 0, customer_id: customer_id.clone(), page_token };
+            let call = async |node: baton_client::Node, request| node.customers().export(request).await;
+            export::append(&mut whole, &connection.client().ask_about(&customer_id, request, call).await?);
+            if whole.next_page_token.is_empty() {
+                break;
+            }
+        }
+        let events = whole.timeline.iter().rev().filter_map(|entry| entry.event.as_ref()).chain(&whole.stored_events);
+        let (count, messages) = (events.clone().count(), if only_events { 0 } else { whole.messages.len() });
+        let (contents, what) = if only_events {
+            let line =
+                |event: &pb::Event| json::as_set(&pb::Event { historical: true, ..event.clone() }).to_string() + "\n";
+            (events.map(line).collect(), counted(count, "event"))
+        } else {
+            let what = format!("the profile, {} and {}", counted(count, "event"), counted(messages, "message"));
+            (format!("{:#}\n", export::to_json(whole)), what)
+        };
+        private_file::write(&file, &contents, private_file::SECRET)?;
+        let value = json!({"customer_id": customer_id, "events": count, "messages": messages});
+        Ok(Answer::new(value, format!("wrote {what} of {customer_id} to {}", file.display())))
+    }
+}

@@ -1,0 +1,170 @@
+//! Erases a customer, and answers for them until they return.
+//!
+//! An erasure evaluates no rule and runs no step, so it also works for a parked customer. Its decision removes the rows that follow from
+//! the state: timers, the outbox and indexes. The shard removes the history afterwards.
+
+use baton_governance::OutboxChange;
+use baton_model::decision::{Cause, DecisionRecord, Verdict};
+use baton_model::erasure::{Kept, Tombstone};
+use baton_model::event::Event;
+use baton_model::profile::{Consent, Profile, Subscription};
+use baton_model::reason::ReasonCode;
+use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
+use jiff::Timestamp;
+
+use super::{Customer, nothing};
+use crate::unsigned::is_unsigned;
+use crate::{
+    AddressChange, Answer, Command, Decision, Enrolment, Enrolments, Environment, IngestAnswer, Membership,
+    PermitAnswer, Rejection, TimerChange, profile,
+};
+
+/// Why a customer has no state.
+#[derive(Debug, Clone)]
+pub(crate) enum Absence {
+    /// Once the tombstone allows it, the next event brings the customer back.
+    Erased(Tombstone),
+    /// In a replay: the next input brings the customer back.
+    Returning(Kept),
+}
+
+impl Absence {
+    pub(super) fn kept(&self) -> &Kept {
+        match self {
+            Self::Erased(Tombstone { kept, .. }) | Self::Returning(kept) => kept,
+        }
+    }
+}
+
+/// The opt-outs among events that were stored with those times but not decided, such as those of a parked customer.
+pub fn opt_outs_in<'e>(events: impl IntoIterator<Item = (&'e Event, Timestamp)>) -> Kept {
+    let mut stated = Profile::default();
+    for (event, received_at) in events {
+        if let Some(state) = profile::reserved(event).filter(|_| !is_unsigned(event)) {
+            // An invalid event states nothing.
+            let _ = state(&mut stated, &event.properties, event.timestamp.unwrap_or(received_at).min(received_at));
+        }
+    }
+    opt_outs(&stated)
+}
+
+impl Customer {
+    /// A customer who has that tombstone and no rows.
+    pub fn erased(id: CustomerId, tombstone: Tombstone) -> Self {
+        Self { absence: Some(Box::new(Absence::Erased(tombstone))), ..Self::new(id) }
+    }
+
+    /// Whether the customer was erased and has not returned.
+    pub fn is_erased(&self) -> bool {
+        self.absence.is_some()
+    }
+
+    /// In a replay: the next input is the first one after an erasure.
+    pub(crate) fn allow_with(&mut self, kept: Kept) {
+        self.absence = Some(Box::new(Absence::Returning(kept)));
+    }
+
+    /// The decision, unless the command is to be decided as usual.
+    pub(super) fn decide_erasure(&mut self, command: &Command, environment: &Environment<'_>) -> Option<Decision> {
+        let tombstone = match (command, self.absence.as_deref()) {
+            (Command::Erase(tombstone), _) => return Some(self.erase(Tombstone::clone(tombstone), environment)),
+            (_, Some(Absence::Erased(tombstone))) => tombstone,
+            (Command::Allow { .. }, _) => return Some(nothing(environment.at, Answer::Unknown, 0)),
+            _ => return None,
+        };
+        let is_allowed = tombstone.allowed.is_some();
+        let answer = match command {
+            Command::Allow { at, by } if !is_allowed => {
+                let allowed = Tombstone { allowed: Some((*at, by.clone())), ..tombstone.clone() };
+                return Some(self.erase(allowed, environment));
+            }
+            Command::Ingest(event) | Command::Screen(event) | Command::CatchUp { next: Some(event) } => {
+                // After a restore, services and sources send the events from before the erasure again.
+                if is_allowed && (event.historical || event.timestamp.is_none_or(|at| at >= tombstone.erased_at)) {
+                    return None;
+                }
+                let mut kept = opt_outs_in([(&**event, environment.at)]);
+                kept.add(&tombstone.kept);
+                if kept != tombstone.kept {
+                    return Some(self.erase(Tombstone { kept, ..tombstone.clone() }, environment));
+                }
+                Answer::Ingest(IngestAnswer::Rejected(Rejection::after(tombstone)))
+            }
+            Command::SetAside { .. } if is_allowed => return None,
+            Command::Permit { .. } => Answer::Permit(PermitAnswer::Gone),
+            _ => Answer::Unknown,
+        };
+        Some(nothing(environment.at, answer, 0))
+    }
+
+    fn erase(&mut self, mut tombstone: Tombstone, environment: &Environment<'_>) -> Decision {
+        let state = std::mem::take(&mut self.state);
+        let runs = state.enrolments.runs.iter().map(|(.., runs)| runs.last);
+        tombstone
+            .kept
+            .add(&Kept { runs_floor: runs.fold(state.enrolments.runs_floor, Ord::max), ..opt_outs(&state.profile) });
+        if let Some(absence) = &self.absence {
+            tombstone.kept.add(absence.kept());
+        }
+        // Without its first input a customer does not exist. One who was already erased has no rows to remove.
+        let history_removed = if self.is_erased() { 0..0 } else { 1..2 };
+        *self = Self::erased(self.id.clone(), tombstone.clone());
+        // These records are counted in the statistics, and not stored.
+        let exited = |enrolment: &Enrolment| DecisionRecord {
+            number: 0,
+            at: environment.at,
+            input: state.head.next_input,
+            cause: Cause::Operator(tombstone.by.to_string()),
+            definitions_version: environment.library.current().version,
+            tzdb_version: String::new(),
+            verdict: Verdict::Exited {
+                enrolled: enrolment.enrolled(),
+                step: Some(enrolment.position.step.clone()),
+                reason: ReasonCode::Erased.as_str().to_owned(),
+                goal: false,
+            },
+            checks: Vec::new(),
+            next: None,
+        };
+        let memberships =
+            state.segments.members.keys().map(|segment| Membership { segment: segment.clone(), entered: false });
+        Decision {
+            history_removed,
+            records: state.enrolments.live.values().map(exited).collect(),
+            memberships: memberships.collect(),
+            approvals: Enrolments::default().approvals_since(&state.enrolments),
+            addresses: AddressChange::between(&state.profile.traits, &Fields::new()),
+            timers: state
+                .timers
+                .armed
+                .iter()
+                .map(|(timer, due)| TimerChange::Disarm { due: *due, timer: *timer })
+                .collect(),
+            outbox: state.ledger.pending().map(|send| OutboxChange::Withdraw(send.id)).collect(),
+            ..nothing(environment.at, Answer::Erased(Box::new(tombstone)), 0)
+        }
+    }
+}
+
+impl Rejection {
+    /// That of an event which a tombstone rejects.
+    pub fn after(tombstone: &Tombstone) -> Self {
+        let detail = if tombstone.allowed.is_some() {
+            "the event is from before the customer was erased: mark it as historical to import it"
+        } else {
+            "the customer was erased: stop sending their events, or run `baton customer allow`"
+        };
+        Self { reason: ReasonCode::Erased, field: "customer_id".to_owned(), detail: detail.to_owned() }
+    }
+}
+
+fn opt_outs(profile: &Profile) -> Kept {
+    let denied = profile.consents.iter().filter(|(_, stated)| stated.value == Consent::Denied);
+    let unsubscribed = profile.subscriptions.iter().filter(|(_, stated)| stated.value == Subscription::Unsubscribed);
+    Kept {
+        denied: denied.map(|(purpose, stated)| (purpose.clone(), stated.at)).collect(),
+        unsubscribed: unsubscribed.map(|(topic, stated)| (topic.clone(), stated.at)).collect(),
+        ..Kept::default()
+    }
+}

@@ -1,0 +1,184 @@
+//! What remains of an erased customer: a tombstone, which has no readable id, address or trait.
+//!
+//! It makes Baton reject events for the id until an operator allows them again. It also preserves the customer's opt-outs, and has enough
+//! to repeat the erasure in a restored backup. It is never deleted.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use jiff::Timestamp;
+
+use crate::ids::{Run, Slot};
+use crate::suppression::{Cause, Scope};
+use crate::text_id::{Owner, PurposeId, TopicId};
+
+/// The id of a customer's tombstone, printed as 35 hexadecimal digits. Ids sort by shard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ErasureId {
+    /// The customer's slot, so that a restore can find the shard without the customer id.
+    pub slot: Slot,
+    /// A keyed hash of the customer id.
+    pub hash: u128,
+}
+
+/// The record of an erasure.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Tombstone {
+    /// Stands in for the customer id.
+    pub id: ErasureId,
+    /// Each erasure of an id has a later time than the one before it.
+    pub erased_at: Timestamp,
+    /// Who requested it.
+    pub by: Owner,
+    /// Why, such as the number of a ticket.
+    pub reason: String,
+    /// When events were allowed again, and by whom.
+    pub allowed: Option<(Timestamp, Owner)>,
+    /// When the customer's current addresses were suppressed, if that was requested.
+    pub suppressed_at: Option<Timestamp>,
+    /// What the customer starts with if they return.
+    pub kept: Kept,
+    /// The customer's current and former addresses.
+    pub addresses: Vec<HashedAddress>,
+    /// The keys that the customer's push tokens have in the suppression list.
+    pub tokens: Vec<u128>,
+}
+
+/// The state that survives an erasure.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Kept {
+    /// The highest run number so far. Send ids are derived from it, and a provider could discard a message whose id it has seen.
+    pub runs_floor: Run,
+    /// When each consent was denied.
+    pub denied: BTreeMap<PurposeId, Timestamp>,
+    /// When the customer unsubscribed from each topic.
+    pub unsubscribed: BTreeMap<TopicId, Timestamp>,
+}
+
+/// An address, by its keys in the suppression list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HashedAddress {
+    /// The key of the address.
+    pub key: u128,
+    /// The key of its national digits, if it is an international phone number.
+    pub national: Option<u128>,
+    /// Whether the customer still had it. A former address may now be another person's, so it is never suppressed.
+    pub is_current: bool,
+    /// Its active entries at the time of the erasure. An older backup may lack them, and an export of the list omits them.
+    pub opt_outs: Vec<OptOut>,
+}
+
+/// An entry of the suppression list, without its readable parts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OptOut {
+    /// Why the address is suppressed.
+    pub cause: Cause,
+    /// For which messages.
+    pub scope: Scope,
+    /// Since when.
+    pub at: Timestamp,
+}
+
+/// A string is not an [`ErasureId`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("invalid erasure id: expected 35 hexadecimal digits")]
+pub struct InvalidErasureId;
+
+impl Tombstone {
+    /// The most addresses, and the most tokens, that a tombstone names. The oldest are left out.
+    pub const HASHES_MAX: usize = 1_000;
+
+    /// Adds an entry that stops all messages to each current address.
+    pub fn suppress(&mut self, at: Timestamp) {
+        self.suppressed_at = Some(at);
+        for HashedAddress { opt_outs, .. } in self.addresses.iter_mut().filter(|address| address.is_current) {
+            opt_outs.retain(|known| (known.cause, &known.scope) != (Cause::Manual, &Scope::Everything));
+            opt_outs.push(OptOut { cause: Cause::Manual, scope: Scope::Everything, at });
+        }
+    }
+
+    /// Combines two copies of one id's tombstone, such as those of two backups.
+    #[must_use]
+    pub fn merged(self, other: Self) -> Self {
+        let (older, mut newer) = if self.erased_at <= other.erased_at { (self, other) } else { (other, self) };
+        if older.erased_at == newer.erased_at {
+            newer.allowed = newer.allowed.or(older.allowed);
+            if older.suppressed_at > newer.suppressed_at {
+                (newer.suppressed_at, newer.addresses) = (older.suppressed_at, older.addresses);
+            }
+            newer.kept.add(&older.kept);
+        }
+        newer
+    }
+}
+
+impl Kept {
+    /// Adds the opt-outs and runs of `other`.
+    pub fn add(&mut self, other: &Self) {
+        fn add<Id: Ord + Clone>(known: &mut BTreeMap<Id, Timestamp>, more: &BTreeMap<Id, Timestamp>) {
+            for (id, at) in more {
+                let newest = known.entry(id.clone()).or_insert(*at);
+                *newest = (*at).max(*newest);
+            }
+        }
+        self.runs_floor = self.runs_floor.max(other.runs_floor);
+        add(&mut self.denied, &other.denied);
+        add(&mut self.unsubscribed, &other.unsubscribed);
+    }
+}
+
+impl fmt::Display for ErasureId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:03x}{:032x}", self.slot.0, self.hash)
+    }
+}
+
+impl FromStr for ErasureId {
+    type Err = InvalidErasureId;
+
+    fn from_str(text: &str) -> Result<Self, InvalidErasureId> {
+        let parse = || {
+            let (slot, hash) = text.split_at_checked(3).filter(|(_, hash)| hash.len() == 32)?;
+            Some(Self { slot: Slot(u16::from_str_radix(slot, 16).ok()?), hash: u128::from_str_radix(hash, 16).ok()? })
+        };
+        parse().ok_or(InvalidErasureId)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::time::from_millis;
+
+    fn tombstone(erased_at: i64) -> Tombstone {
+        Tombstone {
+            id: ErasureId { slot: Slot(Slot::COUNT - 1), hash: 7 },
+            erased_at: from_millis(erased_at),
+            by: Owner::new("dpo").unwrap(),
+            reason: String::new(),
+            allowed: None,
+            suppressed_at: None,
+            kept: Kept::default(),
+            addresses: Vec::new(),
+            tokens: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn an_id_is_read_as_it_is_printed() {
+        let id = tombstone(0).id;
+        assert_eq!(id.to_string(), "fff00000000000000000000000000000007");
+        assert_eq!(id.to_string().parse(), Ok(id));
+        assert_eq!("fff7".parse::<ErasureId>(), Err(InvalidErasureId));
+    }
+
+    #[test]
+    fn an_allowance_applies_to_its_own_erasure_and_not_to_a_later_one() {
+        let allowed = Tombstone { allowed: Some((from_millis(9), Owner::new("dpo").unwrap())), ..tombstone(1) };
+        for (other, expected) in [(tombstone(1), allowed.clone()), (tombstone(2), tombstone(2))] {
+            assert_eq!(allowed.clone().merged(other.clone()), expected);
+            assert_eq!(other.merged(allowed.clone()), expected);
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! How a shard finds the tombstone of a customer id.
+
+use baton_model::erasure::ErasureId;
+use baton_model::text_id::CustomerId;
+
+/// Hashes customer ids with the cluster's secret.
+pub trait ErasureIds: Send + Sync {
+    /// The id that the customer's tombstone would have. `None` until the cluster has a secret, which every erasure needs.
+    fn erasure_id(&self, customer: &CustomerId) -> Option<ErasureId>;
+}

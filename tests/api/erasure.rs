@@ -1,0 +1,249 @@
+//! Exporting and erasing customers. In most tests Finn is erased, and Gwen shows that other customers are not affected.
+
+mod export;
+mod opt_outs;
+mod removal;
+mod requests;
+mod restores;
+mod returning;
+
+use std::cell::Cell;
+
+use baton_client::Answer;
+use baton_wire::pb::v1 as pb;
+use jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
+use tests::caller::Caller;
+use tests::curl::public_address;
+
+use crate::harness::{Node, apply, identify, life, track};
+
+const MONDAY: &str = "2026-03-02T09:00:00Z";
+const TUESDAY: &str = "2026-03-03T09:00:00Z";
+const THURSDAY: &str = "2026-03-05T09:00:00Z";
+
+/// By then the reminders for Monday's `Browsed` events are due.
+const FRIDAY: &str = "2026-03-06T18:00:00Z";
+
+/// The beginning of the links in messages.
+const PUBLIC_URL: &str = "https://news.shop.example";
+
+const DOCUMENTS: &str = "
+{kind: Channel, id: app, type: email}
+---
+{kind: Topic, id: offers, default: subscribed}
+---
+{kind: Topic, id: news, default: subscribed}
+---
+{kind: Purpose, id: ads, legal_basis: consent}
+---
+{kind: Purpose, id: research, legal_basis: consent}
+---
+{kind: Segment, id: pro, rule: customer.traits.plan == 'pro'}
+---
+{kind: Policy, id: mornings, checks: [{quiet_hours: {from: '08:00', to: '12:00'}}]}
+---
+{kind: Template, id: hello, subject: Hello, text: Hello}
+---
+{kind: Template, id: reminder, subject: Reminder, text: You forgot your cart}
+---
+{kind: Template, id: news, subject: News, text: New teas}
+---
+{kind: Template, id: offer, subject: Offer, text: '{{ unsubscribe_url }}'}
+---
+kind: Journey
+id: welcome
+category: transactional
+entry: {event: Joined}
+reentry: {policy: never}
+steps: [{id: greet, message: {channel: app, template: hello}}]
+---
+kind: Journey
+id: cart
+category: transactional
+entry: {event: Browsed}
+steps: [{id: wait, delay: {for: 4d}}, {id: remind, message: {channel: app, template: reminder}}]
+---
+kind: Journey
+id: offer
+category: service
+topic: offers
+entry: {event: Asked}
+steps: [{id: tell, message: {channel: app, template: offer}}]
+---
+kind: Journey
+id: news
+category: service
+topic: news
+policies: [mornings]
+entry: {event: Published}
+steps: [{id: tell, message: {channel: app, template: news}}, {id: rest, delay: {for: 30d}}]
+---
+kind: Journey
+id: refund
+category: service
+entry: {event: Complained}
+steps: [{id: ask, approval: {who: billing, timeout: 30d}}, {id: done, exit: refunded}]
+";
+
+/// A node with a test clock, which delivers into a file.
+struct Stage {
+    node: Node,
+    now: Cell<Timestamp>,
+}
+
+impl Stage {
+    /// A cluster of two shards on Monday, with the documents.
+    async fn start() -> Self {
+        let stage = Self::empty(2, MONDAY).await;
+        apply(&stage.node, DOCUMENTS).await;
+        stage
+    }
+
+    /// A new cluster without documents.
+    async fn empty(shard_count: u32, now: &str) -> Self {
+        let node = Node::with_test_clock(shard_count, now, &format!("public.url = '{PUBLIC_URL}'")).await;
+        let stage = Self { node, now: Cell::new(now.parse().unwrap()) };
+        stage.operator().until_settled().await;
+        stage
+    }
+
+    fn operator(&self) -> Caller {
+        Caller::to(self.node.endpoint().to_owned())
+    }
+
+    /// The path of a file in the node's directory.
+    fn file(&self, name: &str) -> String {
+        self.node.sink().with_file_name(name).display().to_string()
+    }
+
+    /// The URL of a path at the public listener.
+    fn public(&self, path: &str) -> String {
+        format!("http://{}{path}", public_address(&self.node.sink().with_file_name("node.log")))
+    }
+
+    /// The output of a command that must succeed.
+    async fn does(&self, words: &str) -> String {
+        self.operator().does(words).await
+    }
+
+    /// The same as JSON.
+    async fn json(&self, words: &str) -> Value {
+        self.does(&format!("{words} -o json")).await.parse().unwrap()
+    }
+
+    /// The output of a command that must fail.
+    async fn refusal(&self, words: &str) -> String {
+        self.operator().tries(words).await.expect_err(words)
+    }
+
+    /// The JSON output of a command, or `None` if it exits with "not found".
+    async fn lookup(&self, words: &str) -> Option<String> {
+        let output = self.node.command(&words.split(' ').collect::<Vec<_>>()).await;
+        assert!(matches!(output.status.code(), Some(0 | 4)), "{words}: {output:?}");
+        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
+    async fn exists(&self, customer: &str) -> bool {
+        self.lookup(&format!("customer get {customer}")).await.is_some()
+    }
+
+    /// Runs `baton customer erase` with a reason.
+    async fn erase(&self, arguments: &str) -> Value {
+        self.json(&format!("customer erase {arguments} --reason ticket-1")).await
+    }
+
+    async fn advance(&self, to: &str) {
+        self.does(&format!("cluster advance-clock {to}")).await;
+        self.now.set(to.parse().unwrap());
+    }
+
+    /// Advances the clock by a second, which delivers every message that is due.
+    async fn settle(&self) {
+        self.advance(&(self.now.get() + SignedDuration::from_secs(1)).to_string()).await;
+    }
+
+    /// Sends events that must all be accepted, and delivers the messages that they cause.
+    async fn ingest(&self, events: impl IntoIterator<Item = pb::Event>) {
+        let answers = self.node.connection().client().ingest(events.into_iter().collect()).await;
+        assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "{answers:?}");
+        self.settle().await;
+    }
+
+    /// Sends an event for the customer, which must be rejected as `erased`.
+    async fn assert_rejects(&self, customer: &str) {
+        let answers = self.node.connection().client().ingest(vec![did(customer, "Synced")]).await;
+        let is_rejected = matches!(&answers[..], [Answer::Rejected(rejected)] if rejected.reason == "erased");
+        assert!(is_rejected, "{customer}: {answers:?}");
+    }
+
+    /// Creates a customer who has the address, and returns the outcome of their first message.
+    async fn first_outcome(&self, customer: &str, email: &str, event: &str) -> String {
+        self.ingest([with_email(customer, email), did(customer, event)]).await;
+        self.outcome(customer).await
+    }
+
+    /// The state of the customer's newest message, followed by its reason if it has one.
+    async fn outcome(&self, customer: &str) -> String {
+        let listed = self.json(&format!("message list --customer {customer}")).await;
+        let words = ["state", "reason"].into_iter().filter_map(|field| listed["messages"][0][field].as_str());
+        words.collect::<Vec<_>>().join(" ")
+    }
+
+    /// The message ids of the events in the customer's timeline, oldest first.
+    async fn history(&self, customer: &str) -> Vec<String> {
+        life(self.node.connection(), customer).await.message_ids().map(str::to_owned).collect()
+    }
+
+    /// The topics that the customer has made a statement about, each with that statement.
+    async fn subscriptions(&self, customer: &str) -> Value {
+        columns(&self.json(&format!("customer get {customer}")).await["subscriptions"], &["subject", "value"])
+    }
+
+    /// What the provider has received, oldest first.
+    fn deliveries(&self) -> Vec<Value> {
+        let lines = std::fs::read_to_string(self.node.sink()).unwrap();
+        lines.lines().map(|line| line.parse().unwrap()).collect()
+    }
+
+    /// The same as sorted lines of the form `customer: subject`.
+    fn sent(&self) -> Vec<String> {
+        let line = |sent: &Value| format!("{}: {}", text(&sent["customer_id"]), text(&sent["message"]["subject"]));
+        let mut sent: Vec<String> = self.deliveries().iter().map(line).collect();
+        sent.sort();
+        sent
+    }
+}
+
+/// Gives the customer the address `ID@example.org`.
+fn known(customer: &str) -> pb::Event {
+    with_email(customer, &format!("{customer}@example.org"))
+}
+
+/// The address is also the message id.
+fn with_email(customer: &str, email: &str) -> pb::Event {
+    identify(customer, email, &json!({"email": email}))
+}
+
+/// The name is also the message id.
+fn did(customer: &str, name: &str) -> pb::Event {
+    track(customer, name, name, &json!({}))
+}
+
+fn subscription(customer: &str, topic: &str, status: &str) -> pb::Event {
+    track(customer, &format!("{status} {topic}"), "Subscription Changed", &json!({"topic": topic, "status": status}))
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_else(|| panic!("{value} is not a string"))
+}
+
+/// The items of a list. The JSON output omits most lists that are empty.
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[][..], Vec::as_slice)
+}
+
+/// Those fields of each item of a list; null where an item lacks one.
+fn columns(list: &Value, names: &[&str]) -> Value {
+    items(list).iter().map(|item| names.iter().map(|name| item[name].clone()).collect::<Value>()).collect()
+}

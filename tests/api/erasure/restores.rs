@@ -1,0 +1,136 @@
+//! Restoring a backup from before an erasure does not bring the customer back.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::{FRIDAY, Stage, THURSDAY, TUESDAY, columns, did, known, subscription, text, with_email};
+
+/// Takes a backup next to the earlier ones, and returns its path.
+async fn back_up(stage: &Stage) -> String {
+    text(&stage.json(&format!("backup {}", stage.file("backups"))).await["place"]).to_owned()
+}
+
+/// A cluster on Tuesday, and its backup from Monday. Gwen and these customers have a reminder due on Friday.
+async fn with_mondays_backup(customers: &[&str]) -> (Stage, String) {
+    let old = Stage::start().await;
+    old.ingest(customers.iter().chain(&["gwen"]).flat_map(|id| [known(id), did(id, "Browsed")])).await;
+    old.does("suppression add finn@example.org --cause unsubscribe --scope topic:news").await;
+    let monday = back_up(&old).await;
+    old.advance(TUESDAY).await;
+    (old, monday)
+}
+
+/// Runs `baton restore`, and lets the overdue timers fire.
+async fn restore(new: &Stage, arguments: &str) -> Value {
+    let restored = new.json(&format!("restore {arguments}")).await;
+    new.settle().await;
+    restored
+}
+
+/// Checks that only Gwen exists, and that only she got her reminder.
+async fn assert_only_gwen(new: &Stage) {
+    assert_eq!(new.sent(), ["gwen: Reminder"]);
+    assert!(!new.exists("finn").await);
+    assert_eq!(new.json("cluster check").await["customers"], 1);
+    let suppressions = new.does("suppression list").await;
+    assert!(suppressions.contains("(erased)") && !suppressions.contains("finn"), "{suppressions}");
+}
+
+async fn erasures(stage: &Stage) -> Value {
+    columns(&stage.json("erasure list").await["erasures"], &["id", "erase_time", "by", "reason", "suppress_time"])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_backup_supplies_the_erasures_for_any_number_of_shards() {
+    const ERASED: [&str; 5] = ["finn", "hal", "ines", "jon", "kim"];
+    let (old, monday) = with_mondays_backup(&ERASED).await;
+    for customer in ERASED {
+        old.erase(&format!("{customer} --suppress")).await;
+        old.settle().await;
+    }
+    old.advance(THURSDAY).await;
+    let thursday = back_up(&old).await;
+
+    // Thursday's backup has the tombstones themselves, which must go to the new shards of their customers.
+    for (backup, shard_count, erased) in [(&monday, 2, json!(5)), (&monday, 3, json!(5)), (&thursday, 5, Value::Null)] {
+        let new = Stage::empty(shard_count, FRIDAY).await;
+        assert_eq!(restore(&new, backup).await["erased"], erased, "{shard_count} shards");
+        assert_only_gwen(&new).await;
+        assert_eq!(erasures(&new).await, erasures(&old).await, "{shard_count} shards");
+        for customer in ERASED {
+            new.assert_rejects(customer).await;
+        }
+        assert_eq!(new.first_outcome("new", "hal@example.org", "Joined").await, "failed suppression_list");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_supplies_the_erasures_that_no_backup_has_unless_it_is_from_an_unrelated_cluster() {
+    let ((old, monday), other) = (with_mondays_backup(&["finn"]).await, Stage::start().await);
+    let [own, unrelated] = [&old, &other].map(|stage| stage.file("erasures.jsonl"));
+    for (stage, file) in [(&old, &own), (&other, &unrelated)] {
+        stage.erase("finn").await;
+        stage.does(&format!("erasure export {file}")).await;
+    }
+    let (new, invalid) = (Stage::empty(2, FRIDAY).await, old.file("invalid.jsonl"));
+    fs::write(&invalid, fs::read_to_string(&own).unwrap() + "finn\n").unwrap();
+    for (file, expected) in [(&invalid, "line 2 of "), (&unrelated, "has the erasures of an unrelated cluster")] {
+        let refusal = new.refusal(&format!("restore {monday} --erasures {file}")).await;
+        assert!(refusal.contains(expected), "{refusal}");
+    }
+
+    // The refused restores have published nothing, so the same cluster can take another attempt.
+    assert_eq!(restore(&new, &format!("{monday} --erasures {own}")).await["erased"], 1);
+    assert_only_gwen(&new).await;
+    new.assert_rejects("finn").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_customer_who_has_returned_loses_only_what_is_older_than_the_erasure() {
+    let (old, monday) = with_mondays_backup(&["finn"]).await;
+    old.ingest([subscription("finn", "offers", "unsubscribed")]).await;
+    old.erase("finn").await;
+    old.does("customer allow finn").await;
+    old.advance(THURSDAY).await;
+    old.ingest([with_email("finn", "new@example.org")]).await;
+    let thursday = back_up(&old).await;
+
+    let from_monday = Stage::empty(2, FRIDAY).await;
+    assert_eq!(restore(&from_monday, &monday).await["erased"], 1);
+    assert_only_gwen(&from_monday).await;
+    from_monday.ingest([with_email("finn", "new@example.org")]).await;
+
+    let from_thursday = Stage::empty(2, FRIDAY).await;
+    assert_eq!(restore(&from_thursday, &thursday).await["erased"], Value::Null);
+    for new in [&from_monday, &from_thursday] {
+        assert_eq!(new.history("finn").await, ["new@example.org"]);
+        assert_eq!(new.subscriptions("finn").await, json!([["offers", "unsubscribed"]]));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unreadable_erasures_stop_a_restore_until_the_operator_skips_them() {
+    let (old, monday) = with_mondays_backup(&["finn"]).await;
+    old.erase("finn").await;
+    let later = back_up(&old).await;
+    let file = format!("{later}/erasures.rows");
+    let mut bytes = fs::read(&file).unwrap();
+    // The line is still valid JSON, so only the checksum reveals the damage.
+    *bytes.last_mut().unwrap() = b' ';
+    fs::write(&file, bytes).unwrap();
+    let verified = old.refusal(&format!("backup verify {later}")).await;
+    assert!(verified.contains("erasures.rows is damaged"), "{verified}");
+
+    let new = Stage::empty(2, FRIDAY).await;
+    let refusal = new.refusal(&format!("restore {monday}")).await;
+    assert!(
+        refusal.contains("erasures.rows is damaged") && refusal.contains("--skip-unreadable-erasures"),
+        "{refusal}"
+    );
+    assert!(!new.exists("gwen").await, "nothing was restored");
+
+    let restored = new.does(&format!("restore {monday} --skip-unreadable-erasures")).await;
+    assert!(restored.contains("skipped the erasures of a backup"), "{restored}");
+    assert!(new.exists("finn").await);
+}

@@ -1,0 +1,100 @@
+//! The rows and tags that erasures added to format 8.
+
+use baton_customer::{HistoryRow, Input};
+use baton_model::access::{Key, KeyHash, Keyring, Role};
+use baton_model::erasure::{ErasureId, HashedAddress, Kept, OptOut, Tombstone};
+use baton_model::format::Format;
+use baton_model::ids::{Run, Slot};
+use baton_model::suppression::{Cause, Scope};
+use baton_model::text_id::CustomerId;
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::suppression_list::{self as list, Change, ListKey};
+use baton_storage::records::{self, erasures};
+use jiff::Timestamp;
+
+use crate::everything::everything;
+use crate::golden::golden;
+use crate::{added, not_asked, row, stored, text};
+
+fn at(second: i64) -> Timestamp {
+    Timestamp::from_second(second).unwrap()
+}
+
+/// A tombstone with every optional part.
+fn full_tombstone() -> Tombstone {
+    let complaint = OptOut { cause: Cause::Complaint, scope: Scope::Marketing, at: at(1) };
+    Tombstone {
+        id: ErasureId { slot: Slot(0xabc), hash: 0x0011_2233_4455_6677_8899_aabb_ccdd_eeff },
+        erased_at: at(3),
+        by: "dpo".parse().unwrap(),
+        reason: "ticket 7".to_owned(),
+        allowed: Some((at(5), "eve".parse().unwrap())),
+        suppressed_at: Some(at(4)),
+        kept: Kept {
+            runs_floor: Run(300),
+            denied: [("ads".parse().unwrap(), at(1))].into(),
+            unsubscribed: [("offers".parse().unwrap(), at(2))].into(),
+        },
+        addresses: vec![
+            HashedAddress { key: 1, national: Some(2), is_current: true, opt_outs: vec![complaint] },
+            HashedAddress { key: 3, national: None, is_current: false, opt_outs: Vec::new() },
+        ],
+        tokens: vec![4],
+    }
+}
+
+#[test]
+fn tombstones_and_returns_are_written_and_read_as_ever() {
+    let (full, ben) = (full_tombstone(), CustomerId::new("ben").unwrap());
+    let (kept, addresses, tokens) = (Kept::default(), Vec::new(), Vec::new());
+    let bare = Tombstone { allowed: None, suppressed_at: None, kept, addresses, tokens, ..full.clone() };
+    let input = HistoryRow { input: Input::Returned(full.kept.clone()), ..not_asked() };
+    let mut written = added(|decision| decision.history = vec![input.clone()]);
+    written.extend([erasures::tombstone_write(&full), erasures::pending_write(&ben, &bare)].iter().map(text));
+    assert_eq!(written, golden("erasures-1.txt", &written));
+    assert_eq!(Some(erasures::encode(&full)), row(&written[1]).value, "a backup has the value of the row");
+
+    let (directory, customer) = (tempfile::tempdir().unwrap(), everything(Format::NEWEST).0);
+    let read = stored(&directory, "erasures-1.txt");
+    assert_eq!(records::inputs(read.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [input]);
+    assert_eq!(erasures::tombstone(read.as_ref(), full.id).unwrap(), Some(full));
+    assert_eq!(erasures::pending(read.as_ref()).unwrap(), [(ben, bare)].into());
+}
+
+#[test]
+fn a_concealed_address_is_written_and_read_as_ever() {
+    // The second address is not listed, and gets no row.
+    let changes = vec![Change::Conceal(ListKey(1)), Change::Conceal(ListKey(9))];
+    let sent = list::encode_changes(&changes);
+    assert_eq!(list::decode_changes(&sent).unwrap(), changes);
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (mut rows, _) =
+        list::apply(stored(&directories[0], "suppression-list-1.txt").as_ref(), changes, at(0)).unwrap();
+    rows.push(RowWrite { key: "changes".into(), value: Some(sent) });
+    let written: Vec<_> = rows.iter().map(text).collect();
+    assert_eq!(written, golden("concealed-1.txt", &written));
+
+    let record = list::record(stored(&directories[1], "concealed-1.txt").as_ref(), ListKey(1)).unwrap().unwrap();
+    assert_eq!((record.address, record.entries.iter().filter(|entry| entry.is_active).count()), (None, 5));
+}
+
+#[test]
+fn the_privacy_role_is_written_and_read_as_ever() {
+    let key = Key {
+        name: "dpo".parse().unwrap(),
+        roles: vec![Role::Privacy],
+        hash: KeyHash(vec![1; 32]),
+        previous: None,
+        issued_at: at(10),
+        expires_at: None,
+        rate: None,
+        last_used: None,
+        browser: None,
+    };
+    let mut keyring = Keyring::default();
+    keyring.create(key).unwrap();
+    let written = [text(&records::keyring_write(&keyring))];
+    assert_eq!(written.as_slice(), golden("privacy-role-1.txt", &written));
+    let directory = tempfile::tempdir().unwrap();
+    assert_eq!(records::keyring(stored(&directory, "privacy-role-1.txt").as_ref()).unwrap(), keyring);
+}
