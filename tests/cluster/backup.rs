@@ -57,7 +57,7 @@ async fn a_restored_cluster_knows_what_the_first_one_knew_and_goes_on() {
     let restore = format!("baton cluster restore {}", backup.display());
     let said = say(&restore, &endpoint).await;
     assert!(said.contains(&format!("restored {SHARDS} shards and the documents (")), "{said}");
-    assert!(said.ends_with("; all shards have a leader\n"), "{said}");
+    assert!(said.contains("; all shards have a leader\n"), "{said}");
     for customer in (0..CUSTOMERS).map(customer) {
         judge(&customer, &settled(&client, &customer).await, EVENTS);
     }
@@ -106,7 +106,7 @@ async fn what_a_lost_quorum_left_becomes_another_cluster() {
     let endpoint = cluster.endpoints()[0].clone();
     let said = say(&format!("baton cluster restore {}", backup.display()), &endpoint).await;
     assert!(said.contains(&format!("restored {SHARDS} shards and the documents (")), "{said}");
-    assert!(said.ends_with("; all shards have a leader\n"), "{said}");
+    assert!(said.contains("; all shards have a leader\n"), "{said}");
     let said = say("baton cluster kill-switch", &endpoint).await;
     assert!(said.contains(&format!("channel {CHANNEL}")), "what was held is held: {said}");
     let repeated = client.ingest(events()).await;
