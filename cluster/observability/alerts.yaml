@@ -60,6 +60,13 @@ groups:
         annotations:
           summary: "A replica move has been stuck for an hour: run `baton cluster operations` to see why"
           read: "docs/operations/cluster.md#control-replica-moves"
+      - alert: BatonErasureOverdue
+        expr: max by (job, cluster) (baton_erasure_overdue_seconds) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data of erased customers is still on disk after its deadline: run `baton cluster scrub --status`"
+          read: "docs/guides/privacy.md#removal-from-disk"
       - alert: BatonClockOff
         expr: abs(baton_peer_clock_offset_seconds) > 0.25
         for: 5m

@@ -6,6 +6,7 @@ mod removal;
 mod requests;
 mod restores;
 mod returning;
+mod scrubs;
 
 use std::cell::Cell;
 

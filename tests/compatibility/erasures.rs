@@ -1,15 +1,21 @@
 //! The rows and tags that erasures added to format 8.
 
+use std::collections::BTreeMap;
+
 use baton_customer::{HistoryRow, Input};
 use baton_model::access::{Key, KeyHash, Keyring, Role};
 use baton_model::erasure::{ErasureId, HashedAddress, Kept, OptOut, Tombstone};
 use baton_model::format::Format;
-use baton_model::ids::{Run, Slot};
+use baton_model::ids::{NodeId, ReplicaId, Run, ShardId, Slot};
 use baton_model::suppression::{Cause, Scope};
 use baton_model::text_id::CustomerId;
+use baton_ports::record_store::KeyspaceName;
 use baton_shard_protocol::entry::RowWrite;
+use baton_storage::engine::Engine;
+use baton_storage::records::scrubs::{self, NodeReport, Scrub, ScrubId, Scrubs, ShardReport, Stage};
 use baton_storage::records::suppression_list::{self as list, Change, ListKey};
-use baton_storage::records::{self, erasures};
+use baton_storage::records::sweep::{self, Pass};
+use baton_storage::records::{self, erasures, receipts};
 use jiff::Timestamp;
 
 use crate::everything::everything;
@@ -97,4 +103,35 @@ fn the_privacy_role_is_written_and_read_as_ever() {
     assert_eq!(written.as_slice(), golden("privacy-role-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();
     assert_eq!(records::keyring(stored(&directory, "privacy-role-1.txt").as_ref()).unwrap(), keyring);
+}
+
+#[test]
+fn scrubs_and_receipts_are_written_and_read_as_ever() {
+    let (id, tombstone) = (ScrubId(77), full_tombstone());
+    let (rewritten, waits_for) = (BTreeMap::from([(NodeId(2), ReplicaId(9))]), vec!["shard 1".to_owned()]);
+    let in_stage = |stage| {
+        let last = Scrub { id, started_at: at(6), stage, rewritten: rewritten.clone(), waits_for: waits_for.clone() };
+        Scrubs { erase_days: 3, oldest_erasure: Some(at(3)), last: Some(last) }
+    };
+    let all = [Stage::Sweeping, Stage::Rewriting, Stage::Confirming(at(7)), Stage::Finished(at(7))].map(in_stage);
+    let shard = ShardReport { swept: id, waiting: Some(at(1)), covered: Some(at(2)), obstacle: Some("a".to_owned()) };
+    let (shards, rewritten) = ([(ShardId(1), shard)].into(), Some((id, ReplicaId(9))));
+    let report = NodeReport { shards, rewritten, obstacle: Some("b".to_owned()) };
+    let mut rows: Vec<_> = all.iter().map(scrubs::scrubs_write).collect();
+    rows.extend([sweep::swept_write(id), RowWrite { key: "report".into(), value: Some(report.encode()) }]);
+    rows.push(receipts::waiting_write(&tombstone));
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let store = Engine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
+    let shard = store.open(&KeyspaceName::new("shard").unwrap()).unwrap();
+    for pass in [Pass::Cover(id), Pass::Confirm(id, at(7))] {
+        shard.write(&rows).unwrap();
+        rows.extend(pass.page(&*shard, None).unwrap().writes);
+    }
+    let written: Vec<_> = rows.iter().map(text).collect();
+    assert_eq!(written, golden("scrubs-1.txt", &written));
+
+    let read = stored(&directories[1], "scrubs-1.txt");
+    assert_eq!((&scrubs::scrubs(read.as_ref()).unwrap(), sweep::swept(read.as_ref()).unwrap()), (&all[3], id));
+    assert_eq!(receipts::removed_at(read.as_ref(), &tombstone).unwrap(), Some(at(7)));
+    assert_eq!(NodeReport::decode(&report.encode()), Ok(report));
 }

@@ -18,6 +18,7 @@ pub mod closing;
 pub mod curl;
 pub mod enrolments;
 pub mod events;
+pub mod forensics;
 pub mod life;
 pub mod page;
 pub mod raw;

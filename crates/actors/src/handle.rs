@@ -20,7 +20,8 @@ use crate::ports::ShardPorts;
 use crate::shard::decided::Fate;
 use crate::shard::leadership_transfer::PrepareTransfer;
 use crate::shard::{
-    Adopt, AdvanceClock, Ask, BeginRest, Erase, FollowLeadership, Ingest, ShardActor, Stop, TellAttempts, Write, retry,
+    Adopt, AdvanceClock, Ask, BeginRest, Erase, FollowLeadership, ForgetExamples, Ingest, ShardActor, Stop,
+    TellAttempts, Write, retry,
 };
 
 /// How long a busy shard may take to listen to what must not be refused.
@@ -132,6 +133,14 @@ impl ShardHandle {
         let (done, erased) = oneshot::channel();
         self.submit(Erase { customer, tombstone, done }).map_err(CommandError::Retry)?;
         erased.await.map_err(|_| CommandError::Unknown)?.map_err(CommandError::Retry)
+    }
+
+    /// Removes erased customers as examples from the statistics. Call it again until it returns `true`.
+    pub async fn forget_examples(&self) -> Result<bool, String> {
+        let (done, forgotten) = oneshot::channel();
+        // If the shard is busy, `done` is dropped.
+        let _ = self.submit(ForgetExamples { done });
+        forgotten.await.unwrap_or(Ok(false))
     }
 
     /// Writes rows that are no customer's; answers whether they are applied. In another epoch than that they certainly are not.

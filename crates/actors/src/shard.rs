@@ -33,6 +33,7 @@ pub(crate) use activation::FollowLeadership;
 pub use delivery::rendering;
 pub(crate) use delivery::{BeginRest, TellAttempts};
 pub(crate) use erasures::Erase;
+pub(crate) use figures::ForgetExamples;
 #[cfg(test)]
 pub(crate) use ingest::RETRY_DURING_TRANSFER;
 pub(crate) use ingest::{Ingest, retry};

@@ -10,6 +10,7 @@ mod kill_switches;
 mod merge;
 mod placement;
 pub(crate) mod replicas;
+mod scrub;
 mod settings;
 mod test_clock;
 mod view;
@@ -288,6 +289,11 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     ) -> Result<Response<pb::JoinToken>, Status> {
         let here = |request: pb::RenewJoinTokenRequest| self.renew_token(request.by);
         self.forwarder.decide(request, here, method!(ClusterServiceClient::renew_join_token)).await
+    }
+
+    async fn start_scrub(&self, request: Request<pb::StartScrubRequest>) -> Result<Response<pb::Scrub>, Status> {
+        let here = |request: pb::StartScrubRequest| self.start_scrub_here(request.by);
+        self.forwarder.decide(request, here, method!(ClusterServiceClient::start_scrub)).await
     }
 
     async fn get_diagnostics(

@@ -21,6 +21,7 @@ use baton_wire::pb::v1::SendTestResponse;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::leadership::ShardLeadership;
+use baton_worker::scrub::Scrubber;
 use futures::stream::BoxStream;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status, Streaming};
@@ -36,6 +37,7 @@ pub(crate) struct PeerService {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) readiness: Arc<NodeReadiness>,
     pub(crate) incarnations: Arc<Incarnations>,
+    pub(crate) scrubber: Arc<Scrubber>,
     pub(crate) keys: Arc<KeyStore>,
     pub(crate) definitions: DefinitionService,
     /// The newest format that this node reads.
@@ -153,6 +155,11 @@ impl pb::peer_service_server::PeerService for PeerService {
             Ok(pb::SuppressionEffects { effects })
         })
         .await
+    }
+
+    async fn report_scrub(&self, _: Request<pb::ReportScrubRequest>) -> Result<Response<pb::ScrubReport>, Status> {
+        let report = Arc::clone(&self.scrubber).report().await.encode();
+        Ok(Response::new(pb::ScrubReport { node: self.leadership.system.node().0, report }))
     }
 
     async fn send_test(&self, request: Request<pb::TestMessage>) -> Result<Response<SendTestResponse>, Status> {

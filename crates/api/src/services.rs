@@ -45,6 +45,7 @@ use baton_wire::pb::v1::suppression_service_server::{self, SuppressionServiceSer
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::health::vitals::Vitals;
+use baton_worker::scrub::Scrubber;
 use baton_worker::shards::Shards;
 use tokio::sync::Mutex;
 
@@ -87,6 +88,7 @@ pub struct Api {
     pub vitals: Arc<Vitals>,
     pub incarnations: Arc<Incarnations>,
     pub waits: Arc<Waits>,
+    pub scrubber: Arc<Scrubber>,
     pub test_clock: Option<Arc<TestClock>>,
     pub stepping: Arc<Mutex<()>>,
     pub list: Arc<SuppressionList>,
@@ -339,6 +341,7 @@ impl Api {
             clock: Arc::clone(&self.clock),
             readiness: Arc::clone(&self.readiness),
             incarnations: Arc::clone(&self.incarnations),
+            scrubber: Arc::clone(&self.scrubber),
             keys: self.keys(),
             definitions: self.definitions(Port::Peer),
             format: Format(self.config.cluster.format_max),

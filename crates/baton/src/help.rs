@@ -26,6 +26,7 @@ const CLUSTER_GROUPS: &[Group] = &[
     ("Shards", &["move", "transfer", "pin", "operations", "watch", "cancel"]),
     ("Balancing", &["plan", "apply-plan", "pause-balancer", "resume-balancer", "throttle"]),
     ("Sending", &["kill-switch", "catch-up"]),
+    ("Privacy", &["scrub"]),
     ("Development", &["advance-clock"]),
 ];
 

@@ -12,6 +12,7 @@ pub mod groups;
 pub mod leadership;
 pub mod membership;
 mod port;
+pub mod scrub;
 #[cfg(test)]
 pub(crate) mod tests;
 pub(crate) mod ticks;

@@ -34,6 +34,40 @@ pub trait RecordStore: Send + Sync + 'static {
 
     /// Returns when every batch that was written before the call is on the disk, in all keyspaces.
     fn persist(&self) -> Result<(), RecordError>;
+
+    /// Rewrites the store until no file has a row that was deleted or overwritten before the call. Reads and writes
+    /// continue meanwhile. It can take hours, and waits for older snapshots to be dropped.
+    fn scrub(&self, _observer: &ScrubObserver) -> Result<(), ScrubError> {
+        Err(ScrubError::Unsupported)
+    }
+}
+
+/// Is told repeatedly what a scrub is waiting for, if anything. The scrub continues while it returns `true`.
+pub type ScrubObserver = dyn Fn(Option<ScrubWait>) -> bool;
+
+/// What a scrub is waiting for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ScrubWait {
+    /// Snapshots that can still see the old rows.
+    Readers,
+    /// Room for a second copy of what is rewritten next.
+    DiskSpace,
+    /// Entries of the Raft log that are not committed yet, or that another replica still needs.
+    Log,
+}
+
+/// Why a scrub did not finish.
+#[derive(Debug, thiserror::Error)]
+pub enum ScrubError {
+    /// Only fjall can be made to rewrite its files.
+    #[error("sled cannot remove deleted data: replace this node with one that has `storage.customers = \"fjall\"`")]
+    Unsupported,
+    /// Its observer ended it.
+    #[error("the scrub was cancelled")]
+    Cancelled,
+    /// The store failed.
+    #[error(transparent)]
+    Store(#[from] RecordError),
 }
 
 /// One set of ordered rows.

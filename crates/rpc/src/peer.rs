@@ -17,6 +17,7 @@ pub mod checksum;
 pub mod clock;
 pub mod join;
 pub mod recall;
+pub mod scrub;
 pub mod server;
 pub mod steer;
 pub mod suppressions;

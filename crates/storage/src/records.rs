@@ -13,6 +13,7 @@
 //! 0x21  u16        send                                a released send, and its queue
 //! 0x22  u16        customer 0x00 number                an event that waits for its parked customer
 //! 0x23  u16        customer 0x00                       an erasure in progress
+//! 0x24  u16        state time slot hash                whether an erased customer's bytes are still on disk
 //! 0x30  u16        segment 0x00 customer               one member of a segment
 //! 0x31  u16        customer 0x00 enrolment             an enrolment that waits for a person
 //! 0x32  u16        segment                             how many members a segment has
@@ -28,6 +29,7 @@
 //! 0x3b  u16        source 0x00 topic 0x00 partition    how far a partition is read
 //! 0x3c  u16        source 0x00 topic 0x00 partition    the last records of a partition that are no events
 //! 0x3d  u16                                            whether the figures have every customer
+//! 0x3e  u16                                            the last scrub for which the shard was swept
 //! 0x3f  u16                                            the shard has applied the events that it stored during a catch-up
 //! 0x40  u16        kind 0x00 id 0x00 version           a published document, in the system group
 //! 0x41  u16                                            the cluster, in the system group
@@ -49,6 +51,7 @@
 //! 0x52  u16        hash                                who registered a push token last, in the suppression list
 //! 0x53  u16        shard                               a shard whose bounces and tokens were copied, in the suppression list
 //! 0x58  u16                                            the restore of the cluster, in the system group
+//! 0x59  u16                                            the schedule and progress of scrubs, in the system group
 //! ```
 //!
 //! Numbers are big endian, instants biased, so that bytes sort as they mean. A customer id holds no control character, so
@@ -94,14 +97,17 @@ mod outbox;
 mod placement;
 mod profile;
 mod provider_ids;
+pub mod receipts;
 mod render_inputs;
 pub mod resharding;
 mod rules;
+pub mod scrubs;
 mod search;
 mod seen;
 mod segments;
 mod shown_key;
 pub mod suppression_list;
+pub mod sweep;
 mod tallies;
 mod timers;
 mod words;
@@ -114,7 +120,7 @@ pub use approvals::approvals;
 pub use attempts::attempts;
 pub use attention::{attention_write, each_needing_attention};
 pub use audit::{audit, audit_write};
-pub use backlog::{Deferred, backlog, backlogs, deferred, deferred_write};
+pub use backlog::{Deferred, backlog, backlogs, deferred, deferred_write, is_known};
 pub use backups::{has_customers, offset_rows, restored, restored_write, shard_rows, shared_rows};
 pub use catch_up::{caught_up_write, is_caught_up, restoration, restoration_write, take_restoration};
 pub use cluster::{
@@ -130,8 +136,8 @@ pub use documents::{
     JOURNEY_EXIT, PublishedDocument, document_names, document_write, documents_at, revision_at, revisions,
 };
 pub use figures::{
-    Counting, Figures, Fold, JournalPlace, Recount, Whose, counting, counting_write, fold, journal_place,
-    journal_write, lacking, old_pages, recount,
+    Counting, Figures, Fold, JournalPlace, Recount, Whose, counting, counting_write, fold, forget_examples,
+    journal_place, journal_write, lacking, old_pages, recount,
 };
 pub use history::{outcome, read_outcome};
 pub use items::{item, item_count, item_count_write, item_counts, item_write, items};

@@ -52,6 +52,13 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
             (counted(few, "shard"), agreeing(few, "has", "have"), counted(wanted, "replica"));
         findings.push(finding(format!("{shards} {have} fewer than {replicas}: run `baton cluster plan`")));
     }
+    findings.extend(cluster.scrub.iter().filter(|scrub| scrub.overdue).map(|scrub| Finding {
+        text: format!(
+            "the data of erased customers should have been removed from disk by {}: run `baton cluster scrub --status`",
+            when(scrub.deadline_time)
+        ),
+        since: scrub.deadline_time,
+    }));
     findings.extend(failing_providers(cluster));
     findings.extend(of_nodes(cluster, |node| &node.delivery_problems).map(finding));
     findings

@@ -14,4 +14,5 @@ pub mod leadership;
 pub mod observer;
 pub mod other_replicas;
 pub mod routing;
+pub mod scrub;
 pub mod shards;

@@ -49,8 +49,8 @@ pub(crate) async fn be_heard(began: Instant) {
 /// The shards of this node.
 pub struct Shards {
     node: NodeId,
-    groups: Groups,
-    records: Arc<ReplicaStore>,
+    pub(crate) groups: Groups,
+    pub(crate) records: Arc<ReplicaStore>,
     arbiters: Arc<Arbiters>,
     config: ActorsConfig,
     /// What every shard needs, but its replica and its observer.
@@ -267,6 +267,6 @@ fn group_of(shard: ShardId) -> GroupId {
     GroupId(shard.0 + 1)
 }
 
-fn shard_of(group: GroupId) -> Option<ShardId> {
+pub(crate) fn shard_of(group: GroupId) -> Option<ShardId> {
     group.0.checked_sub(1).filter(|_| group != LIST_GROUP).map(ShardId)
 }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
+use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
 use baton_model::format::Format;
 use baton_ports::record_store::Records;
 use baton_ports::replica::{ReadFailed, read_rows, walk_rows};
@@ -15,6 +15,7 @@ use baton_shard_protocol::entry::RowWrite;
 use baton_stats::{Calendar, Fact, JournalEntry};
 use baton_storage::records::{self, Counting, Fold, JournalPlace, ReadError, Recount};
 use jiff::civil::Date;
+use tokio::sync::oneshot;
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
@@ -164,6 +165,43 @@ impl ShardActor {
         });
         self.push_rows(writes, reply);
         self.propose_batches(context, ctx);
+    }
+}
+
+/// Removes erased customers as examples from some statistics, and answers whether that was all. If the shard cannot do it right now, the
+/// answer is `false` or `done` is dropped.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(crate) struct ForgetExamples {
+    pub(crate) done: oneshot::Sender<Result<bool, String>>,
+}
+
+impl Handler<ForgetExamples> for ShardActor {
+    type Result = ();
+
+    fn handle(&mut self, ForgetExamples { done }: ForgetExamples, ctx: &mut Context<Self>) {
+        let Some(context) = self.deciding() else { return };
+        // A fold changes the same rows, so none may run meanwhile.
+        let Some(fold_with) = self.journal.fold_with.take() else { return };
+        let walk = walk_rows(Arc::clone(&self.ports.replica), records::forget_examples);
+        ctx.spawn(walk.into_actor(self).map(move |found, actor, ctx| match flat(found) {
+            _ if !actor.leads_with(&context) => {}
+            Ok((rows, is_all)) if !rows.is_empty() && !actor.transfers.is_in_progress() => {
+                let written_in = Rc::clone(&context);
+                let reply: Reply = Box::new(move |actor, _, fate| {
+                    if matches!(fate, Fate::Applied(..)) && actor.leads_with(&written_in) {
+                        actor.journal.fold_with = Some(fold_with);
+                        let _ = done.send(Ok(is_all));
+                    }
+                });
+                actor.push_rows(rows, reply);
+                actor.propose_batches(&context, ctx);
+            }
+            unwritten => {
+                actor.journal.fold_with = Some(fold_with);
+                let _ = done.send(unwritten.map(|(rows, _)| rows.is_empty()));
+            }
+        }));
     }
 }
 

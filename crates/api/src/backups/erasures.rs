@@ -18,7 +18,7 @@ use baton_rpc::page;
 use baton_rpc::request::wrong;
 use baton_rpc::status::Failure;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::{ReadError, erasures};
+use baton_storage::records::{ReadError, erasures, receipts};
 use baton_wire::pb::admin::v1 as pb;
 
 use super::restore::already_published;
@@ -105,11 +105,15 @@ impl Step {
             if let Some(tombstone) = changed.get(&id).filter(|_| newer.contains(&id)) {
                 step.writes.push(erasures::pending_write(&customer, tombstone));
                 step.customers += 1;
+                newer.remove(&id);
             }
         }
         if step.last.is_none() {
             for (id, tombstone) in &changed {
                 step.writes.push(erasures::tombstone_write(tombstone));
+                // An erasure in progress queues itself for a scrub when it ends.
+                let is_complete = newer.contains(id) && !pending.contains_key(id);
+                step.writes.extend(is_complete.then(|| receipts::waiting_write(tombstone)));
                 step.writes.extend(pending.get(id).map(|(customer, known)| {
                     erasures::pending_write(customer, &known.clone().merged(tombstone.clone()))
                 }));

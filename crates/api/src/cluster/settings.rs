@@ -2,6 +2,7 @@
 
 use baton_control::system::audit::Call;
 use baton_control::system::placing::requests::SettingsChange;
+use baton_model::format::Format;
 use baton_ports::errors::ClusterError;
 use baton_rpc::request::{who, wrong};
 use baton_rpc::status::Failure;
@@ -23,16 +24,28 @@ impl ClusterService {
             dedup_retention_ms: i64::from(cluster.dedup_days) * 24 * HOUR_MS,
             history_retention_ms: i64::from(cluster.history_days) * 24 * HOUR_MS,
             records_retention_ms: i64::from(cluster.records_days) * 24 * HOUR_MS,
+            erase_deadline_ms: i64::from(topology.scrubs.erase_days) * 24 * HOUR_MS,
             test_clock: self.test_clock.is_some(),
         })
     }
 
     pub(super) async fn change_settings(&self, request: pb::SetSettingsRequest) -> Result<pb::Settings, Failure> {
-        let pb::SetSettingsRequest { by, fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days } =
-            request;
-        let change = SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days };
+        let pb::SetSettingsRequest {
+            by,
+            fallback_zone,
+            trigger_max_age_hours,
+            dedup_days,
+            history_days,
+            records_days,
+            erase_days,
+        } = request;
+        let change =
+            SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days, erase_days };
         if change == SettingsChange::default() {
             return Err(wrong("fallback_zone", "nothing to change: specify at least one setting").into());
+        }
+        if erase_days.is_some() {
+            self.system.check_format(Format::ERASURES)?;
         }
         let (call, definitions) = (Call::new("settings", who(by)?), &self.definitions);
         definitions.load().await.map_err(ClusterError::unavailable)?;

@@ -19,7 +19,7 @@ use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_worker::health::vitals::Throughput;
 
-use super::{ClusterService, balancer, kill_switches, merge};
+use super::{ClusterService, balancer, kill_switches, merge, scrub};
 
 /// How long a node may take to say how it is. One that takes longer is shown as unreachable: whoever asks for the cluster
 /// wants to know about the others.
@@ -67,6 +67,7 @@ impl ClusterService {
                 backup_time: Some(instant::to_pb(catch_up.backup_at)),
                 start_time: Some(instant::to_pb(catch_up.since)),
             }),
+            scrub: scrub::to_pb(&topology.scrubs, self.clock.now()),
             format: topology.format().map_or(0, |format| format.0),
             controller: self.system.leader().map_or(0, |node| node.0),
             closed: self.guard.is_closed(),

@@ -27,7 +27,6 @@ use jiff::SignedDuration;
 use tokio::time::sleep;
 
 use super::CustomerService;
-use super::erasures::to_pb;
 
 /// The events that are in memory at once while a customer's history is searched for addresses.
 const EVENTS_AT_ONCE: u16 = 256;
@@ -45,6 +44,8 @@ struct Found {
     profile: Profile,
     /// Whether there is a customer, and not only stored events.
     has_customer: bool,
+    /// Whether an erasure is in progress.
+    is_pending: bool,
     /// The addresses and push tokens, beginning with those in the profile.
     addresses: Vec<(ChannelKind, String)>,
     /// The newest address, by the position of its channel.
@@ -60,21 +61,21 @@ impl CustomerService {
         request: pb::EraseCustomerRequest,
         customer: CustomerId,
     ) -> Result<pb::EraseCustomerResponse, Failure> {
-        let (by, reason, hasher) = (owner(&request.by)?, note(request.reason)?, self.hasher()?);
+        let (by, reason, hasher) = (owner(&request.by)?, note(request.reason)?, self.erasure_view()?.hasher);
         let (id, name, channels) = (hasher.erasure_id(&customer), customer.clone(), self.address_channels());
         if !request.dry_run {
             self.wait_for_copied_opt_outs().await?;
         }
         let found = self.customers.read(&customer, move |records| Found::read(records, &name, id, &channels)).await?;
         if request.dry_run {
-            let erasure = found.tombstone.map(|tombstone| to_pb(&tombstone, &hasher));
-            return Ok(pb::EraseCustomerResponse { erasure, ..found.response });
+            return Ok(pb::EraseCustomerResponse { erasure: self.find_erasure(&customer).await?, ..found.response });
         }
         let (now, addresses) = (to_millis(self.clock.now()), self.hashed_addresses(&found).await?);
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
         let (tokens, kept) = (tokens.map(|(_, token)| hasher.token(token).0).collect(), found.opt_outs);
         let new =
             Tombstone { id, erased_at: now, by, reason, allowed: None, suppressed_at: None, kept, addresses, tokens };
+        let complete = found.tombstone.clone().filter(|_| !found.is_pending && !found.response.found);
         let mut tombstone = match found.tombstone {
             Some(known) if known.allowed.is_none() => known,
             Some(earlier) => following(earlier, new, found.has_customer),
@@ -84,11 +85,16 @@ impl CustomerService {
         let mut for_list = tombstone.clone();
         for_list.addresses.iter_mut().for_each(|address| address.opt_outs.clear());
         if request.suppress {
-            tombstone.suppress(now);
+            if tombstone.suppressed_at.is_none() {
+                tombstone.suppress(now);
+            }
             for_list.suppress(now);
         }
         self.list.erase(vec![for_list]).await.map_err(ClusterError::from)?;
-        self.customers.erase(customer.clone(), tombstone.clone()).await?;
+        // Repeating a complete erasure would write the id to the log again, and so need another scrub.
+        if complete.as_ref() != Some(&tombstone) {
+            self.customers.erase(customer.clone(), tombstone.clone()).await?;
+        }
         let mut erasure = self.erasure_of(&customer).await?;
         if request.suppress && erasure.suppress_time.is_none() {
             // This call has only waited for another one.
@@ -124,11 +130,17 @@ impl CustomerService {
     }
 
     async fn erasure_of(&self, customer: &CustomerId) -> Result<pb::Erasure, Failure> {
-        let hasher = self.hasher()?;
-        let id = hasher.erasure_id(customer);
-        let tombstone = self.customers.read(customer, move |records| erasures::tombstone(records, id)).await?;
         let missing = || AskError::NotFound { what: "an erasure of customer", id: customer.to_string() };
-        Ok(to_pb(&tombstone.ok_or_else(missing)?, &hasher))
+        Ok(self.find_erasure(customer).await?.ok_or_else(missing)?)
+    }
+
+    async fn find_erasure(&self, customer: &CustomerId) -> Result<Option<pb::Erasure>, Failure> {
+        let view = self.erasure_view()?;
+        let id = view.hasher.erasure_id(customer);
+        let read = move |records: &dyn Records| {
+            erasures::tombstone(records, id)?.map(|tombstone| view.to_pb(records, &tombstone)).transpose()
+        };
+        Ok(self.customers.read(customer, read).await?)
     }
 
     async fn hashed_addresses(&self, found: &Found) -> Result<Vec<HashedAddress>, ClusterError> {
@@ -182,7 +194,8 @@ impl Found {
         id: ErasureId,
         channels: &[Channel],
     ) -> Result<Self, ReadError> {
-        let mut found = Self { tombstone: erasures::tombstone(records, id)?, ..Self::default() };
+        let (tombstone, is_pending) = (erasures::tombstone(records, id)?, erasures::is_pending(records, customer)?);
+        let mut found = Self { tombstone, is_pending, ..Self::default() };
         if let Some(known) = load_customer_at_rest(records, customer)? {
             let sections = known.sections();
             found.response.enrolments = sections.enrolments.live.len() as u64;

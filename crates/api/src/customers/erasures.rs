@@ -9,7 +9,8 @@ use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, check_workspace};
 use baton_rpc::status::Failure;
 use baton_rpc::{method, page};
-use baton_storage::records::{ReadError, erasures};
+use baton_storage::records::scrubs::Scrubs;
+use baton_storage::records::{ReadError, erasures, receipts};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
@@ -31,40 +32,42 @@ impl CustomerService {
         let there = method!(CustomerServiceClient::list_erasures);
         if !request.get_ref().customer_id.is_empty() {
             let here = |request: pb::ListErasuresRequest, customer| async move {
-                let hasher = self.hasher()?;
-                let (id, shard) = (hasher.erasure_id(&customer), self.customers.shard_of(&customer));
+                let (view, shard) = (self.erasure_view()?, self.customers.shard_of(&customer));
                 let read = move |records: &dyn Records| {
-                    if request.in_progress {
-                        Ok(erasures::pending(records)?.remove(&customer))
+                    let found = if request.in_progress {
+                        erasures::pending(records)?.remove(&customer)
                     } else {
-                        erasures::tombstone(records, id)
-                    }
+                        erasures::tombstone(records, view.hasher.erasure_id(&customer))?
+                    };
+                    found.iter().map(|tombstone| view.to_pb(records, tombstone)).collect()
                 };
-                let found = self.customers.served(shard)?.read(read).await?;
-                let erasures = found.iter().map(|tombstone| to_pb(tombstone, &hasher)).collect();
+                let erasures = self.customers.served(shard)?.read(read).await?;
                 Ok(pb::ListErasuresResponse { erasures, next_page_token: String::new() })
             };
             return self.forwarder.ask_owner(request, here, there).await;
         }
         let (shard, after) = place(request.get_ref(), self.customers.shard_count).map_err(Failure::from)?;
         let here = |request: pb::ListErasuresRequest| async move {
-            let (hasher, limit) = (self.hasher()?, page::size(request.page_size)?);
-            let read = move |records: &dyn Records| read_page(records, request.in_progress, after, limit);
-            let (found, has_more) = self.customers.served(shard)?.read(read).await?;
-            let last = found.last().filter(|_| has_more).map(|last| last.id);
-            let next = shard.0 + u32::from(!has_more);
+            let (view, limit) = (self.erasure_view()?, page::size(request.page_size)?);
+            let read = move |records: &dyn Records| {
+                let (found, has_more) = read_page(records, request.in_progress, after, limit)?;
+                let erasures = found.iter().map(|tombstone| view.to_pb(records, tombstone));
+                Ok((erasures.collect::<Result<_, _>>()?, found.last().filter(|_| has_more).map(|last| last.id)))
+            };
+            let (erasures, last) = self.customers.served(shard)?.read(read).await?;
+            let next = shard.0 + u32::from(last.is_none());
             let token =
                 (next < self.customers.shard_count).then(|| page::token(LIST, &format!("{next} {}", text(last))));
-            let erasures = found.iter().map(|tombstone| to_pb(tombstone, &hasher)).collect();
             Ok(pb::ListErasuresResponse { erasures, next_page_token: token.unwrap_or_default() })
         };
         self.forwarder.ask_leader(shard, request, here, there).await
     }
 
     /// Fails unless the cluster can erase customers.
-    pub(super) fn hasher(&self) -> Result<Hasher, Failure> {
+    pub(super) fn erasure_view(&self) -> Result<ErasureView, Failure> {
         self.system.check_format(Format::ERASURES)?;
-        Ok(self.list.hasher().map_err(ClusterError::from)?)
+        let hasher = self.list.hasher().map_err(ClusterError::from)?;
+        Ok(ErasureView { hasher, scrubs: self.system.topology().scrubs.clone() })
     }
 }
 
@@ -106,18 +109,30 @@ fn read_page(
     Ok((found, false))
 }
 
-pub(super) fn to_pb(tombstone: &Tombstone, hasher: &Hasher) -> pb::Erasure {
-    let allowed = tombstone.allowed.as_ref();
-    pb::Erasure {
-        id: tombstone.id.to_string(),
-        erase_time: Some(instant::to_pb(tombstone.erased_at)),
-        by: tombstone.by.to_string(),
-        reason: tombstone.reason.clone(),
-        suppress_time: tombstone.suppressed_at.map(instant::to_pb),
-        allow_time: allowed.map(|(at, _)| instant::to_pb(*at)),
-        allowed_by: text(allowed.map(|(_, by)| by)),
-        secret_id: hasher.secret_id(),
-        record: format!("{:x}", erasures::encode(tombstone)),
+/// What is needed to find and show erasures.
+pub(super) struct ErasureView {
+    pub(super) hasher: Hasher,
+    scrubs: Scrubs,
+}
+
+impl ErasureView {
+    pub(super) fn to_pb(&self, records: &dyn Records, tombstone: &Tombstone) -> Result<pb::Erasure, ReadError> {
+        let (allowed, removed_at) = (tombstone.allowed.as_ref(), receipts::removed_at(records, tombstone)?);
+        Ok(pb::Erasure {
+            id: tombstone.id.to_string(),
+            erase_time: Some(instant::to_pb(tombstone.erased_at)),
+            by: tombstone.by.to_string(),
+            reason: tombstone.reason.clone(),
+            suppress_time: tombstone.suppressed_at.map(instant::to_pb),
+            allow_time: allowed.map(|(at, _)| instant::to_pb(*at)),
+            allowed_by: text(allowed.map(|(_, by)| by)),
+            secret_id: self.hasher.secret_id(),
+            record: format!("{:x}", erasures::encode(tombstone)),
+            removal_time: removed_at.map(instant::to_pb),
+            removal_deadline_time: removed_at
+                .is_none()
+                .then(|| instant::to_pb(self.scrubs.deadline(tombstone.erased_at))),
+        })
     }
 }
 

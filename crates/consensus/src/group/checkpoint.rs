@@ -8,6 +8,7 @@
 //! log is not too large: whoever was away for a minute catches up from the log. One that was away longer gets a snapshot, and
 //! the log above that one is kept until it has gone on from there.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -27,7 +28,7 @@ use super::error::ReadError;
 use super::groups::{Groups, Inner};
 use crate::snapshot::SnapshotMeta;
 use crate::snapshot::local::LocalSnapshots;
-use crate::state_machine::generations::ReplicaStore;
+use crate::state_machine::generations::{GroupId, ReplicaStore};
 use crate::state_machine::replica::Replica;
 use crate::state_machine::replica::error::ReplicaError;
 use crate::state_machine::threads::JobLost;
@@ -41,11 +42,20 @@ const PURGE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// that one can still let go of log.
 const ROOM_MIN_BYTES: u64 = 32 << 20;
 
+/// The entries that a scrub needs to have purged.
+#[derive(Default)]
+pub(super) struct Scrubbed {
+    /// The last one of each group.
+    pub(super) through: BTreeMap<GroupId, u64>,
+    /// Whether to purge them even if a member lacks them, which then needs a snapshot.
+    pub(super) is_urgent: bool,
+}
+
 impl Groups {
     /// Makes everything that is applied durable, and purges the log of what is no longer needed. The schedule does it by
     /// itself.
     pub fn checkpoint(&self) -> BoxFuture<'_, Result<(), CheckpointError>> {
-        Box::pin(async move { checkpoint(&self.inner).await })
+        Box::pin(async move { checkpoint(&self.inner, &Scrubbed::default()).await })
     }
 }
 
@@ -64,25 +74,26 @@ pub(super) async fn run(groups: Weak<Inner>, mut stop: watch::Receiver<bool>) {
         if !overdue && !inner.log.checkpoint_is_due() {
             continue;
         }
-        if is_full(&inner).await {
+        if has_less_room(&inner, ROOM_MIN_BYTES).await {
             tracing::warn!("checkpoints are postponed until there is enough disk space; keeping the log");
             continue;
         }
         since = Duration::ZERO;
-        if let Err(error) = checkpoint(&inner).await {
+        if let Err(error) = checkpoint(&inner, &Scrubbed::default()).await {
             tracing::error!(%error, "a checkpoint failed; keeping the log");
         }
     }
 }
 
-/// Whether the disk says that it has no room for a checkpoint.
-async fn is_full(inner: &Inner) -> bool {
+/// Whether the disk says that it has less free space than that.
+pub(super) async fn has_less_room(inner: &Inner, bytes: u64) -> bool {
     let Some(folder) = inner.config.data_folder.clone() else { return false };
-    matches!(spawn_blocking(move || DiskSize::of(&folder)).await, Ok(Ok(disk)) if disk.free_bytes < ROOM_MIN_BYTES)
+    matches!(spawn_blocking(move || DiskSize::of(&folder)).await, Ok(Ok(disk)) if disk.free_bytes < bytes)
 }
 
 /// Makes one checkpoint.
-async fn checkpoint(inner: &Inner) -> Result<(), CheckpointError> {
+pub(super) async fn checkpoint(inner: &Inner, scrubbed: &Scrubbed) -> Result<(), CheckpointError> {
+    let _checkpointing = inner.checkpointing.lock().await;
     let began = inner.observer.machine_time();
     let groups = inner.all();
     let replicas: Vec<Arc<Replica>> = groups.iter().map(|group| group.inner().replica.clone()).collect();
@@ -92,6 +103,7 @@ async fn checkpoint(inner: &Inner) -> Result<(), CheckpointError> {
     let waits = waits_for_absent(inner, &groups);
     for (group, flushed) in groups.iter().zip(flushed) {
         let upto = flushed.last_log_id.map(|log_id| log_id.index);
+        let required = scrubbed.through.get(&group.id()).copied().filter(|through| upto >= Some(*through));
         let before = group.inner().replica.mark_durable(flushed);
         let upto = match group.members().all.len() {
             0 | 1 => upto,
@@ -100,7 +112,8 @@ async fn checkpoint(inner: &Inner) -> Result<(), CheckpointError> {
         };
         let sent = group.inner().replica.outgoing().last_index_min();
         let upto = sent.map_or(upto, |sent| upto.min(Some(sent)));
-        if let Some(upto) = upto.min(log_needed_after(inner, group, upto).await) {
+        let upto = upto.max(required.filter(|_| scrubbed.is_urgent));
+        if let Some(upto) = upto.min(log_needed_after(inner, group, upto, required).await) {
             purge(group, upto).await;
         }
     }
@@ -133,13 +146,13 @@ fn had_by_all(group: &Group, upto: Option<u64>) -> Option<u64> {
 
 /// Up to which entry the log is not needed: all of it, or up to the oldest local snapshot that is kept. When one cannot be
 /// written the log stays, and so it does when the node stops meanwhile.
-async fn log_needed_after(inner: &Inner, group: &Group, upto: Option<u64>) -> Option<u64> {
+async fn log_needed_after(inner: &Inner, group: &Group, upto: Option<u64>, required: Option<u64>) -> Option<u64> {
     let Some(local) = inner.config.local_snapshots.clone() else { return upto };
     let mut stop = inner.stop.subscribe();
     let kept = tokio::select! {
         biased;
         _ = stop.wait_for(|stop| *stop) => return None,
-        kept = keep_local_snapshot(group, local) => kept,
+        kept = keep_local_snapshot(group, local, required) => kept,
     };
     kept.unwrap_or_else(|error| {
         tracing::error!(group = %group.id(), %error, "cannot write a local snapshot; keeping the log");
@@ -147,18 +160,23 @@ async fn log_needed_after(inner: &Inner, group: &Group, upto: Option<u64>) -> Op
     })
 }
 
-/// Writes a local snapshot if one is due. Returns the last entry of the oldest one that is kept.
-async fn keep_local_snapshot(group: &Group, local: LocalSnapshots) -> Result<Option<u64>, LocalSnapshotError> {
+/// Writes a local snapshot if one is due, and replaces those that lack the entry `required`. Returns the last entry of the oldest one
+/// that is kept.
+async fn keep_local_snapshot(
+    group: &Group,
+    local: LocalSnapshots,
+    required: Option<u64>,
+) -> Result<Option<u64>, LocalSnapshotError> {
     let (replica, readers) = (&group.inner().replica, &group.inner().readers);
     let (due_of, in_folder) = (replica.clone(), local.clone());
-    if let Some(due) = readers.run(move || due_of.due_snapshot(&in_folder)).await?? {
+    if let Some(due) = readers.run(move || due_of.due_snapshot(&in_folder, required)).await?? {
         let (written_by, in_folder) = (replica.clone(), local.clone());
         let rows = due.rows.clone();
         let write = move |rows: &dyn Records| written_by.write_snapshot(&in_folder, &due, rows);
         group.walk_over(rows, write).await??;
     }
     let kept_by = replica.clone();
-    Ok(readers.run(move || kept_by.oldest_snapshot(&local)).await??)
+    Ok(readers.run(move || kept_by.oldest_snapshot(&local, required)).await??)
 }
 
 /// Why there is no new local snapshot.

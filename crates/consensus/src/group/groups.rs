@@ -60,6 +60,8 @@ pub(super) struct Inner {
     walkers: Walkers,
     /// Installs snapshots, which takes as long as they are large: no apply waits behind one.
     installers: StorageThreads,
+    /// Rewrites a record store, at low priority.
+    pub(super) scrubber: StorageThreads,
     links: Links,
     sending: Sending,
     pub(super) observer: Arc<dyn Observer>,
@@ -68,6 +70,8 @@ pub(super) struct Inner {
     runtime: Handle,
     /// One group is created at a time, so that none is created twice.
     creating: tokio::sync::Mutex<()>,
+    /// The schedule and a scrub make one checkpoint at a time.
+    pub(super) checkpointing: tokio::sync::Mutex<()>,
     /// Whether this node may lead groups of [`Standing::WhenAllowed`].
     pub(super) allowed: watch::Sender<bool>,
     /// Whether leaders keep the log that absent members lack.
@@ -126,6 +130,7 @@ impl Groups {
         let ahead = at_low_priority(|| StorageThreads::start("read-ahead", 1)).map_err(OpenError::Threads)?;
         let walkers = Walkers::start().map_err(OpenError::Threads)?;
         let installers = StorageThreads::start("install", INSTALL_THREADS).map_err(OpenError::Threads)?;
+        let scrubber = at_low_priority(|| StorageThreads::start("scrub", 1)).map_err(OpenError::Threads)?;
         let inner = Arc::new(Inner {
             sending: Sending::new(config.snapshot_bytes_per_second),
             config,
@@ -136,11 +141,13 @@ impl Groups {
             ahead,
             walkers,
             installers,
+            scrubber,
             links: Links::new(transport),
             observer,
             groups: Mutex::default(),
             runtime,
             creating: tokio::sync::Mutex::default(),
+            checkpointing: tokio::sync::Mutex::default(),
             allowed: watch::Sender::new(true),
             waits_for_absent: AtomicBool::new(true),
             failed: watch::Sender::new(None),
@@ -302,6 +309,8 @@ impl Groups {
             inner.ahead.stop().await;
             inner.walkers.stop().await;
             inner.installers.stop().await;
+            // A compaction cannot be interrupted, and may take minutes. If the process ends first, nothing is lost.
+            let _ = tokio::time::timeout(RELEASE_WAIT_MAX, inner.scrubber.run(|| ())).await;
         })
     }
 }

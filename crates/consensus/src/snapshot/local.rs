@@ -92,6 +92,30 @@ impl LocalSnapshots {
         Ok(())
     }
 
+    /// Deletes a group's snapshots that end before that entry.
+    pub fn remove_before(&self, group: GroupId, index: u64) -> io::Result<()> {
+        for old in self.list(group)?.iter().filter(|snapshot| snapshot.last_log_id.index < index) {
+            fs::remove_file(&old.path)?;
+            File::open(self.folder_of(group))?.sync_all()?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the snapshots of all other groups, whose replicas have left this node.
+    pub fn keep_only(&self, groups: &[GroupId]) -> io::Result<()> {
+        if !self.folder.is_dir() {
+            return Ok(());
+        }
+        for entry in fs::read_dir(&self.folder)? {
+            let path = entry?.path();
+            let group = path.file_name().and_then(|name| name.to_str()?.strip_prefix("group-")?.parse().ok());
+            if group.is_some_and(|group| !groups.contains(&GroupId(group))) {
+                fs::remove_dir_all(path)?;
+            }
+        }
+        File::open(&self.folder)?.sync_all()
+    }
+
     fn folder_of(&self, group: GroupId) -> PathBuf {
         self.folder.join(format!("group-{group}"))
     }

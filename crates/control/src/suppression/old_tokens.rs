@@ -1,7 +1,8 @@
 //! Removes the owners of push tokens that are no longer in use. Apps get new tokens all the time, and a profile keeps only the newest.
 //!
 //! Age alone does not tell: while a profile has the token, its row is what takes it away when another customer registers it. So each node
-//! compares the old rows of its copy with the profiles of the shards that it leads.
+//! compares the old rows of its copy with the profiles of the shards that it leads. It also removes the rows of customers who no longer
+//! exist, because an erasure knows only the tokens in the profile and the retained events.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use std::time::Duration;
 use baton_model::ids::{DefinitionsVersion, Slot, WorkspaceId};
 use baton_ports::replica::read_rows_ahead;
 use baton_storage::records::suppression_list::{self as rows, Change, ListKey, TokenOwner};
-use baton_storage::records::{ReadError, profile_of};
+use baton_storage::records::{ReadError, is_known, profile_of};
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::sleep;
 
@@ -47,6 +48,16 @@ impl SuppressionList {
         }
     }
 
+    /// Makes a pass over those shards now.
+    pub async fn release_unused_tokens(&self, led: LedReplicas) -> Result<(), ListError> {
+        self.catch_up().await?;
+        let mut after = self.release_page(led.clone(), None, self.clock.now()).await?;
+        while after.is_some() {
+            after = self.release_page(led.clone(), after, self.clock.now()).await?;
+        }
+        Ok(())
+    }
+
     /// Returns the last key of the page, unless it is the last page.
     async fn release_page(
         &self,
@@ -58,18 +69,23 @@ impl SuppressionList {
         let history = SignedDuration::from_hours(24 * i64::from(cluster.history_days));
         let page = self.read(move |records, _| rows::token_owners(records, after, PAGE_ROWS)).await?;
         let last = page.get(PAGE_ROWS - 1).map(|(token, _)| *token);
-        let mut old = BTreeMap::<_, Vec<(ListKey, TokenOwner)>>::new();
-        for (token, owner) in page.into_iter().filter(|(_, owner)| now.duration_since(owner.at) > history) {
+        let mut by_shard = BTreeMap::<_, Vec<(ListKey, TokenOwner)>>::new();
+        for (token, owner) in page {
             let shard = Slot::of(WorkspaceId(0), &owner.customer).shard(cluster.shard_count);
-            old.entry(shard).or_default().push((token, owner));
+            by_shard.entry(shard).or_default().push((token, owner));
         }
         let mut unused = Vec::new();
         for (shard, replica) in led {
-            let (Some(owners), hasher) = (old.remove(&shard), self.hasher()?) else { continue };
+            let (Some(owners), hasher) = (by_shard.remove(&shard), self.hasher()?) else { continue };
             let found = read_rows_ahead(replica, move |records| {
                 let mut unused = Vec::new();
                 for (token, owner) in owners {
-                    if profile_of(records, &owner.customer)?.devices.keys().all(|known| hasher.token(known) != token) {
+                    let is_unused = if now.duration_since(owner.at) > history {
+                        profile_of(records, &owner.customer)?.devices.keys().all(|known| hasher.token(known) != token)
+                    } else {
+                        !is_known(records, &owner.customer)?
+                    };
+                    if is_unused {
                         unused.push(Change::Release(token, owner));
                     }
                 }

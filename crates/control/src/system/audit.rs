@@ -87,6 +87,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         keyring,
         list_group: _,
         restoration,
+        scrubs,
         occupants: _,
     } = topology;
     let numbers =
@@ -111,6 +112,8 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
     let mut words: BTreeMap<String, String> = nodes.chain(shards).chain(operations).collect();
     words.extend(places);
     words.extend(cluster.iter().flat_map(settings));
+    words.insert("erase_days".to_owned(), scrubs.erase_days.to_string());
+    words.extend(scrubs.last.iter().map(|scrub| ("last scrub".to_owned(), format!("started at {}", scrub.started_at))));
     words.extend(balancer_in_words(balancer));
     words.extend(link_key.iter().map(|key| ("link signing key".to_owned(), link_key::fingerprint(key))));
     words.insert("access".to_owned(), if keyring.is_closed { "secured" } else { "unsecured" }.to_owned());

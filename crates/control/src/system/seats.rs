@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::layout::{Layout, Place};
 use baton_placement::operation::{Operation, Seat};
+use baton_storage::records::scrubs::Scrub;
 use baton_storage::records::{Duty, PlacedReplica};
 
 use super::topology::Topology;
@@ -55,6 +56,17 @@ impl Topology {
             operation.shard == shard && operation.to.node == node && operation.state.holds_group()
         };
         self.operations.values().find(joins).map(|operation| operation.to.replica)
+    }
+
+    /// The newest replica that was moved to a node or is on its way there; 0 if there is none.
+    pub fn newest_arrival(&self, node: NodeId) -> ReplicaId {
+        let arrivals = self.operations.values().filter(|operation| operation.to.node == node);
+        arrivals.map(|operation| operation.to.replica).max().unwrap_or(ReplicaId(0))
+    }
+
+    /// Whether a node has rewritten its files for the running scrub. A replica that arrives later may bring deleted rows back.
+    pub fn has_rewritten(&self, node: NodeId, scrub: &Scrub) -> bool {
+        scrub.rewritten.get(&node).is_some_and(|newest| *newest >= self.newest_arrival(node))
     }
 
     /// Whether an operation brings this replica to the group of a shard.

@@ -11,6 +11,7 @@ use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_model::kill_switch::KillSwitches;
 use baton_placement::balancer::Balancer;
 use baton_placement::operation::{Operation, OperationId};
+use baton_storage::records::scrubs::{Scrubs, scrubs};
 use baton_storage::records::suppression_list::{self, ListGroup};
 use baton_storage::records::{
     ClusterRecord, DutyRecord, LinkKey, NodeRecord, PlacementRecord, ReadError, ShardRecord, audit_write, balancer,
@@ -51,6 +52,8 @@ pub struct Topology {
     pub list_group: Option<ListGroup>,
     /// Its restore, if it was restored from format 8 on.
     pub restoration: Option<Restoration>,
+    /// The removal of erased customers from disk.
+    pub scrubs: Scrubs,
     /// Which node last answered this one at a peer address that several nodes have. It is observed here, and not stored.
     pub occupants: BTreeMap<String, NodeId>,
 }
@@ -131,6 +134,7 @@ impl SystemGroup {
                 keyring: keyring(records)?,
                 list_group: suppression_list::group(records)?,
                 restoration: restoration(records)?,
+                scrubs: scrubs(records)?,
                 occupants,
             })
         })

@@ -188,7 +188,7 @@ fn sum(text: &str) -> String {
 /// The settings that decisions depend on.
 fn of_decisions(settings: &admin::Settings) -> Map<String, Value> {
     let Value::Object(mut all) = json::from_pb(settings) else { return Map::new() };
-    all.retain(|name, _| !["shard_count", "test_clock"].contains(&name.as_str()));
+    all.retain(|name, _| !["shard_count", "test_clock", "erase_deadline_ms"].contains(&name.as_str()));
     all
 }
 
@@ -221,6 +221,7 @@ mod tests {
         assert_eq!(manifest.parts.iter().map(|part| part.shard).collect::<Vec<_>>(), [Some(3), None]);
         assert_eq!(manifest.lost, [0, 1, 2]);
         assert_eq!(manifest.other_setting(&admin::Settings { test_clock: true, ..settings.clone() }), None);
+        assert_eq!(manifest.other_setting(&admin::Settings { erase_deadline_ms: 1, ..settings.clone() }), None);
         let shorter = admin::Settings { history_retention_ms: 4, ..settings };
         assert_eq!(manifest.other_setting(&shorter).unwrap(), ["history_retention_ms", "5", "4"]);
         assert_eq!(Manifest::of_text(&manifest.to_text().unwrap()).unwrap(), manifest);

@@ -16,6 +16,7 @@ mod operations;
 mod plan;
 pub(super) mod quorum;
 mod replica;
+mod scrub;
 mod settings;
 mod status;
 mod token;
@@ -98,6 +99,11 @@ pub enum ClusterVerb {
     KillSwitch(kill_switch::KillSwitch),
     /// Preview what a restored cluster would send if its catch-up finished now
     CatchUp(catch_up::CatchUp),
+    /// Remove the data of erased customers from the disks of all nodes now
+    ///
+    /// Baton does this by itself before the deadline of each erasure. A scrub rewrites all customer data on every node.
+    /// If one is already running, it starts again.
+    Scrub(scrub::Scrub),
     /// Back up like `baton backup`, but directly into the given directory
     #[command(hide = true)]
     Backup(backup::OneBackup),
@@ -141,6 +147,7 @@ impl ClusterVerb {
             Self::Throttle(verb) => verb.run(connection).await,
             Self::KillSwitch(verb) => verb.run(connection).await,
             Self::CatchUp(verb) => verb.run(connection).await,
+            Self::Scrub(verb) => verb.run(connection).await,
             Self::Backup(verb) => verb.run(connection, surroundings).await,
             Self::Restore(verb) => verb.run(connection, surroundings).await,
             Self::Audit(verb) => verb.run(connection).await,

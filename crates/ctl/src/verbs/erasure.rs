@@ -20,7 +20,7 @@ pub enum ErasureVerb {
     ///
     /// Customer IDs are not stored, so each erasure is listed under a keyed hash.
     List(List),
-    /// Show when a customer was erased, by whom and why
+    /// Show when a customer was erased, by whom and why, and when their data was removed from disk
     Show {
         /// ID that the customer had
         customer_id: String,
@@ -105,7 +105,14 @@ fn listed(erasures: &[pb::Erasure]) -> String {
             reason,
             if suppress_time.is_some() { "yes" } else { "no" }.to_owned(),
             when(allow_time),
+            match erasure.removal_time {
+                None => format!("not yet, due by {}", when(erasure.removal_deadline_time)),
+                time => when(time),
+            },
         ]
     };
-    table(["ID", "ERASED", "BY", "REASON", "SUPPRESSED", "ALLOWED AGAIN"], erasures.iter().map(row))
+    table(
+        ["ID", "ERASED", "BY", "REASON", "SUPPRESSED", "ALLOWED AGAIN", "REMOVED FROM DISK"],
+        erasures.iter().map(row),
+    )
 }

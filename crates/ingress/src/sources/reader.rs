@@ -19,6 +19,7 @@ use baton_ports::broker::{Partition, Reading};
 use baton_ports::record_store::Records;
 use baton_source::{Origin, Source, Start};
 use baton_storage::records;
+use baton_storage::records::scrubs::{ScrubId, Stage};
 use baton_worker::shards::ServedShard;
 use tokio::time::{Instant, sleep};
 
@@ -53,6 +54,8 @@ struct Open {
     partition: Box<dyn Partition>,
     rows: Rows,
     stored: Rows,
+    /// [`Reader::last_sweep`] when the leftovers were last known to be current.
+    last_sweep: Option<ScrubId>,
 }
 
 impl Reader {
@@ -89,6 +92,7 @@ impl Reader {
 
     async fn open(&self) -> Result<Open, String> {
         let (TopicReading { broker, topic, .. }, id) = (&self.reading, self.id.clone());
+        let last_sweep = self.last_sweep();
         let read = move |rows: &dyn Records| {
             Ok((records::progress(rows, &id)?, records::leftovers(rows, &id)?, records::restored(rows)?.is_some()))
         };
@@ -113,7 +117,7 @@ impl Reader {
             from: rows.progress.next,
         };
         let partition = broker.open(reading).await.map_err(|error| error.0)?;
-        Ok(Open { partition, stored: rows.clone(), rows })
+        Ok(Open { partition, stored: rows.clone(), rows, last_sweep })
     }
 
     /// Where to go on in a partition that has these offsets.
@@ -195,8 +199,19 @@ impl Reader {
         Ok((version, Arc::clone(source.ok_or("the source has just changed")?)))
     }
 
+    /// The last scrub that has deleted all leftovers, or `None` while one is doing so. A reader must not write its copy of them back.
+    fn last_sweep(&self) -> Option<ScrubId> {
+        let topology = self.sources().customers.system.topology();
+        let Some(scrub) = &topology.scrubs.last else { return Some(ScrubId::default()) };
+        (scrub.stage != Stage::Sweeping).then_some(scrub.id)
+    }
+
     /// Makes the rows durable, and tells the broker.
     async fn store(&self, open: &mut Open) -> Result<(), String> {
+        let last_sweep = self.last_sweep();
+        if std::mem::replace(&mut open.last_sweep, last_sweep) != last_sweep || last_sweep.is_none() {
+            open.rows.leftovers.clear();
+        }
         if open.rows != open.stored {
             self.write(&open.rows, open.rows.leftovers != open.stored.leftovers).await?;
             open.stored = open.rows.clone();

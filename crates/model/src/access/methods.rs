@@ -104,6 +104,7 @@ pub const METHODS: &[Method] = &[
     unary("/baton.admin.v1.ClusterService/GetSettings", READ),
     unary("/baton.admin.v1.ClusterService/ListOperations", READ),
     unary("/baton.admin.v1.ClusterService/SetKillSwitch", EMERGENCY),
+    unary("/baton.admin.v1.ClusterService/StartScrub", Need::OneOf(&[Role::Operator, Role::Privacy])),
     unary("/baton.admin.v1.ClusterService/Check", OPERATOR),
     unary("/baton.admin.v1.ClusterService/PreviewCatchUp", OPERATOR),
     unary("/baton.admin.v1.ClusterService/PlanRebalance", OPERATOR),

@@ -169,6 +169,7 @@ service! {
     report_access(peer::ReportAccessRequest) -> peer::AccessReport;
     confirm(peer::ConfirmRequest) -> peer::ConfirmResponse;
     change_suppressions(peer::SuppressionChanges) -> peer::SuppressionEffects;
+    report_scrub(peer::ReportScrubRequest) -> peer::ScrubReport;
     send_test(peer::TestMessage) -> pb::SendTestResponse;
 }
 

@@ -7,7 +7,9 @@
 use std::error::Error;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Rows};
+use baton_ports::record_store::{
+    KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Rows, ScrubError, ScrubObserver,
+};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use tokio::sync::watch;
@@ -89,6 +91,12 @@ impl RecordStore for FailStop {
         // A panic in a sync leaves nothing half changed here.
         let _syncing = self.failure.syncing.lock().unwrap_or_else(PoisonError::into_inner);
         self.failure.guard(|| self.store.persist())
+    }
+
+    fn scrub(&self, observer: &ScrubObserver) -> Result<(), ScrubError> {
+        // A failed compaction loses nothing. If a write of the scrub fails, fjall itself refuses the next one.
+        self.failure.guard(|| Ok(()))?;
+        self.store.scrub(observer)
     }
 }
 

@@ -6,19 +6,21 @@
 
 mod journals;
 mod reclaimer;
+mod scrub;
 mod tiered_compaction;
 mod write_behind;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ::fjall::config::{BloomConstructionPolicy, FilterPolicy, FilterPolicyEntry};
 use ::fjall::{Database, Guard, Keyspace as Tree, KeyspaceCreateOptions, PersistMode, Readable, Snapshot};
 use baton_ports::record_store::{
-    KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Row, Rows, check_keys, until_error,
+    KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Row, Rows, ScrubError, ScrubObserver,
+    check_keys, until_error,
 };
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
@@ -45,6 +47,7 @@ pub(crate) const WORKER_THREADS: usize = 4;
 
 /// A store of records in one folder.
 pub struct FjallStore {
+    folder: PathBuf,
     database: Database,
     upkeep: Arc<Upkeep>,
 }
@@ -77,7 +80,7 @@ impl FjallStore {
         };
         let database = database.map_err(|e| failed("open the record store", e))?;
         let upkeep = Upkeep::start(folder).map_err(|e| failed("start the record store", e.into()))?;
-        Ok(Self { database, upkeep: Arc::new(upkeep) })
+        Ok(Self { folder: folder.to_owned(), database, upkeep: Arc::new(upkeep) })
     }
 }
 
@@ -104,6 +107,7 @@ impl RecordStore for FjallStore {
             .database
             .list_keyspace_names()
             .iter()
+            .filter(|name| &***name != scrub::PADDING)
             .map(|name| KeyspaceName::new(name.as_ref()).map_err(|e| corrupt("list the keyspaces", e)))
             .collect::<Result<Vec<_>, _>>()?;
         names.sort();
@@ -123,6 +127,10 @@ impl RecordStore for FjallStore {
     fn persist(&self) -> Result<(), RecordError> {
         self.upkeep.behind.catch_up();
         self.database.persist(PersistMode::SyncData).map_err(|e| failed("make records durable", e))
+    }
+
+    fn scrub(&self, observer: &ScrubObserver) -> Result<(), ScrubError> {
+        scrub::run(self, observer)
     }
 }
 

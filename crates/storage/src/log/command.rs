@@ -14,7 +14,7 @@ pub type Done = Box<dyn FnOnce(Result<(), LogFailed>) + Send>;
 /// One thing for the log thread to do.
 pub(super) enum Command {
     Write(Write),
-    Checkpoint(oneshot::Sender<Result<Checkpointed, LogFailed>>),
+    Checkpoint { starts_new_file: bool, answer: oneshot::Sender<Result<Checkpointed, LogFailed>> },
 }
 
 /// One change of one group.

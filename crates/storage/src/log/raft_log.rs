@@ -182,8 +182,24 @@ impl RaftLog {
     /// Notes how far the log is durable and lets go of the segments that nobody needs. Call it after the groups' records
     /// were persisted and their logs purged.
     pub async fn checkpoint(&self) -> Result<Checkpointed, LogFailed> {
+        self.checkpoint_with(false).await
+    }
+
+    /// Starts a segment in a new file, and returns its number. Once that is the [oldest segment](Self::oldest_segment), no file has
+    /// anything that was appended before this call.
+    pub async fn start_new_file(&self) -> Result<u64, LogFailed> {
+        self.checkpoint_with(true).await?;
+        Ok(self.inner.shared.lock().segments.last_key_value().map_or(0, |(number, _)| *number))
+    }
+
+    /// The number of the oldest segment.
+    pub fn oldest_segment(&self) -> u64 {
+        self.inner.shared.lock().segments.first_key_value().map_or(0, |(number, _)| *number)
+    }
+
+    async fn checkpoint_with(&self, starts_new_file: bool) -> Result<Checkpointed, LogFailed> {
         let (answer, answered) = oneshot::channel();
-        self.slot().await?.send(Command::Checkpoint(answer));
+        self.slot().await?.send(Command::Checkpoint { starts_new_file, answer });
         answered.await.unwrap_or_else(|_| Err(self.inner.stopped()))
     }
 

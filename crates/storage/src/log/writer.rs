@@ -38,6 +38,8 @@ pub(super) struct Writer {
     position: Position,
     frame: Vec<u8>,
     spares: Vec<String>,
+    /// Earlier segments must not become spares, because a reused file keeps the bytes that are not overwritten.
+    first_reusable: u64,
     /// When the last frame was synced, if several groups wrote in it.
     shared_at: Option<Instant>,
 }
@@ -59,7 +61,17 @@ impl Writer {
             Some(known) => known,
             None => begin_segment(disk.as_ref(), &config, &shared, 1, 0, None)?,
         };
-        Ok(Self { config, disk, shared, file, position, frame: Vec::new(), spares: Vec::new(), shared_at: None })
+        Ok(Self {
+            config,
+            disk,
+            shared,
+            file,
+            position,
+            frame: Vec::new(),
+            spares: Vec::new(),
+            first_reusable: 0,
+            shared_at: None,
+        })
     }
 
     /// Serves commands until every handle is gone.
@@ -102,8 +114,8 @@ impl Writer {
                     bytes += write.change.size();
                     writes.push(write);
                 }
-                Command::Checkpoint(answer) => {
-                    checkpoint = Some(answer);
+                Command::Checkpoint { starts_new_file, answer } => {
+                    checkpoint = Some((starts_new_file, answer));
                     break;
                 }
             }
@@ -119,15 +131,15 @@ impl Writer {
                 for write in writes {
                     (write.done)(Err(failure.clone()));
                 }
-                if let Some(answer) = checkpoint {
+                if let Some((_, answer)) = checkpoint {
                     let _ = answer.send(Err(failure.clone()));
                 }
                 return Err(failure);
             }
         };
         self.finish(writes, located);
-        let Some(answer) = checkpoint else { return Ok(()) };
-        let result = stop_on_panic(|| self.checkpoint());
+        let Some((starts_new_file, answer)) = checkpoint else { return Ok(()) };
+        let result = stop_on_panic(|| self.checkpoint(starts_new_file));
         if let Err(failure) = &result {
             self.shared.fail(failure);
         }
@@ -226,7 +238,12 @@ impl Writer {
         Ok(())
     }
 
-    fn checkpoint(&mut self) -> io::Result<Checkpointed> {
+    fn checkpoint(&mut self, starts_new_file: bool) -> io::Result<Checkpointed> {
+        if starts_new_file {
+            self.spares.drain(..).try_for_each(|spare| self.disk.remove(&spare))?;
+            self.roll()?;
+            self.first_reusable = self.position.segment;
+        }
         match synced::write(self.disk.as_ref(), self.position) {
             // The disk was not touched.
             Err(error) if open_files::are_used_up(&error) => {
@@ -241,7 +258,7 @@ impl Writer {
         for (number, file) in removed {
             // A file that a reader still holds must keep its bytes.
             let unread = Arc::strong_count(&file) == 1;
-            if unread && self.spares.len() + spares.len() < SPARE_SEGMENTS_MAX {
+            if unread && number >= self.first_reusable && self.spares.len() + spares.len() < SPARE_SEGMENTS_MAX {
                 let spare = segment::spare_name(number);
                 self.disk.rename(&segment::name(number), &spare)?;
                 spares.push(spare);
@@ -352,7 +369,7 @@ fn fail_rest(failure: &LogFailed, mut commands: mpsc::Receiver<Command>) {
     while let Some(command) = commands.blocking_recv() {
         match command {
             Command::Write(write) => (write.done)(Err(failure.clone())),
-            Command::Checkpoint(answer) => {
+            Command::Checkpoint { answer, .. } => {
                 let _ = answer.send(Err(failure.clone()));
             }
         }

@@ -97,6 +97,18 @@ pub fn customers_with(records: &dyn Records, address: &Address, max: usize) -> R
     Ok(found)
 }
 
+/// The row of the index with that key, if the customer's profile has the address.
+pub(super) fn confirmed_by_profile(records: &dyn Records, key: &[u8]) -> Result<Option<RowWrite>, ReadError> {
+    let customer = holder(key)?;
+    let Profile { traits, .. } = profile_of(records, &customer)?;
+    Ok(Address::all_in(&traits).map(|address| row(&address, &customer, true)).find(|row| row.key == key))
+}
+
+/// The customer in the key of a row.
+pub(super) fn holder(key: &[u8]) -> Result<CustomerId, ReadError> {
+    Ok(key::read_member(key, key.iter().rposition(|byte| *byte == 0).map_or(0, |end| end + 1))?)
+}
+
 /// The profile of a customer; an empty one if there is none.
 pub fn profile_of(records: &dyn Records, customer: &CustomerId) -> Result<Profile, ReadError> {
     let key = key::section(customer, profile::SECTION);

@@ -61,7 +61,12 @@ pub fn backlog(records: &dyn Records, customer: &CustomerId) -> Result<Range<u64
     Ok(read_key(&first.key)?.1..read_key(&last)?.1 + 1)
 }
 
-/// The same of every customer for whom some wait.
+/// Whether an id has a customer, or events that wait for one.
+pub fn is_known(records: &dyn Records, customer: &CustomerId) -> Result<bool, ReadError> {
+    Ok(super::has_customer(records, customer)? || !backlog(records, customer)?.is_empty())
+}
+
+/// The numbers of the waiting events of every customer who has some.
 pub fn backlogs(records: &dyn Records) -> Result<BTreeMap<CustomerId, Range<u64>>, ReadError> {
     let (mut rest, mut found) = (KeyRange::prefix(key::prefix(Kind::Deferred)), BTreeMap::new());
     while let Some(first) = records.range(rest.clone()).next().transpose()? {

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use super::cluster::{VERSION, each, write};
 use super::key::{self, Kind};
 use super::layout::{Input, Layout, Malformed, layout_struct, read_row, row};
-use super::{Deferred, ReadError, stored_address_write};
+use super::{Deferred, ReadError, receipts, stored_address_write};
 
 layout_struct!(Tombstone { id, erased_at, by, reason, allowed, suppressed_at, kept, addresses, tokens });
 layout_struct!(ErasureId { slot, hash });
@@ -93,7 +93,7 @@ pub fn pending(records: &dyn Records) -> Result<BTreeMap<CustomerId, Tombstone>,
 }
 
 /// Deletes about `max` of the rows that the decision of an erasure leaves. Also returns whether those are the last ones, in which case the
-/// writes end the erasure.
+/// writes end the erasure and queue it for a scrub.
 pub fn removal(records: &dyn Records, customer: &CustomerId, max: usize) -> Result<(Vec<RowWrite>, bool), ReadError> {
     let delete = |key: Bytes| RowWrite { key, value: None };
     let mut writes = Vec::new();
@@ -111,7 +111,12 @@ pub fn removal(records: &dyn Records, customer: &CustomerId, max: usize) -> Resu
             writes.push(delete(row.key));
         }
     }
-    writes.push(delete(pending_key(customer)));
+    let key = pending_key(customer);
+    if let Some(value) = records.get(&key)? {
+        let requested = decode(&value).map_err(|cause| ReadError::row("pending erasure", &key, cause))?;
+        writes.push(receipts::waiting_write(&tombstone(records, requested.id)?.unwrap_or(requested)));
+    }
+    writes.push(delete(key));
     Ok((writes, true))
 }
 

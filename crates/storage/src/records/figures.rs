@@ -12,17 +12,17 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_ports::record_store::Records;
+use baton_ports::record_store::{Records, Row};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::{
     Amount, Calendar, Counts, Depth, Figure, Grain, JournalEntry, Measure, Page, Subject, Variant, pages,
 };
 use bytes::Bytes;
 
-use super::ReadError;
 use super::cluster::{one, write};
 use super::key::{self, Kind};
 use super::layout::{Layout, layout_enum, layout_struct, read_row, row};
+use super::{ReadError, has_customer};
 pub(super) use merging::merge_figures;
 pub use reading::{Figures, Whose};
 pub use recount::{Recount, lacking, recount};
@@ -149,6 +149,42 @@ pub fn old_pages(records: &dyn Records, calendar: &Calendar) -> Result<Vec<RowWr
         }
     }
     Ok(old)
+}
+
+/// Rewrites totals and journal entries without the example customers who no longer exist. Like a fold, this holds only if no fold is
+/// applied before it. Also returns whether the writes are complete.
+pub fn forget_examples(records: &dyn Records) -> Result<(Vec<RowWrite>, bool), ReadError> {
+    let forget = |counts: &mut Counts| -> Result<(), ReadError> {
+        for amount in counts.values_mut() {
+            if let Some(customer) = amount.last.take() {
+                amount.last = has_customer(records, &customer)?.then_some(customer);
+            }
+        }
+        Ok(())
+    };
+    let totals = [Depth::Journey, Depth::Steps].map(|depth| keys::totals(depth, Whose::All));
+    let ranges = totals.into_iter().chain([keys::journal_behind(folded(records)?)]);
+    let (mut writes, mut bytes) = (Vec::new(), 0);
+    for found in ranges.flat_map(|range| records.range(range)) {
+        if bytes >= FOLD_BYTES {
+            return Ok((writes, false));
+        }
+        let Row { key, value } = found?;
+        let rewritten = if keys::is_entry(&key) {
+            let mut entry = JournalEntry(read(&key, &value)?);
+            entry.0.values_mut().try_for_each(forget)?;
+            row(VERSION, &entry.0)
+        } else {
+            let mut counts = read(&key, &value)?;
+            forget(&mut counts)?;
+            row(VERSION, &counts)
+        };
+        if rewritten != value {
+            bytes += rewritten.len();
+            writes.push(RowWrite { key, value: Some(rewritten) });
+        }
+    }
+    Ok((writes, true))
 }
 
 fn folded(records: &dyn Records) -> Result<u64, ReadError> {

@@ -32,6 +32,8 @@ pub(crate) enum Kind {
     Deferred = 0x22,
     /// An erasure in progress.
     PendingErasure = 0x23,
+    /// Whether the bytes of an erased customer are still on disk.
+    Receipt = 0x24,
     /// A member of a segment.
     Member = 0x30,
     /// An enrolment that waits for a person.
@@ -60,6 +62,8 @@ pub(crate) enum Kind {
     Leftovers = 0x3c,
     /// Whether the figures have every customer.
     Counting = 0x3d,
+    /// The last scrub for which the shard was swept.
+    Swept = 0x3e,
     /// The shard has applied the events that it stored during a catch-up.
     CaughtUp = 0x3f,
     /// A published document, in the system group.
@@ -104,6 +108,8 @@ pub(crate) enum Kind {
     CopiedShard = 0x53,
     /// The restore of the cluster, in the system group.
     Restoration = 0x58,
+    /// The schedule and progress of scrubs, in the system group.
+    Scrubs = 0x59,
 }
 
 /// Under a customer, what comes before this byte is a section, and what it begins tells of events.

@@ -131,6 +131,8 @@ fn owner(row: &Row) -> Result<Owner, ReadError> {
         return Ok(Owner::Slot(
             erasures::decode(value).map_err(|cause| ReadError::row("tombstone", key, cause))?.id.slot,
         ));
+    } else if is(row, Kind::Receipt) {
+        return Ok(Owner::Slot(super::receipts::slot(key).ok_or_else(malformed)?));
     } else if is(row, Kind::Progress) {
         return Ok(Owner::Partition(partition(rest).ok_or_else(malformed)?));
     } else if is_any(&[Kind::Tally, Kind::Figures]) {
@@ -215,6 +217,7 @@ mod tests {
             let tombstone = Tombstone { id, ..Tombstone::make_up(&mut Choices::new(&[])) };
             for (shard, write) in [
                 (home, erasures::tombstone_write(&tombstone)),
+                (home, crate::records::receipts::waiting_write(&tombstone)),
                 (home, erasures::pending_write(&customer, &tombstone)),
                 (home, RowWrite { key: key::outbox(send), value: Some(row(1, &customer)) }),
                 (home, RowWrite { key: deferred.into(), value: Some(Bytes::new()) }),

@@ -32,6 +32,8 @@ pub struct NodeState {
     pub moves: BTreeMap<&'static str, u64>,
     /// For how long the one has been in its state that has been so for longest; 0 without any. Seconds.
     pub move_age_seconds: f64,
+    /// By how much the oldest erasure that is still on disk has missed its deadline; 0 if none has.
+    pub erasure_overdue_seconds: f64,
 }
 
 /// The disk of a node's data.
@@ -137,7 +139,9 @@ impl Gauges<'_> {
         let moves = state.moves.iter().map(|(&state, count)| (StateLabel { state }, *count));
         self.family("moves", "Replica moves in progress across the cluster, by state.", None, moves)?;
         let help = "Longest time that any replica move has been in its current state.";
-        self.one("move_age", help, Some(&Unit::Seconds), &state.move_age_seconds)
+        self.one("move_age", help, Some(&Unit::Seconds), &state.move_age_seconds)?;
+        let help = "Time since the deadline of the oldest erasure whose data is still on disk; 0 if none is overdue.";
+        self.one("erasure_overdue", help, Some(&Unit::Seconds), &state.erasure_overdue_seconds)
     }
 
     fn peers(&mut self, peers: &BTreeMap<NodeId, PeerState>) -> fmt::Result {

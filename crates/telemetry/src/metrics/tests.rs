@@ -64,11 +64,12 @@ fn state() -> NodeState {
         )]),
         moves: BTreeMap::from([("catching_up", 2)]),
         move_age_seconds: 31.5,
+        erasure_overdue_seconds: 60.5,
     }
 }
 
 /// Family, type, unit, help, and one line that it has after [`used`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 62] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 63] = [
     (
         "access_refusals",
         "counter",
@@ -407,6 +408,13 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 62] = [
         "Longest time that any replica move has been in its current state.",
         "move_age_seconds 31.5",
     ),
+    (
+        "erasure_overdue_seconds",
+        "gauge",
+        "seconds",
+        "Time since the deadline of the oldest erasure whose data is still on disk; 0 if none is overdue.",
+        "erasure_overdue_seconds 60.5",
+    ),
 ];
 
 /// What every process has, without the prefix.
@@ -440,7 +448,7 @@ fn every_family_has_its_name_type_unit_help_and_series() {
     }
     let families = text.lines().filter(|line| line.starts_with("# TYPE baton_")).count();
     assert_eq!(families, FAMILIES.len(), "a family is missing from the table above");
-    assert_eq!(text.lines().filter(|line| line.starts_with("# UNIT baton_")).count(), 17);
+    assert_eq!(text.lines().filter(|line| line.starts_with("# UNIT baton_")).count(), 18);
     assert!(text.ends_with("# EOF\n"));
 }
 

@@ -100,6 +100,7 @@ impl Vitals {
             peers: peers.collect(),
             moves,
             move_age_seconds,
+            erasure_overdue_seconds: topology.scrubs.overdue(self.clock.now()).map_or(0.0, |late| late.as_secs_f64()),
         }
     }
 

@@ -260,6 +260,10 @@ impl ClusterService for Fake {
         Err(unused())
     }
 
+    async fn start_scrub(&self, _: Request<admin::StartScrubRequest>) -> Result<Response<admin::Scrub>, Status> {
+        Err(unused())
+    }
+
     async fn get_diagnostics(
         &self,
         _: Request<admin::GetDiagnosticsRequest>,

@@ -21,10 +21,16 @@ pub(crate) struct DueSnapshot {
 }
 
 impl Replica {
-    /// The rows for a local snapshot, if one is due.
-    pub(crate) fn due_snapshot(&self, local: &LocalSnapshots) -> Result<Option<DueSnapshot>, ReplicaError> {
+    /// The rows for a local snapshot, if one is due or if none has the entry `required`.
+    pub(crate) fn due_snapshot(
+        &self,
+        local: &LocalSnapshots,
+        required: Option<u64>,
+    ) -> Result<Option<DueSnapshot>, ReplicaError> {
         let applied_bytes = self.applied_bytes.load(Ordering::Relaxed);
-        if !local.is_due(self.group(), applied_bytes).map_err(SnapshotError::Io)? {
+        let newest =
+            local.list(self.group()).map_err(SnapshotError::Io)?.first().map(|newest| newest.last_log_id.index);
+        if newest >= required && !local.is_due(self.group(), applied_bytes).map_err(SnapshotError::Io)? {
             return Ok(None);
         }
         let due = |(meta, rows): RowSnapshot| {
@@ -45,8 +51,13 @@ impl Replica {
         Ok(())
     }
 
-    /// The last entry of the oldest one that is kept: the log above it may still be needed.
-    pub(crate) fn oldest_snapshot(&self, local: &LocalSnapshots) -> Result<Option<u64>, ReplicaError> {
+    /// The last entry of the oldest one that is kept: the log above it may still be needed. None is kept that lacks the entry `required`.
+    pub(crate) fn oldest_snapshot(
+        &self,
+        local: &LocalSnapshots,
+        required: Option<u64>,
+    ) -> Result<Option<u64>, ReplicaError> {
+        local.remove_before(self.group(), required.unwrap_or(0)).map_err(SnapshotError::Io)?;
         let oldest = local.list(self.group()).map_err(SnapshotError::Io)?.pop();
         Ok(oldest.map(|oldest| oldest.last_log_id.index))
     }

@@ -38,6 +38,8 @@ pub struct SettingsChange {
     pub history_days: Option<u32>,
     /// Days for which decisions can be explained.
     pub records_days: Option<u32>,
+    /// Days within which the bytes of an erased customer are removed from disk.
+    pub erase_days: Option<u32>,
 }
 
 /// How replicas are to move.

@@ -5,10 +5,14 @@ use baton_config::check::cluster as check;
 use baton_model::span::Span;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::cluster_write;
+use baton_storage::records::scrubs::scrubs_write;
+use jiff::Timestamp;
 
 use super::requests::SettingsChange;
 use super::{Placing, refused};
 use crate::settings::days;
+
+const ERASE_DAYS_MAX: u32 = 90;
 
 impl Placing {
     /// Changes settings, if they are in range and the newest documents look back no further than events are kept then.
@@ -20,7 +24,8 @@ impl Placing {
         let Some(cluster) = &mut self.topology.cluster else {
             return Err(refused("the cluster is still being initialised".to_owned()));
         };
-        let SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days } = change;
+        let SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days, erase_days } =
+            change;
         let settings = ClusterConfig {
             fallback_zone: fallback_zone.unwrap_or_else(|| cluster.fallback_zone.clone()),
             trigger_max_age_hours: trigger_max_age_hours.unwrap_or(cluster.trigger_max_age_hours),
@@ -33,6 +38,13 @@ impl Placing {
         if settings.history_days < cluster.history_days {
             fits(days(settings.history_days)).map_err(refused)?;
         }
+        if let Some(days) = erase_days {
+            if !(1..=ERASE_DAYS_MAX).contains(&days) {
+                return Err(refused(format!("cluster.erase_days is {days}: expected 1 to {ERASE_DAYS_MAX}")));
+            }
+            self.topology.scrubs.erase_days = days;
+            self.writes.push(scrubs_write(&self.topology.scrubs));
+        }
         cluster.fallback_zone = settings.fallback_zone;
         cluster.trigger_max_age_hours = settings.trigger_max_age_hours;
         cluster.dedup_days = settings.dedup_days;
@@ -40,5 +52,11 @@ impl Placing {
         cluster.records_days = settings.records_days;
         self.writes.push(cluster_write(cluster));
         Ok(())
+    }
+
+    /// Starts a scrub ahead of its schedule. `now` is customer time.
+    pub fn start_scrub(&mut self, now: Timestamp) {
+        self.topology.scrubs.start(now, self.at);
+        self.writes.push(scrubs_write(&self.topology.scrubs));
     }
 }

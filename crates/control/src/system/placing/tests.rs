@@ -50,6 +50,7 @@ fn cluster() -> Placing {
     };
     let topology = Topology {
         restoration: None,
+        scrubs: baton_storage::records::scrubs::Scrubs::default(),
         occupants: BTreeMap::new(),
         cluster: Some(cluster),
         list_group: None,

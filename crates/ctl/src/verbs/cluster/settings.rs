@@ -29,6 +29,9 @@ pub struct Settings {
     /// Number of days to keep the records that explain decisions
     #[arg(long, value_name = "DAYS", value_parser = days)]
     records_days: Option<u32>,
+    /// Number of days within which the data of an erased customer is removed from all disks
+    #[arg(long, value_name = "DAYS", value_parser = days)]
+    erase_days: Option<u32>,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
@@ -36,7 +39,8 @@ pub struct Settings {
 
 impl Settings {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let Self { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days, by } = self;
+        let Self { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days, erase_days, by } =
+            self;
         let change = admin::SetSettingsRequest {
             by: String::new(),
             fallback_zone,
@@ -44,6 +48,7 @@ impl Settings {
             dedup_days,
             history_days,
             records_days,
+            erase_days,
         };
         let client = connection.client();
         let settings = if change == admin::SetSettingsRequest::default() {
@@ -63,6 +68,7 @@ impl Settings {
 fn text(settings: &admin::Settings) -> String {
     let rows = [
         ("dedup_days", (settings.dedup_retention_ms / DAY_MS).to_string()),
+        ("erase_days", (settings.erase_deadline_ms / DAY_MS).to_string()),
         ("fallback_time_zone", settings.fallback_zone.clone()),
         ("history_days", (settings.history_retention_ms / DAY_MS).to_string()),
         ("records_days", (settings.records_retention_ms / DAY_MS).to_string()),

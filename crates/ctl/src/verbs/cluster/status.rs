@@ -136,6 +136,7 @@ mod tests {
             catching_up: false,
         };
         admin::Cluster {
+            scrub: None,
             closed: false,
             id: "ba70".repeat(8),
             nodes: vec![first, second],

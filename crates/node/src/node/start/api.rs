@@ -10,6 +10,7 @@ use baton_worker::customers::LocalCustomers;
 use baton_worker::health::vitals::Vitals;
 use baton_worker::observer::CallsObserver;
 use baton_worker::routing::Routes;
+use baton_worker::scrub::Scrubber;
 
 use super::Context;
 use super::disk::Disk;
@@ -24,7 +25,7 @@ pub(super) fn of(
     credentials: Arc<SourceCredentials>,
 ) -> Arc<Api> {
     let (here, config, parts) = (context.here(), &context.config, &started.courier.0);
-    let customers = LocalCustomers {
+    let customers = Arc::new(LocalCustomers {
         cluster: context.cluster(),
         shard_count: context.identity.shard_count,
         system: Arc::clone(&vitals.leadership.system),
@@ -33,7 +34,7 @@ pub(super) fn of(
         settings: Arc::clone(&started.settings),
         clock: context.clock(),
         readiness: Arc::clone(&disk.readiness),
-    };
+    });
     Arc::new(Api {
         config: Arc::new(config.clone()),
         configured: Configured {
@@ -50,7 +51,8 @@ pub(super) fn of(
         clock: Arc::clone(&customers.clock),
         readiness: Arc::clone(&customers.readiness),
         shards: Arc::clone(&customers.shards),
-        customers: Arc::new(customers),
+        scrubber: Scrubber::new(Arc::clone(&customers), Arc::clone(&parts.list)),
+        customers,
         vitals: Arc::new(vitals),
         incarnations: Arc::clone(&disk.incarnations),
         waits: Arc::default(),

@@ -6,7 +6,7 @@ use baton_api::Api;
 use baton_consensus::group::groups::Groups;
 use baton_control::controller::balancer::balance;
 use baton_control::controller::operations::Controller;
-use baton_control::controller::{places, upgrade};
+use baton_control::controller::{places, scrub, upgrade};
 use baton_control::settings::{keep_snapshots, tell_what_is_ignored};
 use baton_delivery::reputation;
 use baton_ingress::holders;
@@ -55,6 +55,7 @@ pub(super) fn spawn(context: &Context, groups: &Groups, api: &Api) {
     background.spawn(Arc::clone(&api.list).migrate_profiles(led(), definitions()));
     background.spawn(Arc::clone(&api.list).release_old_tokens(led()));
     background.spawn(api.periodic_work());
+    background.spawn(Arc::clone(&api.scrubber).run());
     let leader = Arc::clone(&api.customers);
     background.spawn(Arc::clone(&api.providers).tell(
         Arc::clone(&api.list),
@@ -81,5 +82,8 @@ pub(super) fn spawn(context: &Context, groups: &Groups, api: &Api) {
     background.spawn(Controller { system: system(), list: Arc::clone(&api.list), peers: peers(), here, waits }.run());
     background.spawn(balance(system()));
     background.spawn(places::keep(system(), peers(), api.configured.clone()));
+    let scrubber = Arc::clone(&api.scrubber);
+    let report = move || Box::pin(Arc::clone(&scrubber).report()) as _;
+    background.spawn(scrub::schedule(system(), peers(), context.clock(), report));
     background.spawn(upgrade::raise(system(), peers(), Format(config.cluster.format_max)));
 }

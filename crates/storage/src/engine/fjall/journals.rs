@@ -12,10 +12,17 @@ const PAGE_BYTES: usize = 4096;
 
 /// The one that is being written.
 pub(super) fn newest(folder: &Path) -> io::Result<Option<PathBuf>> {
+    Ok(all(folder)?.pop())
+}
+
+/// All of them, oldest first.
+pub(super) fn all(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let number = |path: &Path| path.file_stem()?.to_str()?.parse::<u64>().ok();
-    let paths = fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path())).collect::<io::Result<Vec<_>>>()?;
-    let journals = paths.into_iter().filter(|path| path.extension().is_some_and(|ending| ending == ENDING));
-    Ok(journals.max_by_key(|path| number(path)))
+    let mut paths =
+        fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path())).collect::<io::Result<Vec<_>>>()?;
+    paths.retain(|path| path.extension().is_some_and(|ending| ending == ENDING));
+    paths.sort_by_key(|path| number(path));
+    Ok(paths)
 }
 
 /// Ends the newest journal before the first page that a power loss left out, though later ones are there. `false` if there is none.

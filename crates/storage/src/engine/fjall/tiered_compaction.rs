@@ -14,9 +14,9 @@
 //! between, the next compaction begins with the move.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -42,14 +42,14 @@ struct Tier {
 const YOUNG: [Tier; 1] = [Tier { level: 0, fan_in: 6 }];
 const OLD: [Tier; 3] = [Tier { level: 2, fan_in: 4 }, Tier { level: 4, fan_in: 4 }, Tier { level: OLDEST, fan_in: 4 }];
 /// The last level, whose runs stay here when they are compacted. Nothing is older, so tombstones go.
-const OLDEST: u8 = 6;
+pub(super) const OLDEST: u8 = 6;
 /// With more SSTables than this in level 0, fjall compacts them by itself, should the thread here be late. From 20 on it slows writers down.
 const LEVEL_0_MAX: u8 = 19;
 /// Keyspaces that wait for a compaction. A node has fewer; should one not fit, it comes again when it has grown once more.
 const WAITING_MAX: usize = 256;
 /// A compaction needs as much disk as what it compacts until it is done, and leaves at least so much free: twice what a node needs by
 /// default to take events. What does not fit waits for room, and readers look into more runs.
-const FREE_BYTES_MIN: u64 = 1 << 30;
+pub(super) const FREE_BYTES_MIN: u64 = 1 << 30;
 /// How long whoever closes the store waits for a compaction in flight: until then nobody else can open it. The process may end before
 /// a large one does, as by a crash: fjall begins it anew.
 const LAST_COMPACTION_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -60,7 +60,7 @@ pub(super) fn fallback_strategy() -> Leveled {
 }
 
 /// Whether a keyspace is compacted here. Those that were created by an earlier Baton are not: fjall follows the strategy of then.
-fn is_tiered(tree: &Tree) -> bool {
+pub(super) fn is_tiered(tree: &Tree) -> bool {
     tree.config.compaction_strategy.get_config() == fallback_strategy().get_config()
 }
 
@@ -76,6 +76,21 @@ pub(super) struct Compactor {
     work: Option<(SyncSender<Candidate>, Reclaimer)>,
     ended: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
+    young: Arc<Tiers>,
+    old: Arc<Tiers>,
+}
+
+/// The tiers of one thread.
+struct Tiers {
+    all: &'static [Tier],
+    /// Held during each step in them, because two steps at once could put an older run in front of a newer one.
+    stepping: Mutex<()>,
+}
+
+impl Tiers {
+    fn new(all: &'static [Tier]) -> Arc<Self> {
+        Arc::new(Self { all, stepping: Mutex::default() })
+    }
 }
 
 impl Compactor {
@@ -85,18 +100,28 @@ impl Compactor {
         let (compacted, old) = sync_channel(WAITING_MAX);
         let (reclaimer, reclaiming) = Reclaimer::start()?;
         let ended = Arc::new(AtomicBool::new(false));
-        let compact = |name: &str, candidates, tiers, then: Option<SyncSender<Candidate>>| {
-            let (ended, reclaimer) = (Arc::clone(&ended), reclaimer.clone());
+        let (young_tiers, old_tiers) = (Tiers::new(&YOUNG), Tiers::new(&OLD));
+        let compact = |name: &str, candidates, tiers: &Arc<Tiers>, then: Option<SyncSender<Candidate>>| {
+            let (tiers, ended, reclaimer) = (Arc::clone(tiers), Arc::clone(&ended), reclaimer.clone());
             thread::Builder::new()
                 .name(name.to_owned())
-                .spawn(move || compact_each(candidates, tiers, then.as_ref(), &ended, &reclaimer))
+                .spawn(move || compact_each(candidates, &tiers, then.as_ref(), &ended, &reclaimer))
         };
         let threads = vec![
             reclaiming,
-            compact("compact-young", young, &YOUNG[..], Some(compacted))?,
-            compact("compact-old", old, &OLD[..], None)?,
+            compact("compact-young", young, &young_tiers, Some(compacted))?,
+            compact("compact-old", old, &old_tiers, None)?,
         ];
-        Ok(Self { work: Some((grown, reclaimer)), ended, threads })
+        Ok(Self { work: Some((grown, reclaimer)), ended, threads, young: young_tiers, old: old_tiers })
+    }
+
+    /// Does one step towards moving the SSTables of a level to the next tier, or rewriting those of the last level, even if that is not
+    /// due. `false` if nothing was done.
+    pub(super) fn force(&self, database: &Database, tree: &Tree, level: u8) -> Result<bool, LsmError> {
+        let Some((_, reclaimer)) = &self.work else { return Ok(false) };
+        let tier = Tier { level: level - level % 2, fan_in: 1 };
+        let tiers = if tier.level < OLD[0].level { &self.young } else { &self.old };
+        Candidate { database: database.clone(), tree: tree.clone() }.compact(&[tier], &tiers.stepping, reclaimer)
     }
 
     /// Compacts what is due in a keyspace of that database that has grown, as soon as it is its turn.
@@ -122,7 +147,7 @@ impl Drop for Compactor {
 /// Compacts these tiers of each candidate, and passes it on.
 fn compact_each(
     candidates: Receiver<Candidate>,
-    tiers: &[Tier],
+    tiers: &Tiers,
     then: Option<&SyncSender<Candidate>>,
     ended: &AtomicBool,
     reclaimer: &Reclaimer,
@@ -130,14 +155,8 @@ fn compact_each(
     for candidate in candidates {
         let is_there = candidate.is_there();
         while !ended.load(Ordering::Relaxed) && is_tiered(&candidate.tree) && is_there() {
-            let before = candidate.tree.tree.current_version();
-            match candidate.step(tiers, candidate.free_bytes()) {
-                Ok(true) => {
-                    // fjall has a file for each version of the tree, and lets go of the oldest first.
-                    let (tree, last) = (candidate.tree.clone(), candidate.tree.tree.current_version().id() - 1);
-                    let is_there = candidate.is_there();
-                    reclaimer.drop_later(before, move |_| tree.path().join(format!("v{last}")).exists() && is_there());
-                }
+            match candidate.compact(tiers.all, &tiers.stepping, reclaimer) {
+                Ok(true) => {}
                 Ok(false) => break,
                 Err(error) => {
                     tracing::error!(
@@ -161,6 +180,19 @@ impl Candidate {
         let (keyspaces, name, id) =
             (Arc::clone(&self.database.supervisor.keyspaces), self.tree.name().clone(), self.tree.id());
         move || keyspaces.read().is_ok_and(|keyspaces| keyspaces.get(&name).is_some_and(|tree| tree.id() == id))
+    }
+
+    /// Does one step, and has the SSTables that it replaces deleted in the background.
+    fn compact(&self, tiers: &[Tier], stepping: &Mutex<()>, reclaimer: &Reclaimer) -> Result<bool, LsmError> {
+        let _stepping = stepping.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = self.tree.tree.current_version();
+        if !self.step(tiers, self.free_bytes())? {
+            return Ok(false);
+        }
+        // fjall has a file for each version of the tree, and lets go of the oldest first.
+        let (tree, last, is_there) = (self.tree.clone(), self.tree.tree.current_version().id() - 1, self.is_there());
+        reclaimer.drop_later(before, move |_| tree.path().join(format!("v{last}")).exists() && is_there());
+        Ok(true)
     }
 
     /// What is free on the disk.

@@ -59,6 +59,27 @@ async fn removed_segments_are_written_again() {
 }
 
 #[tokio::test]
+async fn after_a_new_file_neither_a_spare_nor_a_reused_segment_keeps_purged_entries() {
+    let disk = PowerLossDisk::default();
+    let log = open(&disk);
+    let text = "erased".repeat(100);
+    let has_text = || disk.names().unwrap().iter().any(|name| disk.content(name).windows(6).any(|it| it == b"erased"));
+    for index in 0..20 {
+        append(&log, 1, index, &[&text]).await;
+    }
+    log.purge(1, purged(12)).await.unwrap();
+    log.checkpoint().await.unwrap();
+
+    let first = log.start_new_file().await.unwrap();
+    append(&log, 1, 20, &["kept"]).await;
+    assert!(log.oldest_segment() < first && has_text());
+    log.purge(1, purged(19)).await.unwrap();
+    log.checkpoint().await.unwrap();
+    assert!(log.oldest_segment() == first && !has_text());
+    assert_eq!(texts(&open(&disk.after_power_loss(1)), 1).await, [(20, "kept".to_owned())]);
+}
+
+#[tokio::test]
 async fn a_segment_that_is_being_read_keeps_its_bytes() {
     let disk = PowerLossDisk::default();
     let log = open(&disk);

@@ -60,6 +60,8 @@ proptest! {
         check::<baton_stats::Figure>(&choices, flip);
         check::<Tombstone>(&choices, flip);
         check::<Change>(&choices, flip);
+        check::<crate::records::scrubs::Scrubs>(&choices, flip);
+        check::<crate::records::scrubs::NodeReport>(&choices, flip);
         check::<Role>(&choices, flip);
     }
 }

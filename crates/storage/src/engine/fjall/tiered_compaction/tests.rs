@@ -55,7 +55,7 @@ fn compact_young(candidate: Candidate, reclaimer: &Reclaimer) {
     let (due, young) = sync_channel(1);
     assert!(due.send(candidate).is_ok());
     drop(due);
-    compact_each(young, &YOUNG, None, &AtomicBool::new(false), reclaimer);
+    compact_each(young, &Tiers::new(&YOUNG), None, &AtomicBool::new(false), reclaimer);
 }
 
 fn row(key: u8, value: Option<usize>) -> RowWrite {

@@ -91,12 +91,13 @@ fn scans_skip_a_customer_who_is_half_removed() {
 }
 
 #[test]
-fn the_removal_leaves_only_the_tombstone_and_other_customers() {
+fn the_removal_leaves_only_the_tombstone_its_receipt_and_other_customers() {
     let mut life = half_removed();
     // One id is a prefix of the erased id, which is a prefix of the other.
     let others = ["an", "anabel"];
     let mut expected = BTreeSet::from(others.map(|id| add_neighbour(&mut life, id)));
-    expected.insert(erasures::tombstone_write(&tombstone()).key);
+    let stored = erasures::tombstone(life.rows.as_ref(), tombstone().id).unwrap().unwrap();
+    expected.extend([erasures::tombstone_write(&stored).key, crate::records::receipts::waiting_write(&stored).key]);
     let (rows, mut batches) = (life.rows.as_ref(), 0);
     while !erasures::pending(rows).unwrap().is_empty() {
         let (writes, is_last) = erasures::removal(rows, life.customer.id(), ROWS_AT_ONCE).unwrap();

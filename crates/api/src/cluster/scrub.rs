@@ -1,0 +1,40 @@
+//! Starts a scrub, and shows the state of the latest one.
+
+use baton_control::system::audit::Call;
+use baton_control::system::placing::Placing;
+use baton_model::format::Format;
+use baton_rpc::request::who;
+use baton_rpc::status::Failure;
+use baton_storage::records::scrubs::{Scrubs, Stage};
+use baton_wire::instant;
+use baton_wire::pb::admin::v1 as pb;
+use jiff::Timestamp;
+
+use super::ClusterService;
+
+impl ClusterService {
+    pub(super) async fn start_scrub_here(&self, by: String) -> Result<pb::Scrub, Failure> {
+        let (call, now) = (Call::new("scrub", who(by)?), self.clock.now());
+        self.system.check_format(Format::ERASURES)?;
+        let start = |placing: &mut Placing| {
+            placing.start_scrub(now);
+            Ok(to_pb(&placing.topology.scrubs, now).unwrap_or_default())
+        };
+        Ok(self.system.administer(call, start).await?)
+    }
+}
+
+/// `None` if there was no erasure and no scrub.
+pub(super) fn to_pb(scrubs: &Scrubs, now: Timestamp) -> Option<pb::Scrub> {
+    let Scrubs { oldest_erasure, last, .. } = scrubs;
+    let finished_at =
+        last.as_ref().and_then(|scrub| if let Stage::Finished(at) = scrub.stage { Some(at) } else { None });
+    (last.is_some() || oldest_erasure.is_some()).then(|| pb::Scrub {
+        id: last.as_ref().map_or(0, |scrub| scrub.id.0),
+        start_time: last.as_ref().map(|scrub| instant::to_pb(scrub.started_at)),
+        finish_time: finished_at.map(instant::to_pb),
+        waits_for: last.iter().flat_map(|scrub| scrub.waits_for.clone()).collect(),
+        deadline_time: oldest_erasure.map(|at| instant::to_pb(scrubs.deadline(at))),
+        overdue: scrubs.overdue(now).is_some(),
+    })
+}

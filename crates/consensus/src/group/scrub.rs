@@ -1,0 +1,121 @@
+//! Removes from this node's files the rows that its replicas have deleted or overwritten.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_ports::record_store::{ScrubError, ScrubWait};
+use baton_storage::log::error::LogFailed;
+use futures::future::BoxFuture;
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use super::Group;
+use super::checkpoint::{CheckpointError, Scrubbed, checkpoint, has_less_room};
+use super::groups::Groups;
+use crate::state_machine::generations::ReplicaStore;
+use crate::state_machine::threads::JobLost;
+
+/// The pauses between checkpoints double from the first to the second.
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(8);
+
+/// The free space that must remain, as for a compaction.
+const ROOM_MIN_BYTES: u64 = 1 << 30;
+
+/// A local snapshot is not compressed, so it is assumed to be this many times as large as the rows on disk.
+const SNAPSHOT_FACTOR: u64 = 4;
+
+/// Why a node's files may still have deleted rows.
+#[derive(Debug, thiserror::Error)]
+pub enum ScrubFailed {
+    /// The record store was not rewritten.
+    #[error(transparent)]
+    Records(#[from] ScrubError),
+    /// The log was not purged.
+    #[error(transparent)]
+    Checkpoint(#[from] CheckpointError),
+    /// The log failed.
+    #[error(transparent)]
+    Log(#[from] LogFailed),
+    /// A local snapshot remains.
+    #[error("cannot delete old snapshots: {0}")]
+    Snapshots(#[from] io::Error),
+    /// The storage threads did not answer.
+    #[error(transparent)]
+    Lost(#[from] JobLost),
+}
+
+impl Groups {
+    /// Returns when the record store, the log and the snapshots have no row that an applied entry deleted or overwrote before the call.
+    ///
+    /// The log is kept for a member that lacks it until `is_urgent` returns `true`. `waits_for` is kept up to date. Dropping the future
+    /// cancels the scrub.
+    pub fn scrub<'a>(
+        &'a self,
+        records: &Arc<ReplicaStore>,
+        is_urgent: impl Fn() -> bool + Send + Sync + 'a,
+        waits_for: &'a watch::Sender<Option<ScrubWait>>,
+    ) -> BoxFuture<'a, Result<(), ScrubFailed>> {
+        let (records, running) = (Arc::clone(records), Arc::new(waits_for.clone()));
+        Box::pin(async move {
+            for group in self.all() {
+                // An interrupted transfer may never be resumed. One that is running starts again.
+                group.inner().incoming.lock().await.take();
+            }
+            // This flushes the applied deletions to the record store.
+            self.checkpoint().await?;
+            let caller = Arc::downgrade(&running);
+            let observer = move |wait| caller.upgrade().map(|waits_for| waits_for.send_replace(wait)).is_some();
+            self.inner.scrubber.run(move || records.store().scrub(&observer)).await??;
+            self.scrub_log(&is_urgent, waits_for).await
+        })
+    }
+
+    async fn scrub_log(
+        &self,
+        is_urgent: &(dyn Fn() -> bool + Sync),
+        waits_for: &watch::Sender<Option<ScrubWait>>,
+    ) -> Result<(), ScrubFailed> {
+        let (inner, local) = (&*self.inner, self.inner.config.local_snapshots.clone());
+        let largest = self.all().iter().map(Group::disk_bytes).max().filter(|_| local.is_some());
+        while has_less_room(inner, ROOM_MIN_BYTES + SNAPSHOT_FACTOR * largest.unwrap_or(0)).await {
+            waits_for.send_replace(Some(ScrubWait::DiskSpace));
+            sleep(PAUSE_MAX).await;
+        }
+        waits_for.send_replace(None);
+        let first = inner.log.start_new_file().await?;
+        let last_entry = |group: &Group| Some((group.id(), inner.log.span(group.id().0).end.checked_sub(1)?));
+        let mut scrubbed = Scrubbed { through: self.all().iter().filter_map(last_entry).collect(), is_urgent: false };
+        let mut pause = PAUSE_MIN;
+        loop {
+            scrubbed.is_urgent = is_urgent();
+            checkpoint(inner, &scrubbed).await?;
+            let no_checkpoint_runs = inner.checkpointing.lock().await;
+            if inner.log.oldest_segment() >= first && self.remove_old_snapshots(&scrubbed).await? {
+                return Ok(());
+            }
+            drop(no_checkpoint_runs);
+            waits_for.send_replace((pause > PAUSE_MIN).then_some(ScrubWait::Log));
+            sleep(pause).await;
+            pause = (2 * pause).min(PAUSE_MAX);
+        }
+    }
+
+    /// Deletes the local snapshots of replicas that have left. Returns whether the checkpoints have replaced all others.
+    async fn remove_old_snapshots(&self, scrubbed: &Scrubbed) -> io::Result<bool> {
+        let Some(local) = self.inner.config.local_snapshots.clone() else { return Ok(true) };
+        let (groups, through): (Vec<_>, _) = (self.all().iter().map(Group::id).collect(), scrubbed.through.clone());
+        let remove = move || {
+            local.keep_only(&groups)?;
+            for (group, through) in through {
+                if local.list(group)?.last().is_some_and(|oldest| oldest.last_log_id.index < through) {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        };
+        spawn_blocking(remove).await?
+    }
+}

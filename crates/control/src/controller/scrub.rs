@@ -1,0 +1,154 @@
+//! Starts a scrub when an erasure is halfway to its deadline, and advances it as shards and nodes finish each stage.
+//!
+//! Nodes see the stage in the topology and do their part (`baton_worker::scrub`). The leader of the system group polls them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_model::format::Format;
+use baton_model::ids::{NodeId, ShardId};
+use baton_ports::clock::Clock;
+use baton_ports::errors::ClusterError;
+use baton_rpc::peer::channels::PeerChannels;
+use baton_rpc::peer::scrub;
+use baton_storage::records::NodeRecord;
+use baton_storage::records::scrubs::{NodeReport, Scrub, Scrubs, ShardReport, Stage, scrubs_write};
+use futures::future::{BoxFuture, join_all};
+use jiff::{SignedDuration, Timestamp};
+use tokio::time::sleep;
+
+use crate::system::SystemGroup;
+use crate::system::topology::Topology;
+
+/// How often nodes are polled during a scrub, and otherwise. The second is customer time, like the deadlines.
+const POLL_EVERY: Duration = Duration::from_millis(500);
+const POLL_IDLE_EVERY: SignedDuration = SignedDuration::from_mins(1);
+
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+
+/// The most shards that are named as unfinished.
+const SHARDS_NAMED_MAX: usize = 20;
+
+/// By the nodes that responded.
+type Reports = BTreeMap<NodeId, NodeReport>;
+
+/// Runs the scrubs whenever this node leads the system group. `own` returns this node's report.
+pub async fn schedule(
+    system: Arc<SystemGroup>,
+    peers: PeerChannels,
+    clock: Arc<dyn Clock>,
+    own: impl Fn() -> BoxFuture<'static, NodeReport> + Sync,
+) {
+    let mut complete_at: Option<Timestamp> = None;
+    loop {
+        sleep(POLL_EVERY).await;
+        let (topology, now) = (system.topology(), clock.now());
+        let is_recent = complete_at.is_some_and(|at| now.duration_since(at).abs() < POLL_IDLE_EVERY);
+        if system.led().is_none()
+            || system.format() < Format::ERASURES
+            || (is_recent && topology.scrubs.running().is_none())
+        {
+            continue;
+        }
+        let ask = async |NodeRecord { node, peer_address, .. }: &NodeRecord| {
+            if *node == system.node() {
+                return Some((*node, own().await));
+            }
+            Some((*node, NodeReport::decode(&scrub::report(&peers, *node, peer_address, ANSWER_MAX).await?).ok()?))
+        };
+        let reports: Reports = join_all(topology.nodes.values().map(ask)).await.into_iter().flatten().collect();
+        match record(&system, &reports, clock.now()).await {
+            Ok(()) => complete_at = shard_reports(&topology, &reports).values().all(Option::is_some).then_some(now),
+            Err(error) => tracing::debug!(%error, "failed to record the progress of a scrub; will retry"),
+        }
+    }
+}
+
+async fn record(system: &SystemGroup, reports: &Reports, now: Timestamp) -> Result<(), ClusterError> {
+    let known = system.topology();
+    if advance(&known, reports, now, system.now()) == known.scrubs {
+        return Ok(());
+    }
+    // Not through `place`, which would invalidate the plans that operators have made.
+    let mut writer = system.writer().await.map_err(ClusterError::unavailable)?;
+    let topology = system.read_topology().await.map_err(ClusterError::unavailable)?;
+    let scrubs = advance(&topology, reports, now, system.now());
+    writer.write(vec![scrubs_write(&scrubs)], writer.version()).await.map_err(ClusterError::unavailable)?;
+    let stage = |scrubs: &Scrubs| scrubs.last.as_ref().map(|scrub| scrub.stage);
+    match stage(&scrubs).filter(|now| Some(*now) != stage(&topology.scrubs)) {
+        Some(Stage::Sweeping) => tracing::info!("started a scrub to remove the data of erased customers from disk"),
+        Some(Stage::Finished(_)) => tracing::info!("all nodes have finished the scrub"),
+        _ => {}
+    }
+    system.refresh().await.map_err(ClusterError::unavailable)
+}
+
+/// What follows from the reports.
+fn advance(topology: &Topology, reports: &Reports, now: Timestamp, wall_now: Timestamp) -> Scrubs {
+    let (mut scrubs, shards) = (topology.scrubs.clone(), shard_reports(topology, reports));
+    let oldest = |of: fn(&ShardReport) -> Option<Timestamp>| shards.values().flatten().filter_map(|it| of(it)).min();
+    let (waiting, covered) = (oldest(|shard| shard.waiting), oldest(|shard| shard.covered));
+    let unreported = scrubs.oldest_erasure.filter(|_| shards.values().any(Option::is_none));
+    scrubs.oldest_erasure = [waiting, covered, unreported].into_iter().flatten().min();
+    let is_due = |erased_at: Option<Timestamp>| erased_at.is_some_and(|at| topology.scrubs.due(at) <= now);
+    let starts = if let Some(mut scrub) = topology.scrubs.running().cloned() {
+        advance_stage(&mut scrub, topology, reports, now);
+        // One blocked node must not keep the others from removing newer erasures.
+        let works = |(node, report): (&NodeId, &NodeReport)| {
+            report.obstacle.is_none() && !topology.has_rewritten(*node, &scrub)
+        };
+        let is_blocked = scrub.stage == Stage::Rewriting && !reports.iter().any(works);
+        scrubs.last = Some(scrub);
+        is_blocked && is_due(waiting)
+    } else {
+        is_due(waiting) || is_due(covered)
+    };
+    if starts {
+        scrubs.start(now, wall_now);
+    }
+    scrubs
+}
+
+fn advance_stage(scrub: &mut Scrub, topology: &Topology, reports: &Reports, now: Timestamp) {
+    for (node, report) in reports {
+        if let Some((_, newest)) = report.rewritten.filter(|(id, _)| *id == scrub.id) {
+            scrub.rewritten.insert(*node, newest);
+        }
+    }
+    let open_shards = |doing: &str, is_done: &dyn Fn(&ShardReport) -> bool| {
+        let open = shard_reports(topology, reports).into_iter().filter_map(|(shard, report)| match report {
+            None => Some(format!("shard {shard} has no leader, or is being restored")),
+            Some(report) if report.swept == scrub.id && is_done(report) => None,
+            Some(ShardReport { obstacle: Some(obstacle), .. }) => Some(format!("shard {shard}: {obstacle}")),
+            Some(_) => Some(format!("shard {shard} is {doing}")),
+        });
+        open.take(SHARDS_NAMED_MAX).collect::<Vec<_>>()
+    };
+    let open_nodes = topology.nodes.keys().filter(|node| !topology.has_rewritten(**node, scrub));
+    let open_nodes = open_nodes.map(|node| match reports.get(node).map(|report| &report.obstacle) {
+        None => format!("node {node} is unreachable: start it, or remove it from the cluster and wipe its disk"),
+        Some(Some(obstacle)) => format!("node {node}: {obstacle}"),
+        Some(None) => format!("node {node} is rewriting its files"),
+    });
+    let (waits_for, next) = match scrub.stage {
+        Stage::Sweeping => (open_shards("deleting references to erased customers", &|_| true), Stage::Rewriting),
+        Stage::Rewriting => (open_nodes.collect(), Stage::Confirming(now)),
+        Stage::Confirming(at) | Stage::Finished(at) => {
+            (open_shards("issuing receipts", &|shard| shard.covered.is_none()), Stage::Finished(at))
+        }
+    };
+    if waits_for.is_empty() {
+        scrub.stage = next;
+    }
+    scrub.waits_for = waits_for;
+}
+
+/// Each shard, with the report of its leader if there is one.
+fn shard_reports<'r>(topology: &Topology, reports: &'r Reports) -> BTreeMap<ShardId, Option<&'r ShardReport>> {
+    let of = |shard: &ShardId| reports.values().find_map(|node| node.shards.get(shard));
+    topology.shards.keys().map(|shard| (*shard, of(shard))).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,148 @@
+//! When a scrub starts, and what keeps it from finishing.
+
+use baton_model::ids::ReplicaId;
+use baton_placement::operation::{Operation, OperationId, Seat, State};
+use baton_storage::records::ShardRecord;
+use baton_storage::records::scrubs::ScrubId;
+
+use super::*;
+
+const SHARD: ShardId = ShardId(0);
+
+/// Two nodes, of which the first leads the only shard.
+struct Cluster {
+    topology: Topology,
+    reports: Reports,
+}
+
+fn hour(hour: i64) -> Timestamp {
+    Timestamp::from_second(hour * 3_600).unwrap()
+}
+
+impl Cluster {
+    fn with_an_erasure_at_hour_0() -> Self {
+        let record = |node: NodeId| NodeRecord {
+            node,
+            system_replica: ReplicaId(node.0),
+            nonce: String::new(),
+            peer_address: String::new(),
+            grpc_address: String::new(),
+            zone: String::new(),
+            capacity: 1,
+            joined_at: hour(0),
+        };
+        let nodes = [NodeId(1), NodeId(2)];
+        let shards = [(SHARD, ShardRecord { shard: SHARD, replicas: Vec::new() })].into();
+        let topology = Topology { nodes: nodes.map(|node| (node, record(node))).into(), shards, ..Topology::default() };
+        let mut cluster = Self { topology, reports: nodes.map(|node| (node, NodeReport::default())).into() };
+        cluster.shard().waiting = Some(hour(0));
+        cluster
+    }
+
+    /// Starts a scrub at hour 84, and sweeps the shard.
+    fn rewriting() -> Self {
+        let mut cluster = Self::with_an_erasure_at_hour_0();
+        cluster.advance(84);
+        *cluster.shard() = ShardReport { swept: cluster.id(), covered: Some(hour(0)), ..ShardReport::default() };
+        assert_eq!(cluster.advance(84), Some(Stage::Rewriting));
+        cluster
+    }
+
+    fn node(&mut self, node: u64) -> &mut NodeReport {
+        self.reports.entry(NodeId(node)).or_default()
+    }
+
+    fn shard(&mut self) -> &mut ShardReport {
+        self.node(1).shards.entry(SHARD).or_default()
+    }
+
+    fn id(&self) -> ScrubId {
+        self.topology.scrubs.last.as_ref().unwrap().id
+    }
+
+    fn rewrite(&mut self, node: u64, newest: u64) {
+        self.node(node).rewritten = Some((self.id(), ReplicaId(newest)));
+    }
+
+    fn advance(&mut self, to: i64) -> Option<Stage> {
+        self.topology.scrubs = advance(&self.topology, &self.reports, hour(to), hour(to));
+        self.topology.scrubs.last.as_ref().map(|scrub| scrub.stage)
+    }
+
+    fn waits_for(&self) -> String {
+        self.topology.scrubs.running().unwrap().waits_for.join("; ")
+    }
+}
+
+#[test]
+fn a_scrub_starts_halfway_to_the_deadline_and_only_after_an_erasure() {
+    let mut cluster = Cluster::with_an_erasure_at_hour_0();
+    assert_eq!([83, 84].map(|at| cluster.advance(at)), [None, Some(Stage::Sweeping)]);
+
+    let mut idle = Cluster::with_an_erasure_at_hour_0();
+    idle.shard().waiting = None;
+    assert_eq!(idle.advance(10_000), None);
+}
+
+#[test]
+fn an_unreachable_node_holds_the_receipts_back_and_is_named() {
+    let mut cluster = Cluster::rewriting();
+    cluster.rewrite(1, 0);
+    cluster.reports.remove(&NodeId(2));
+    assert_eq!(cluster.advance(170), Some(Stage::Rewriting));
+    assert!(cluster.waits_for().starts_with("node 2 is unreachable"), "{}", cluster.waits_for());
+    assert_eq!(cluster.topology.scrubs.overdue(hour(170)), Some(SignedDuration::from_hours(2)));
+
+    // The first node has restarted, and its work still counts.
+    cluster.node(1).rewritten = None;
+    cluster.rewrite(2, 0);
+    assert_eq!([171, 172].map(|at| cluster.advance(at)), [Some(Stage::Confirming(hour(171))); 2]);
+    cluster.shard().covered = None;
+    assert_eq!(cluster.advance(173), Some(Stage::Finished(hour(171))));
+    assert_eq!(cluster.topology.scrubs.overdue(hour(173)), None);
+}
+
+#[test]
+fn a_node_that_receives_a_replica_rewrites_its_files_again() {
+    let mut cluster = Cluster::rewriting();
+    cluster.rewrite(2, 0);
+    cluster.advance(85);
+    let operation = Operation {
+        id: OperationId(1),
+        shard: SHARD,
+        from: None,
+        to: Seat { replica: ReplicaId(9), node: NodeId(2) },
+        leads: false,
+        state: State::Done,
+        cancelled: false,
+        target_lost: false,
+        by: String::new(),
+        begun_at: hour(85),
+        changed_at: hour(85),
+    };
+    cluster.topology.operations.insert(operation.id, operation);
+    cluster.rewrite(1, 0);
+    assert_eq!((cluster.advance(86), &*cluster.waits_for()), (Some(Stage::Rewriting), "node 2 is rewriting its files"));
+    cluster.rewrite(2, 9);
+    assert_eq!(cluster.advance(87), Some(Stage::Confirming(hour(87))));
+}
+
+#[test]
+fn a_newer_erasure_replaces_a_scrub_that_is_blocked_but_not_one_that_is_slow() {
+    let mut cluster = Cluster::rewriting();
+    cluster.shard().waiting = Some(hour(100));
+    cluster.rewrite(1, 0);
+    assert_eq!(cluster.advance(184), Some(Stage::Rewriting));
+    cluster.node(2).obstacle = Some("full".to_owned());
+    assert_eq!([183, 184].map(|at| cluster.advance(at)), [Some(Stage::Rewriting), Some(Stage::Sweeping)]);
+}
+
+#[test]
+fn a_shard_without_a_leader_holds_the_scrub_and_its_erasures_still_become_overdue() {
+    let mut cluster = Cluster::with_an_erasure_at_hour_0();
+    cluster.advance(84);
+    cluster.node(1).shards.clear();
+    assert_eq!(cluster.advance(169), Some(Stage::Sweeping));
+    assert!(cluster.waits_for().starts_with("shard 0 has no leader"));
+    assert!(cluster.topology.scrubs.overdue(hour(169)).is_some());
+}

@@ -1,0 +1,100 @@
+//! A sweep deletes only what names a missing customer, and a receipt is issued only for an erasure that the scrub covered.
+
+use std::sync::Arc;
+
+use baton_model::address::Address;
+use baton_model::erasure::{ErasureId, Tombstone};
+use baton_model::ids::{DefinitionsVersion, Slot};
+use baton_model::profile::Profile;
+use baton_model::time::from_millis;
+use baton_ports::record_store::{Keyspace, KeyspaceName, RecordStore};
+
+use super::*;
+use crate::engine::fjall::FjallStore;
+use crate::records::tests::made_up::{Choices, MadeUp};
+use crate::records::{Adoption, adoption_write, head, profile, provider_id_write, stored_address_write};
+
+fn shard(folder: &tempfile::TempDir) -> Arc<dyn Keyspace> {
+    RecordStore::open(&FjallStore::open(folder.path(), 1 << 20).unwrap(), &KeyspaceName::new("shard").unwrap()).unwrap()
+}
+
+fn run(pass: Pass, rows: &dyn Keyspace) {
+    let mut after = None;
+    loop {
+        let page = pass.page(rows, after).unwrap();
+        rows.write(&page.writes).unwrap();
+        let Some(next) = page.next else { return };
+        after = Some(next);
+    }
+}
+
+fn tombstone(number: i64) -> Tombstone {
+    let id = ErasureId { slot: Slot(7), hash: number.unsigned_abs().into() };
+    Tombstone { id, erased_at: from_millis(number), ..Tombstone::make_up(&mut Choices::new(&[])) }
+}
+
+#[test]
+fn only_erasures_that_were_complete_before_the_sweep_get_a_receipt() {
+    let folder = tempfile::tempdir().unwrap();
+    let (rows, at) = (shard(&folder), from_millis(9_000));
+    let queue = |number| rows.write(&[receipts::waiting_write(&tombstone(number))]).unwrap();
+    let removed_at = |number| receipts::removed_at(&*rows, &tombstone(number)).unwrap();
+    (0..2_500).for_each(queue);
+    run(Pass::Cover(ScrubId(1)), &*rows);
+    // The second scrub replaces the first. After its sweep, one erasure is repeated and one is new.
+    run(Pass::Cover(ScrubId(2)), &*rows);
+    [5, 2_500].into_iter().for_each(queue);
+    assert_eq!((report(&*rows).unwrap().covered, removed_at(0)), (Some(from_millis(0)), None));
+
+    run(Pass::Confirm(ScrubId(2), at), &*rows);
+    assert_eq!([0, 2_499, 5, 2_500].map(removed_at), [Some(at), Some(at), None, None]);
+    let expected = ShardReport { waiting: Some(from_millis(5)), ..ShardReport::default() };
+    assert_eq!(report(&*rows).unwrap(), expected);
+
+    // As if a backup had been taken during a scrub of another cluster.
+    run(Pass::Cover(ScrubId(3)), &*rows);
+    run(Pass::Confirm(ScrubId(4), at), &*rows);
+    assert_eq!((report(&*rows).unwrap(), removed_at(2_500)), (expected, None));
+}
+
+#[test]
+fn rows_and_cursors_that_name_a_missing_customer_are_found_and_no_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let rows = shard(&folder);
+    let [finn, gwen] = ["finn", "gwen"].map(|id| CustomerId::new(id).unwrap());
+    let with_email = |email: &str| {
+        let traits = [("email".into(), email.into())].into_iter().collect();
+        Profile { traits, ..Profile::default() }
+    };
+    let address =
+        |customer, email| stored_address_write(customer, &Address::all_in(&with_email(email).traits).next().unwrap());
+    let id = |customer: &CustomerId| {
+        provider_id_write("sms", customer.as_str(), Timestamp::UNIX_EPOCH, &(customer.clone(), SendId(1)))
+    };
+    let set_email = |customer, email| RowWrite {
+        key: key::section(customer, profile::SECTION),
+        value: Some(profile::write(&with_email(email), baton_model::format::Format::NEWEST)),
+    };
+    let head = RowWrite { key: key::section(&gwen, head::SECTION), value: Some(Bytes::new()) };
+    let kept = [head, set_email(&gwen, "new@example.org"), address(&gwen, "new@example.org"), id(&gwen)];
+    let stale = [address(&finn, "finn@example.org"), address(&finn, "old@example.org"), id(&finn)];
+    rows.write(&[&kept[..], &stale].concat()).unwrap();
+
+    run(Pass::Addresses, &*rows);
+    run(Pass::ProviderIds, &*rows);
+    let exists = |row: &RowWrite| rows.get(&row.key).unwrap().is_some();
+    assert!(kept.iter().all(exists) && !stale.iter().any(exists));
+
+    // Finn returned between the read and the write.
+    let returned = set_email(&finn, "finn@example.org");
+    rows.write(std::slice::from_ref(&returned)).unwrap();
+    let repairs = Pass::Addresses.repairs(&*rows, &stale[..2]).unwrap();
+    assert_eq!(repairs.iter().map(|row| &row.key).collect::<Vec<_>>(), [&stale[0].key]);
+    rows.write(&[RowWrite { value: None, ..returned }]).unwrap();
+
+    for (last, expected) in [(&gwen, false), (&finn, true)] {
+        let reached = Some((DefinitionsVersion(1), last.clone()));
+        rows.write(&[adoption_write(&Adoption { reached, ..Adoption::default() })]).unwrap();
+        assert_eq!(is_in_a_cursor(&*rows).unwrap(), expected);
+    }
+}

@@ -1,0 +1,67 @@
+//! What the leader of a shard writes for a scrub. All writes of one sweep are in one epoch.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_control::suppression::SuppressionList;
+use baton_model::ids::Epoch;
+use baton_ports::record_store::Records;
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::scrubs::ScrubId;
+use baton_storage::records::sweep::{Page, Pass, is_in_a_cursor, swept_write};
+use jiff::Timestamp;
+use tokio::time::sleep;
+
+use crate::shards::ServedShard;
+
+/// The pause while the shard cannot change its statistics.
+const RETRY_AFTER: Duration = Duration::from_millis(20);
+
+const INTERRUPTED: &str = "its leader changed or was busy, so it starts again";
+
+/// Deletes the rows that still name erased customers. An error says why the sweep must be repeated.
+pub(super) async fn sweep(served: &ServedShard, list: &SuppressionList, scrub: ScrubId) -> Result<(), String> {
+    let epoch = served.handle.status().epoch;
+    for pass in [Pass::Cover(scrub), Pass::ProviderIds, Pass::Addresses, Pass::Excerpts] {
+        run(served, epoch, pass).await?;
+    }
+    let shard = [(served.shard, Arc::clone(&served.replica))];
+    list.release_unused_tokens(shard.into()).await.map_err(|error| error.to_string())?;
+    while !served.handle.forget_examples().await? {
+        let status = served.handle.status();
+        if !status.leading || status.epoch != epoch || served.read(|_| Ok(())).await.is_err() {
+            return Err(INTERRUPTED.to_owned());
+        }
+        sleep(RETRY_AFTER).await;
+    }
+    if served.read(is_in_a_cursor).await.map_err(|error| error.to_string())? {
+        return Err("waiting for a background scan to move past an erased customer".to_owned());
+    }
+    write(served, epoch, vec![swept_write(scrub)]).await
+}
+
+/// Issues the receipts of a scrub that all nodes had finished by that time.
+pub(super) async fn confirm(served: &ServedShard, scrub: ScrubId, at: Timestamp) -> Result<(), String> {
+    run(served, served.handle.status().epoch, Pass::Confirm(scrub, at)).await
+}
+
+async fn run(served: &ServedShard, epoch: Epoch, pass: Pass) -> Result<(), String> {
+    let mut after = None;
+    loop {
+        let page = served.walk(move |records| pass.page(records, after)).await;
+        let Page { writes, next } = page.map_err(|error| error.to_string())?;
+        if !writes.is_empty() {
+            write(served, epoch, writes.clone()).await?;
+            let repairs = served.read_applied(move |records: &dyn Records| pass.repairs(records, &writes)).await;
+            write(served, epoch, repairs.map_err(|error| error.to_string())?).await?;
+        }
+        after = next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+async fn write(served: &ServedShard, epoch: Epoch, rows: Vec<RowWrite>) -> Result<(), String> {
+    if rows.is_empty() || served.handle.write(epoch, rows).await { Ok(()) } else { Err(INTERRUPTED.to_owned()) }
+}
