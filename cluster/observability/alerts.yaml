@@ -60,6 +60,12 @@ groups:
         annotations:
           summary: "A replica move has been stuck for an hour: run `baton cluster operations` to see why"
           read: "docs/operations/cluster.md#control-replica-moves"
+      - alert: BatonMergeStuck
+        expr: max by (job, cluster) (baton_merge_age_seconds) > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "A merge of two customers has been in progress for an hour: run `baton cluster health` to see why"
+          read: "docs/guides/merge.md#when-a-merge-waits"
       - alert: BatonErasureOverdue
         expr: max by (job, cluster) (baton_erasure_overdue_seconds) > 0
         for: 15m

@@ -167,6 +167,8 @@ async fn the_quickstart_goes_as_it_is_written() {
     hands.follow("docs/guides/statistics.md").await;
     hands.follow("docs/guides/privacy.md").await;
     the_privacy_requests_took_effect(&hands).await;
+    hands.follow("docs/guides/merge.md").await;
+    assert!(hands.run("baton customer get anonymous:v7").await.contains("grace-old"));
 }
 
 /// The privacy guide exports and erases Ada, allows her id again, and erases Cem and Dana by file.

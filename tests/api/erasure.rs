@@ -19,17 +19,17 @@ use tests::curl::public_address;
 
 use crate::harness::{Node, apply, identify, life, track};
 
-const MONDAY: &str = "2026-03-02T09:00:00Z";
+pub(crate) const MONDAY: &str = "2026-03-02T09:00:00Z";
 const TUESDAY: &str = "2026-03-03T09:00:00Z";
 const THURSDAY: &str = "2026-03-05T09:00:00Z";
 
 /// By then the reminders for Monday's `Browsed` events are due.
-const FRIDAY: &str = "2026-03-06T18:00:00Z";
+pub(crate) const FRIDAY: &str = "2026-03-06T18:00:00Z";
 
 /// The beginning of the links in messages.
-const PUBLIC_URL: &str = "https://news.shop.example";
+pub(crate) const PUBLIC_URL: &str = "https://news.shop.example";
 
-const DOCUMENTS: &str = "
+pub(crate) const DOCUMENTS: &str = "
 {kind: Channel, id: app, type: email}
 ---
 {kind: Topic, id: offers, default: subscribed}
@@ -88,9 +88,9 @@ steps: [{id: ask, approval: {who: billing, timeout: 30d}}, {id: done, exit: refu
 ";
 
 /// A node with a test clock, which delivers into a file.
-struct Stage {
-    node: Node,
-    now: Cell<Timestamp>,
+pub(crate) struct Stage {
+    pub(crate) node: Node,
+    pub(crate) now: Cell<Timestamp>,
 }
 
 impl Stage {
@@ -103,38 +103,43 @@ impl Stage {
 
     /// A new cluster without documents.
     async fn empty(shard_count: u32, now: &str) -> Self {
-        let node = Node::with_test_clock(shard_count, now, &format!("public.url = '{PUBLIC_URL}'")).await;
+        Self::configured(shard_count, now, "").await
+    }
+
+    /// The same with more configuration.
+    pub(crate) async fn configured(shard_count: u32, now: &str, settings: &str) -> Self {
+        let node = Node::with_test_clock(shard_count, now, &format!("public.url = '{PUBLIC_URL}'\n{settings}")).await;
         let stage = Self { node, now: Cell::new(now.parse().unwrap()) };
         stage.operator().until_settled().await;
         stage
     }
 
-    fn operator(&self) -> Caller {
+    pub(crate) fn operator(&self) -> Caller {
         Caller::to(self.node.endpoint().to_owned())
     }
 
     /// The path of a file in the node's directory.
-    fn file(&self, name: &str) -> String {
+    pub(crate) fn file(&self, name: &str) -> String {
         self.node.sink().with_file_name(name).display().to_string()
     }
 
     /// The URL of a path at the public listener.
-    fn public(&self, path: &str) -> String {
+    pub(crate) fn public(&self, path: &str) -> String {
         format!("http://{}{path}", public_address(&self.node.sink().with_file_name("node.log")))
     }
 
     /// The output of a command that must succeed.
-    async fn does(&self, words: &str) -> String {
+    pub(crate) async fn does(&self, words: &str) -> String {
         self.operator().does(words).await
     }
 
     /// The same as JSON.
-    async fn json(&self, words: &str) -> Value {
+    pub(crate) async fn json(&self, words: &str) -> Value {
         self.does(&format!("{words} -o json")).await.parse().unwrap()
     }
 
     /// The output of a command that must fail.
-    async fn refusal(&self, words: &str) -> String {
+    pub(crate) async fn refusal(&self, words: &str) -> String {
         self.operator().tries(words).await.expect_err(words)
     }
 
@@ -145,34 +150,34 @@ impl Stage {
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
-    async fn exists(&self, customer: &str) -> bool {
+    pub(crate) async fn exists(&self, customer: &str) -> bool {
         self.lookup(&format!("customer get {customer}")).await.is_some()
     }
 
     /// Runs `baton customer erase` with a reason.
-    async fn erase(&self, arguments: &str) -> Value {
+    pub(crate) async fn erase(&self, arguments: &str) -> Value {
         self.json(&format!("customer erase {arguments} --reason ticket-1")).await
     }
 
-    async fn advance(&self, to: &str) {
+    pub(crate) async fn advance(&self, to: &str) {
         self.does(&format!("cluster advance-clock {to}")).await;
         self.now.set(to.parse().unwrap());
     }
 
     /// Advances the clock by a second, which delivers every message that is due.
-    async fn settle(&self) {
+    pub(crate) async fn settle(&self) {
         self.advance(&(self.now.get() + SignedDuration::from_secs(1)).to_string()).await;
     }
 
     /// Sends events that must all be accepted, and delivers the messages that they cause.
-    async fn ingest(&self, events: impl IntoIterator<Item = pb::Event>) {
+    pub(crate) async fn ingest(&self, events: impl IntoIterator<Item = pb::Event>) {
         let answers = self.node.connection().client().ingest(events.into_iter().collect()).await;
         assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "{answers:?}");
         self.settle().await;
     }
 
     /// Sends an event for the customer, which must be rejected as `erased`.
-    async fn assert_rejects(&self, customer: &str) {
+    pub(crate) async fn assert_rejects(&self, customer: &str) {
         let answers = self.node.connection().client().ingest(vec![did(customer, "Synced")]).await;
         let is_rejected = matches!(&answers[..], [Answer::Rejected(rejected)] if rejected.reason == "erased");
         assert!(is_rejected, "{customer}: {answers:?}");
@@ -185,30 +190,30 @@ impl Stage {
     }
 
     /// The state of the customer's newest message, followed by its reason if it has one.
-    async fn outcome(&self, customer: &str) -> String {
+    pub(crate) async fn outcome(&self, customer: &str) -> String {
         let listed = self.json(&format!("message list --customer {customer}")).await;
         let words = ["state", "reason"].into_iter().filter_map(|field| listed["messages"][0][field].as_str());
         words.collect::<Vec<_>>().join(" ")
     }
 
     /// The message ids of the events in the customer's timeline, oldest first.
-    async fn history(&self, customer: &str) -> Vec<String> {
+    pub(crate) async fn history(&self, customer: &str) -> Vec<String> {
         life(self.node.connection(), customer).await.message_ids().map(str::to_owned).collect()
     }
 
     /// The topics that the customer has made a statement about, each with that statement.
-    async fn subscriptions(&self, customer: &str) -> Value {
+    pub(crate) async fn subscriptions(&self, customer: &str) -> Value {
         columns(&self.json(&format!("customer get {customer}")).await["subscriptions"], &["subject", "value"])
     }
 
     /// What the provider has received, oldest first.
-    fn deliveries(&self) -> Vec<Value> {
+    pub(crate) fn deliveries(&self) -> Vec<Value> {
         let lines = std::fs::read_to_string(self.node.sink()).unwrap();
         lines.lines().map(|line| line.parse().unwrap()).collect()
     }
 
     /// The same as sorted lines of the form `customer: subject`.
-    fn sent(&self) -> Vec<String> {
+    pub(crate) fn sent(&self) -> Vec<String> {
         let line = |sent: &Value| format!("{}: {}", text(&sent["customer_id"]), text(&sent["message"]["subject"]));
         let mut sent: Vec<String> = self.deliveries().iter().map(line).collect();
         sent.sort();
@@ -217,25 +222,25 @@ impl Stage {
 }
 
 /// Gives the customer the address `ID@example.org`.
-fn known(customer: &str) -> pb::Event {
+pub(crate) fn known(customer: &str) -> pb::Event {
     with_email(customer, &format!("{customer}@example.org"))
 }
 
 /// The address is also the message id.
-fn with_email(customer: &str, email: &str) -> pb::Event {
+pub(crate) fn with_email(customer: &str, email: &str) -> pb::Event {
     identify(customer, email, &json!({"email": email}))
 }
 
 /// The name is also the message id.
-fn did(customer: &str, name: &str) -> pb::Event {
+pub(crate) fn did(customer: &str, name: &str) -> pb::Event {
     track(customer, name, name, &json!({}))
 }
 
-fn subscription(customer: &str, topic: &str, status: &str) -> pb::Event {
+pub(crate) fn subscription(customer: &str, topic: &str, status: &str) -> pb::Event {
     track(customer, &format!("{status} {topic}"), "Subscription Changed", &json!({"topic": topic, "status": status}))
 }
 
-fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_else(|| panic!("{value} is not a string"))
 }
 

@@ -31,6 +31,7 @@ mod json_api;
 mod keys;
 mod kill_switch;
 mod limits;
+mod merge;
 mod message_text;
 mod odd_events;
 mod outcomes;

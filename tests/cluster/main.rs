@@ -31,6 +31,7 @@ mod full_disk;
 mod joining;
 mod live_edits;
 mod load;
+mod merge;
 mod moves;
 mod observer;
 mod old_disks;

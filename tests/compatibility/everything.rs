@@ -390,6 +390,7 @@ pub fn everything(format: Format) -> (Customer, Decision) {
             recent: vec![Failure { at: at(63), version: VERSION }],
             parked: Some(Parked { since: at(64), version: VERSION, dead_letter: "d-2".to_owned() }),
         },
+        identity: baton_customer::Identity::default(),
     };
     let events = history.iter().filter_map(EventAtRest::of_input).collect();
     let customer = Customer::restore(id("ana é"), Stored { sections, events, ..Stored::default() });
@@ -418,6 +419,7 @@ pub fn everything(format: Format) -> (Customer, Decision) {
         approvals: vec![ApprovalChange { enrolment: ENROLMENT, waits: true }],
         timers: timers().into_iter().map(|(timer, due)| TimerChange::Arm { due, timer }).collect(),
         outbox: vec![OutboxChange::Release(RELEASED)],
+        requests: Vec::new(),
         too_expensive: Vec::new(),
         wake_violations: Vec::new(),
         work: 0,

@@ -10,6 +10,7 @@ mod erasures;
 mod everything;
 mod figures;
 mod golden;
+mod merges;
 mod outbox;
 mod providers;
 mod render_inputs;

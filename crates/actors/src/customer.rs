@@ -18,6 +18,7 @@ use jiff::Timestamp;
 use tokio::sync::oneshot;
 
 use crate::memory::Footprint;
+use crate::merges;
 use crate::ports::Bound;
 use crate::shard::context::ShardContext;
 use crate::shard::counts::changes;
@@ -181,6 +182,7 @@ impl Handler<Decide> for CustomerActor {
                 if !customer.is_erased() {
                     written.writes.extend(provider_ids::row(&self.context, &self.id, &kept));
                 }
+                merges::follow_up(&self.context, &self.id, &kept, &decision, &mut written.writes);
                 let settles = if let Command::Settle { send, .. } = kept { Some(send) } else { None };
                 let mut decided = self.decided(number, decision, written, settles);
                 if at.is_none() {
@@ -286,9 +288,9 @@ impl CustomerActor {
             self.context.ports.observer.refused(bound);
         }
         let changes = changes(&decision).collect();
-        let (Decision { answer, timers, .. }, Written { writes, outbox, facts }) = (decision, written);
+        let (Decision { answer, timers, requests, .. }, Written { writes, outbox, facts }) = (decision, written);
         let (customer, permits) = (self.id.clone(), Vec::new());
-        Decided { command, customer, writes, changes, facts, timers, outbox, answer, settles, permits }
+        Decided { command, customer, writes, changes, facts, timers, outbox, requests, answer, settles, permits }
     }
 }
 

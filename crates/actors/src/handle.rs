@@ -57,6 +57,8 @@ pub struct ShardStatus {
     pub standby_customers: usize,
     /// Sends that wait for delivery.
     pub outbox: usize,
+    /// Since when the oldest merge, or erasure of an alias, has been waiting.
+    pub oldest_request: Option<Timestamp>,
     /// Not every customer has looked at its documents yet, and these concern everybody.
     pub adopting: bool,
     /// It stores events after a restore, or applies them.

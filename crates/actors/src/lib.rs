@@ -25,6 +25,7 @@ mod config;
 mod customer;
 mod handle;
 mod memory;
+mod merges;
 mod ports;
 mod shard;
 mod standby;
@@ -34,7 +35,7 @@ pub use arbiters::{Arbiters, StartArbitersError};
 pub use config::ActorsConfig;
 pub use handle::{CommandError, Rest, ShardHandle, ShardStatus};
 pub use memory::CustomerMemory;
-pub use ports::{Bound, Observer, ShardPorts, Waiting};
+pub use ports::{Bound, MergeWork, Observer, ShardPorts, Waiting};
 pub use shard::rendering;
 pub use waiting_sends::WaitingSends;
 

@@ -3,6 +3,7 @@
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
+use baton_customer::Request;
 use baton_customer::Settings;
 use baton_journey::library::Library;
 use baton_model::ids::{ClusterId, NodeId};
@@ -17,6 +18,7 @@ use baton_ports::erasure::ErasureIds;
 use baton_ports::items::Items;
 use baton_ports::preferences::UnsubscribeLinks;
 use baton_ports::replica::Replica;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::memory::CustomerMemory;
 
@@ -41,6 +43,8 @@ pub struct ShardPorts {
     pub links: Arc<dyn UnsubscribeLinks>,
     /// Finds the tombstones of erased customers.
     pub erasure_ids: Arc<dyn ErasureIds>,
+    /// Carries out requests, and reports how merges have ended.
+    pub merges: mpsc::Sender<MergeWork>,
     /// Makes attempts.
     pub courier: Arc<dyn Courier>,
     /// The documents this node knows; replaced as a whole at each publish.
@@ -53,6 +57,15 @@ pub struct ShardPorts {
     pub observer: Arc<dyn Observer>,
     /// What the customers of all shards may take.
     pub memory: Arc<CustomerMemory>,
+}
+
+/// What a shard needs from its node to merge customers.
+#[derive(Debug)]
+pub enum MergeWork {
+    /// Carry out the request, and answer if it is done. Dropping the sender has it tried again later.
+    Run(Request, oneshot::Sender<()>),
+    /// A merge into that customer is complete, or was refused for that reason.
+    Ended(CustomerId, Option<ReasonCode>),
 }
 
 /// What can be full or used up in a shard.

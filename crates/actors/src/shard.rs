@@ -24,6 +24,7 @@ mod near_timers;
 mod old_rows;
 mod parked;
 pub(crate) mod provider_ids;
+mod requests;
 mod timers;
 mod unheld;
 mod walk;
@@ -61,6 +62,7 @@ use activation::Activation;
 use active_customers::ActiveCustomers;
 use adoption::Adoption;
 use backlog::Backlogs;
+use baton_customer::MergeStep;
 use catch_up::CatchingUp;
 use context::ShardContext;
 use decided::{CommandNumber, CommandsInFlight, Fate, Reply};
@@ -95,6 +97,7 @@ pub struct ShardActor {
     adoption: Adoption,
     backlogs: Backlogs,
     erasures: Erasures,
+    requests: requests::Requests,
     catching_up: CatchingUp,
     unheld: Unheld,
     walk: Option<Walk>,
@@ -160,6 +163,7 @@ impl ShardActor {
             adoption: Adoption::default(),
             backlogs: Backlogs::default(),
             erasures: Erasures::default(),
+            requests: requests::Requests::default(),
             catching_up: CatchingUp::default(),
             unheld: Unheld::default(),
             walk: None,
@@ -188,6 +192,11 @@ impl ShardActor {
         reply: Reply,
         ctx: &mut Context<Self>,
     ) {
+        let is_seal = matches!(&command, Command::Merge(step) if matches!(**step, MergeStep::Seal { .. }));
+        if is_seal && (self.is_catching_up() || self.backlogs.in_the_way(id).is_some()) {
+            // An alias could not apply the events that are stored for it.
+            return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
+        }
         if let Some(at) = self.catch_up_time() {
             return match command {
                 Command::Wake | Command::Permit { .. } => reply(self, ctx, Fate::Retry(RetryReason::ShardBusy)),

@@ -66,6 +66,10 @@ struct Piece {
     cluster: Option<ClusterId>,
     /// The newest customer time in the backup.
     backup_at: Timestamp,
+    /// The earliest customer time in the backup.
+    began_at: Timestamp,
+    /// The piece is of another shard, and only its merges concern this one.
+    is_foreign: bool,
     /// Of which part.
     part: Part,
     /// Where the part stood.
@@ -207,6 +211,8 @@ fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
         excluded_keys,
         cluster_id,
         backup_time,
+        backup_start_time,
+        source_shard,
         stage: _,
     } = request;
     if backup.is_empty() {
@@ -222,7 +228,22 @@ fn piece(request: pb::RestorePieceRequest) -> Result<Piece, RequestError> {
     let cluster =
         (!cluster_id.is_empty()).then(|| cluster_id.parse()).transpose().map_err(|error| wrong("cluster_id", error))?;
     let backup_at = request::instant("backup_time", backup_time)?.unwrap_or(as_of.at);
-    Ok(Piece { backup, cluster, backup_at, part, as_of, rows, by: who(by)?, origin, excluded_keys, stage })
+    let began_at = request::instant("backup_start_time", backup_start_time)?.unwrap_or(Timestamp::MIN);
+    let is_foreign = source_shard.is_some_and(|source| Some(source) != shard);
+    Ok(Piece {
+        backup,
+        cluster,
+        backup_at,
+        began_at,
+        is_foreign,
+        part,
+        as_of,
+        rows,
+        by: who(by)?,
+        origin,
+        excluded_keys,
+        stage,
+    })
 }
 
 fn as_of_from_pb(as_of: pb::AsOf) -> Result<Gate, RequestError> {

@@ -1,4 +1,4 @@
-//! `baton.v1.CustomerService`: reads, pauses, exports and erases customers. The node that leads the customer's shard answers,
+//! `baton.v1.CustomerService`: reads, pauses, merges, exports and erases customers. The node that leads the customer's shard answers,
 //! or any that has a replica of it if the answer may be stale.
 
 pub mod addresses;
@@ -6,6 +6,7 @@ mod erasing;
 pub(crate) mod erasures;
 mod explain;
 mod export;
+pub(crate) mod merging;
 mod overview;
 mod search;
 mod segments;
@@ -82,6 +83,14 @@ impl pb::customer_service_server::CustomerService for CustomerService {
             Ok(pb::ResumeCustomerResponse {})
         };
         self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::resume)).await
+    }
+
+    async fn merge(
+        &self,
+        request: Request<pb::MergeCustomersRequest>,
+    ) -> Result<Response<pb::MergeCustomersResponse>, Status> {
+        let here = |request, customer| self.merge_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::merge)).await
     }
 
     async fn export(

@@ -23,6 +23,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 
 use self::warnings::EventWarnings;
+use baton_model::identity::MergeMode;
 
 /// When a client may try again after the disk was almost full: by then another node may lead.
 const DISK_FULL_AFTER: Duration = Duration::from_millis(500);
@@ -54,6 +55,10 @@ pub(crate) struct LocalEvents {
 }
 
 impl Events for LocalEvents {
+    fn has_visitors(&self) -> bool {
+        self.customers.system.topology().merge.mode != MergeMode::Off
+    }
+
     fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>> {
         let count = events.len();
         if self.readiness.disk_is_low() {

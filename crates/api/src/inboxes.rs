@@ -31,6 +31,10 @@ use tonic::{Request, Response, Status};
 
 use self::keys::{InboxHolder, InboxKeys};
 use crate::events::LocalEvents;
+use baton_rpc::forward::ALIAS_HOPS_MAX;
+use baton_rpc::status::merged_into;
+use tonic::Extensions;
+use tonic::metadata::MetadataValue;
 
 /// The most bytes of a request, which anybody may send: each message of an inbox, named three times.
 pub(crate) const REQUEST_BYTES_MAX: usize = 16 * 1024;
@@ -38,6 +42,9 @@ pub(crate) const REQUEST_BYTES_MAX: usize = 16 * 1024;
 /// For how long a key opens, unless somebody says, and at most.
 const LIFETIME: Duration = Duration::from_hours(24);
 const LIFETIME_MAX: Duration = Duration::from_hours(30 * 24);
+
+/// The metadata by which one node tells another whose inbox to open, because the key may name an alias.
+const PRIMARY_KEY: &str = "baton-customer-bin";
 
 /// So many acts wait for their customer at once, which leaves room for events.
 const ACTS_AT_ONCE: usize = 16;
@@ -93,7 +100,23 @@ impl pb::inbox_service_server::InboxService for InboxService {
             let messages: Vec<pb::InboxMessage> = inbox.into_iter().map(to_pb).collect();
             Ok(pb::Inbox { unseen_count: messages.iter().map(|message| u32::from(!message.seen)).sum(), messages })
         };
-        self.forwarder.ask_leader_of(customer, request, here, method!(InboxServiceClient::update)).await
+        if !self.forwarder.forwards() {
+            let primary = request.metadata().get_bin(PRIMARY_KEY).and_then(|id| id.to_bytes().ok());
+            let primary = primary.and_then(|id| CustomerId::new(str::from_utf8(&id).ok()?).ok());
+            return answer(here(request.into_inner(), primary.unwrap_or(customer))).await;
+        }
+        let ((metadata, _, message), mut customer) = (request.into_parts(), customer);
+        for _ in 0..ALIAS_HOPS_MAX {
+            let there = |channel, mut request: Request<_>| {
+                request.metadata_mut().insert_bin(PRIMARY_KEY, MetadataValue::from_bytes(customer.as_str().as_bytes()));
+                method!(InboxServiceClient::update)(channel, request)
+            };
+            let request = Request::from_parts(metadata.clone(), Extensions::default(), message.clone());
+            let reply = self.forwarder.ask_leader_of(customer.clone(), request, here, there).await;
+            let Some(primary) = reply.as_ref().err().and_then(merged_into) else { return reply };
+            customer = primary;
+        }
+        Err(Failure::from(AskError::Merging).into())
     }
 }
 
@@ -122,6 +145,8 @@ impl InboxService {
     async fn filed(&self, customer: &CustomerId, has_links: bool) -> Result<Vec<(Send, InboxMessage)>, AskError> {
         let known = match self.customers.customer(customer).await {
             Err(AskError::NotFound { .. }) => return Ok(Vec::new()),
+            // Somebody else may be using that browser.
+            Err(AskError::Merged { .. }) if customer.is_visitor() => return Ok(Vec::new()),
             known => known?,
         };
         let ledger = known.sections().ledger;

@@ -107,6 +107,11 @@ impl OwnCalls {
         self.customers.find_all(addresses).boxed()
     }
 
+    /// Whether an event that has only an anonymous id belongs to a visitor.
+    pub fn has_visitors(&self) -> bool {
+        self.events.local.has_visitors()
+    }
+
     /// Counts the answer to an event that went to no shard.
     pub fn count(&self, answer: &EventAnswer) {
         answer::count(&*self.observer, std::slice::from_ref(answer));

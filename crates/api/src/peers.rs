@@ -40,6 +40,7 @@ pub(crate) struct PeerService {
     pub(crate) scrubber: Arc<Scrubber>,
     pub(crate) keys: Arc<KeyStore>,
     pub(crate) definitions: DefinitionService,
+    pub(crate) merges: crate::customers::CustomerService,
     /// The newest format that this node reads.
     pub(crate) format: Format,
     pub(crate) configured: Configured,
@@ -160,6 +161,14 @@ impl pb::peer_service_server::PeerService for PeerService {
     async fn report_scrub(&self, _: Request<pb::ReportScrubRequest>) -> Result<Response<pb::ScrubReport>, Status> {
         let report = Arc::clone(&self.scrubber).report().await.encode();
         Ok(Response::new(pb::ScrubReport { node: self.leadership.system.node().0, report }))
+    }
+
+    async fn merge(&self, request: Request<pb::MergeCall>) -> Result<Response<pb::MergeReply>, Status> {
+        answer(async {
+            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            deadline.bound(Box::pin(self.merges.answer_call(request.into_inner()))).await?
+        })
+        .await
     }
 
     async fn send_test(&self, request: Request<pb::TestMessage>) -> Result<Response<SendTestResponse>, Status> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use baton_actors::MergeWork;
 use baton_config::Config;
 use baton_consensus::network::transport::Inbox;
 use baton_control::access::{Guard, signed_links};
@@ -48,6 +49,7 @@ use baton_worker::health::vitals::Vitals;
 use baton_worker::scrub::Scrubber;
 use baton_worker::shards::Shards;
 use tokio::sync::Mutex;
+use tokio::sync::mpsc::Receiver;
 
 use crate::access::AccessService;
 use crate::access::keys::KeyStore;
@@ -56,6 +58,7 @@ use crate::backups::BackupService;
 use crate::catalogs::CatalogService;
 use crate::cluster::ClusterService;
 use crate::customers::CustomerService;
+use crate::customers::merging::requests::Merger;
 use crate::definitions::DefinitionService;
 use crate::events::LocalEvents;
 use crate::events::warnings::EventWarnings;
@@ -160,6 +163,12 @@ impl Api {
         async {
             futures::join!(check, note);
         }
+    }
+
+    /// Carries out the merges of this node's shards, until the node stops.
+    pub fn merge_customers(&self, work: Receiver<MergeWork>) -> impl Future<Output = ()> + Send + use<> {
+        let (warnings, metrics) = (Arc::clone(&self.warnings), Arc::clone(&self.metrics));
+        Merger { service: self.customers(Port::Public), warnings, metrics }.run(work)
     }
 
     fn forwarder(&self, port: Port) -> Forwarder {
@@ -344,6 +353,7 @@ impl Api {
             scrubber: Arc::clone(&self.scrubber),
             keys: self.keys(),
             definitions: self.definitions(Port::Peer),
+            merges: self.customers(Port::Peer),
             format: Format(self.config.cluster.format_max),
             configured: self.configured.clone(),
             forwarder: self.forwarder(Port::Peer),

@@ -68,9 +68,9 @@ mod tests {
     /// The words that a summary may begin with. Add any imperative verb that a new command needs.
     const VERBS: &str = "Add Advance Allow Apply Approve Back Cancel Change Check Collect Convert Count Create Delete \
                          Describe Discard Drop End Estimate Exit Explain Export Find Generate Import Initialise \
-                         Inspect Issue Lift List Look Manage Measure Move Pause Pin Plan Preview Print Publish Record \
-                         Reject Remove Render Replay Report Require Resend Restore Resume Retry Revoke Rotate Run \
-                         Save Send Set Show Start Stop Test Transfer Upload Validate Verify Watch Write";
+                         Inspect Issue Lift List Look Manage Measure Merge Move Pause Pin Plan Preview Print Publish \
+                         Record Reject Remove Render Replay Report Require Resend Restore Resume Retry Revoke Rotate \
+                         Run Save Send Set Show Start Stop Test Transfer Upload Validate Verify Watch Write";
 
     #[test]
     fn every_visible_command_is_in_exactly_one_group() {

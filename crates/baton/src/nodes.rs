@@ -152,13 +152,13 @@ fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Tabl
     // The place of a node is the launcher's business.
     let sections = ["clock", "delivery", "sources", "telemetry"];
     let mut settings: Table = all.iter().filter(|(name, _)| sections.contains(&name.as_str())).map(pair).collect();
-    let retention = ["history_days", "records_days", "dedup_days", "trigger_max_age_hours", "fallback_zone"];
+    let shared = ["merge", "history_days", "records_days", "dedup_days", "trigger_max_age_hours", "fallback_zone"];
     if let Some(url) = &config.public.url {
         let url = Table::from_iter([("url".to_owned(), Value::String(url.clone()))]);
         settings.insert("public".to_owned(), Value::Table(url));
     }
     if let Some(Value::Table(cluster)) = all.get("cluster") {
-        let kept = cluster.iter().filter(|(name, _)| retention.contains(&name.as_str())).map(pair).collect();
+        let kept = cluster.iter().filter(|(name, _)| shared.contains(&name.as_str())).map(pair).collect();
         settings.insert("cluster".to_owned(), Value::Table(kept));
     }
     let of_sources = config.sources.secrets();

@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 use baton_consensus::config::{ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, HEARTBEAT_MS};
 use baton_governance::destination::is_country;
 use baton_model::format::Format;
+use baton_model::identity::MergeMode;
 use baton_model::ids::ClusterId;
 use baton_placement::layout::CAPACITY_MAX;
 
@@ -73,6 +74,13 @@ pub fn cluster(cluster: &ClusterConfig) -> Result<(), ConfigError> {
     within("cluster.history_days", cluster.history_days, 1..=DAYS_MAX)?;
     within("cluster.records_days", cluster.records_days, 1..=DAYS_MAX)?;
     within("cluster.format_max", cluster.format_max, Format::OLDEST.0..=Format::NEWEST.0)?;
+    if cluster.merge != MergeMode::Off && cluster.format_max < Format::MERGES.0 {
+        return refuse(
+            "cluster.merge",
+            cluster.merge,
+            format!("expected `off`, or cluster.format_max of at least {}", Format::MERGES),
+        );
+    }
     // What makes an event a repeat stands on its history row.
     within("cluster.dedup_days", cluster.dedup_days, 1..=cluster.history_days)
 }

@@ -44,6 +44,7 @@ use std::time::Duration;
 
 use baton_actors::ActorsConfig;
 use baton_model::format::Format;
+use baton_model::identity::MergeMode;
 use baton_providers::Secret;
 use serde::{Deserialize, Serialize};
 
@@ -101,6 +102,8 @@ pub struct ClusterConfig {
     pub history_days: u32,
     /// How long decision records are kept. Days.
     pub records_days: u32,
+    /// Whether `identify` and `alias` events merge visitors into known customers.
+    pub merge: MergeMode,
     /// The newest format that this node takes part in. Below the newest one the cluster stays as it is after an upgrade, so that its nodes
     /// can go back to the release before.
     pub format_max: u32,
@@ -123,6 +126,7 @@ impl Default for ClusterConfig {
             dedup_days: 7,
             history_days: 400,
             records_days: 90,
+            merge: MergeMode::Off,
             format_max: Format::NEWEST.0,
         }
     }

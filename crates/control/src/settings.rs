@@ -6,6 +6,7 @@ use baton_config::ClusterConfig;
 use baton_consensus::group::groups::Groups;
 use baton_customer::Settings;
 use baton_model::format::Format;
+use baton_model::identity::MergeMode;
 use baton_model::kill_switch::{KillSwitch, Scope};
 use baton_model::span::Span;
 use baton_model::taxonomy::Unkeyed;
@@ -35,6 +36,7 @@ pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed, default_
         catch_up: topology.restoration.and_then(|restoration| restoration.catch_up),
         unkeyed: unkeyed.clone(),
         default_country: default_country.map(str::to_owned),
+        merge: topology.merge.clone(),
         format: Format(cluster.format),
         ..Settings::default()
     };
@@ -84,8 +86,8 @@ impl SettingsKeeper {
     pub fn update(&self) {
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.system.topology();
-        if (&now.cluster, &now.kill_switches, now.restoration)
-            != (&known.cluster, &known.kill_switches, known.restoration)
+        if (&now.cluster, &now.kill_switches, now.restoration, &now.merge)
+            != (&known.cluster, &known.kill_switches, known.restoration, &known.merge)
         {
             *self.shared.write().unwrap_or_else(PoisonError::into_inner) =
                 Arc::new(decision_settings(&now, &self.unkeyed, self.default_country.as_deref()));
@@ -134,8 +136,13 @@ pub async fn tell_what_is_ignored(system: Arc<SystemGroup>, configured: ClusterC
     else {
         return;
     };
+    let merge = (![MergeMode::Off, known.merge.mode].contains(&configured.merge)).then(|| Ignored {
+        setting: "cluster.merge",
+        configured: configured.merge.to_string(),
+        cluster: known.merge.mode.to_string(),
+    });
     for Ignored { setting, configured, cluster } in
-        known.cluster.iter().flat_map(|cluster| ignored(&configured, cluster))
+        known.cluster.iter().flat_map(|cluster| ignored(&configured, cluster)).chain(merge)
     {
         tracing::warn!(
             setting,

@@ -30,6 +30,13 @@ pub enum Answer {
     Ended(Vec<EnrolmentId>),
     /// The customer has no state any more: store this tombstone. An event that gets this answer is rejected, and only its opt-out is kept.
     Erased(Box<Tombstone>),
+    /// The customer was merged into this one, so the command must go there. An event is instead rejected as `merged`, with the id as
+    /// the detail.
+    Moved(baton_model::text_id::CustomerId),
+    /// The customer refuses to be merged into another.
+    NotMerged(ReasonCode),
+    /// The command must wait for a merge, or the merge for a send. Nothing was written.
+    Later,
     /// The command makes no sense as things stand, for reading; nothing was written.
     Refused(String),
     /// A command that failed was set aside.

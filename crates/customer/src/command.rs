@@ -144,6 +144,8 @@ pub enum Command {
     },
     /// Decides about a newly published version without other input: segments are evaluated, what it faulted is tried again.
     Adopt,
+    /// Takes one step of a merge.
+    Merge(Box<crate::MergeStep>),
     /// Removes the customer, even a parked one, and leaves this tombstone with their opt-outs added. Repeating it changes nothing.
     Erase(Box<Tombstone>),
     /// Makes an erased customer accept events again.

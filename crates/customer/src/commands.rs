@@ -20,17 +20,22 @@ mod unhold;
 use baton_model::erasure::Kept;
 
 use crate::catch_up::waits_for_hold;
+use crate::merge::{self, MergeStep};
 use crate::phases::fire;
 use crate::turn::{GivenUp, Turn};
 use crate::{Answer, Command};
 
 /// Carries a command out; due timers come first. `kept` is set for the first command of a customer who returns after an erasure.
 pub(crate) fn run(turn: &mut Turn<'_>, command: Command, kept: Option<Kept>) -> Result<Answer, GivenUp> {
+    if turn.state.identity.seal.is_some() {
+        return merge::seal::as_alias(turn, &command);
+    }
     if let Command::Screen(event) = command {
         return Err(ingest::screen(turn, *event).err().unwrap_or(GivenUp::Parked));
     }
     // These decide nothing, so they succeed where decisions fail. A report about a parked customer is only noted, too.
     let only_notes = matches!(command, Command::SetAside { .. } | Command::NoteOutcome { .. })
+        || matches!(&command, Command::Merge(step) if matches!(**step, MergeStep::Seal { .. }))
         || (matches!(command, Command::Report { .. }) && turn.is_parked());
     if turn.is_parked() && !only_notes && !matches!(command, Command::Resume { .. }) {
         return Err(while_parked(turn, &command));
@@ -66,6 +71,7 @@ pub(crate) fn run(turn: &mut Turn<'_>, command: Command, kept: Option<Kept>) -> 
         }
         Command::Pause(pause) => Ok(pause::run(turn, pause)),
         Command::Resume { by, reason } => resume::run(turn, by, reason),
+        Command::Merge(step) => merge::run(turn, *step),
         Command::Unhold => Ok(unhold::run(turn)),
         Command::Overdue { send, drop } => Ok(overdue::run(turn, send, drop)),
         // The last step of a catch-up. The hold may have been the old cluster's, or have been turned off since.

@@ -14,6 +14,7 @@ use baton_model::decision::Cause;
 use baton_model::format::Format;
 use baton_model::history::{History, Past as _};
 use baton_model::ids::DefinitionsVersion;
+use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_rules::{RuleState, StoredRules};
 use jiff::Timestamp;
@@ -30,6 +31,7 @@ use crate::{
     AddressChange, Answer, Command, Decision, Environment, EventAtRest, IngestAnswer, Input, MissingEvent, Parked,
     SectionSet, Sections, Seen, Stored, WakeViolation, catch_up, commands,
 };
+use crate::{Handover, Settings, merge};
 
 /// A customer of whom hardly anything is known, with its actor. `cargo bench -p benches --bench memory` measures this and what
 /// follows.
@@ -118,6 +120,21 @@ impl Customer {
     /// command but [`Command::Resume`] is answered [`Answer::Parked`].
     pub fn parked(&self, version: DefinitionsVersion) -> Option<&Parked> {
         self.state.failures.parked_under(version)
+    }
+
+    /// Whether the customer was merged into another. Scans of all customers skip aliases.
+    pub fn is_alias(&self) -> bool {
+        self.state.identity.seal.is_some()
+    }
+
+    /// What a primary would get if this customer were sealed at that instant.
+    pub fn handover(&self, at: Timestamp) -> Handover {
+        merge::seal::handover(&self.state, at)
+    }
+
+    /// Why this customer cannot absorb a secondary with that state.
+    pub fn merge_refusal(&self, secondary: &CustomerId, state: &Handover, settings: &Settings) -> Option<ReasonCode> {
+        merge::claim::refusal(&self.id, &self.state.identity, secondary, &state.aliases, settings)
     }
 
     /// What the customer takes in memory, roughly, in bytes.
@@ -258,6 +275,7 @@ impl Customer {
         } else {
             Vec::new()
         };
+        let requests = merge::claim::requests(&self.id, &self.state.identity, &state.identity);
         (self.state, self.absence) = (state, None);
         self.log.remove_before(self.state.head.first_input);
         self.log.seen.forget(removed.seen.len());
@@ -280,6 +298,7 @@ impl Customer {
             addresses,
             timers,
             outbox: output.outbox,
+            requests,
             wake_violations,
             too_expensive,
             work,
@@ -314,6 +333,7 @@ fn nothing(at: Timestamp, answer: Answer, work: u64) -> Decision {
         addresses: Vec::new(),
         timers: Vec::new(),
         outbox: Vec::new(),
+        requests: Vec::new(),
         wake_violations: Vec::new(),
         too_expensive: Vec::new(),
         work,
@@ -330,6 +350,7 @@ fn answer(given_up: GivenUp) -> Answer {
         GivenUp::Unfinished => Answer::Unfinished,
         GivenUp::Parked => Answer::Parked,
         GivenUp::EventsNeeded => Answer::EventsNeeded,
+        GivenUp::Answered(answer) => answer,
     }
 }
 

@@ -45,6 +45,8 @@ pub struct Decision {
     pub timers: Vec<TimerChange>,
     /// Outbox rows to add and remove.
     pub outbox: Vec<OutboxChange>,
+    /// Work on other customers to store and carry out.
+    pub requests: Vec<crate::Request>,
     /// Enrolments that nothing would ever wake. Always empty, unless there is a fault in Baton; counted and alarmed.
     pub wake_violations: Vec<WakeViolation>,
     /// The documents with a rule that was too expensive, such as `segment buyers`.
@@ -139,6 +141,8 @@ impl SectionSet {
     pub const RULES: Self = Self(1 << 8);
     /// The newest event that this state accounts for.
     pub const RULES_POSITION: Self = Self(1 << 9);
+    /// Other ids of the same person.
+    pub const IDENTITY: Self = Self(1 << 10);
     /// Every section.
     pub const ALL: Self = Self(u16::MAX);
 

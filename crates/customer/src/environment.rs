@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use baton_journey::library::Library;
 use baton_model::catch_up::CatchUp;
 use baton_model::format::Format;
+use baton_model::identity::MergeSettings;
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::kill_switch::{KillSwitch, Lifted};
 use baton_model::profile::Pause;
@@ -62,6 +63,8 @@ pub struct Settings {
     pub unkeyed: Unkeyed,
     /// The country of national phone numbers whose customer has none.
     pub default_country: Option<String>,
+    /// Whether events merge customers.
+    pub merge: MergeSettings,
     /// What all nodes read of the rows that are written.
     pub format: Format,
     /// Every rule is evaluated with every input, whatever changed. It makes no difference to what is decided, which is what tests compare.
@@ -87,6 +90,7 @@ impl Default for Settings {
             backed_up_holds: Vec::new(),
             unkeyed: Unkeyed::default(),
             default_country: None,
+            merge: MergeSettings::default(),
             format: Format::NEWEST,
             asks_everybody: false,
         }

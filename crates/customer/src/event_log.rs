@@ -243,6 +243,31 @@ impl EventLog {
         ids.any(|id| self.has_taken(id, event, at, settings))
     }
 
+    /// Whether the log has an event with the same message id, timestamp, name and properties.
+    pub fn has_same(&self, event: &StoredEvent) -> bool {
+        let hash = EventAtRest::hash(event.message_id.as_str());
+        if self.on_disk.has(hash) {
+            self.miss();
+        }
+        let mut known = self.in_memory.with_hash(hash).filter(|known| known.message_id == event.message_id);
+        known.any(|known| {
+            known.client_timestamp == event.client_timestamp
+                && known.name == event.name
+                && known.properties == event.properties
+        })
+    }
+
+    /// The events that were not historical, in the order in which they happened.
+    pub fn live_events(&self) -> Vec<Arc<StoredEvent>> {
+        if !self.on_disk.is_empty() {
+            self.miss();
+        }
+        let counted = self.in_memory.iter().filter(|(summary, _)| summary.counts).map(|(_, event)| event.read(|_| {}));
+        let mut events: Vec<_> = counted.filter(|event| !event.historical).cloned().collect();
+        events.sort_by_key(|event| event.occurred_at);
+        events
+    }
+
     /// Whether an event of that message id was the same.
     fn has_taken(&self, id: &MessageId, event: &Event, at: Timestamp, settings: &Settings) -> bool {
         let seen = self.seen.received_at(id);

@@ -160,6 +160,15 @@ pub enum Input {
     },
     /// The first input of a customer who was erased and allowed again.
     Returned(Kept),
+    /// An event of a customer who is being merged into this one. It belongs to the next [`MergeStep::Absorb`](crate::MergeStep::Absorb).
+    Absorbed {
+        /// The event, with its origin in the context.
+        event: Arc<StoredEvent>,
+        /// The traits that it set in the other customer.
+        traits: Fields,
+    },
+    /// A step of a merge.
+    Merge(Arc<crate::MergeStep>),
     /// New documents were taken over.
     Adopted(DefinitionsVersion),
     /// A decision failed and its command was set aside.

@@ -16,13 +16,16 @@ use baton_journey::library::Library;
 use baton_model::decision::DecisionRecord;
 use baton_model::event::Event;
 use baton_model::history::{InputNumber, StoredEvent};
+use baton_model::identity::MergeSettings;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
 use crate::commands::ingest::{self, Placed};
-use crate::{Answer, Command, Customer, Environment, HistoryRow, Input, PermitAnswer, Settings, TimerKey};
+use crate::{
+    Answer, Command, Customer, Environment, Handover, HistoryRow, Input, MergeStep, PermitAnswer, Settings, TimerKey,
+};
 
 pub use carried::carried;
 pub use permit::{PermitThen, permit_then};
@@ -127,27 +130,29 @@ impl Then {
     }
 }
 
-struct Replay<'s> {
+struct Replay {
     customer: Customer,
     library: Library,
     versions: Option<Arc<Library>>,
     cluster: ClusterId,
     epoch: Epoch,
-    settings: &'s Settings,
+    settings: Settings,
     at: Timestamp,
     then: Then,
     /// Messages that wait for a sender who did not work on them then.
     released: BTreeSet<SendId>,
     /// Messages that a sender was allowed to attempt in this life.
     permitted: BTreeSet<SendId>,
+    /// The events of the piece that is absorbed next.
+    absorbed: Vec<(Arc<StoredEvent>, Fields)>,
     records: Vec<DecisionRecord>,
     /// How many decisions may still be made.
     left: usize,
 }
 
-impl<'s> Replay<'s> {
+impl Replay {
     /// Before the first input.
-    fn begin(customer: Customer, then: Then, documents: Documents, cluster: ClusterId, settings: &'s Settings) -> Self {
+    fn begin(customer: Customer, then: Then, documents: Documents, cluster: ClusterId, settings: &Settings) -> Self {
         let mut library = Library::new();
         let versions = match documents {
             Documents::OfThen(versions) => Some(versions),
@@ -162,7 +167,9 @@ impl<'s> Replay<'s> {
             versions,
             cluster,
             epoch: Epoch(0),
-            settings,
+            // Merges are inputs of their own.
+            settings: Settings { merge: MergeSettings::default(), ..settings.clone() },
+            absorbed: Vec::new(),
             at: Timestamp::MIN,
             then,
             released: BTreeSet::new(),
@@ -211,6 +218,11 @@ impl<'s> Replay<'s> {
                 self.customer.allow_with(kept);
                 return Ok(Answer::Done);
             }
+            Input::Absorbed { event, traits } => {
+                self.absorbed.push((event, traits));
+                return Ok(Answer::Done);
+            }
+            Input::Merge(step) => self.merge(MergeStep::clone(&step)),
             Input::Adopted(_) => Command::Adopt,
             // Under other documents it need not fail.
             Input::SetAside { event, dead_letter } if self.versions.is_some() => {
@@ -233,6 +245,18 @@ impl<'s> Replay<'s> {
         };
         self.send()?;
         Ok(answer)
+    }
+
+    /// A step of a merge happens again. Under other documents, the journeys of the secondary do not exist.
+    fn merge(&mut self, mut step: MergeStep) -> Command {
+        if let MergeStep::Absorb(piece) = &mut step {
+            piece.events = std::mem::take(&mut self.absorbed);
+            if let Some(state) = piece.state.as_mut().filter(|_| self.versions.is_none()) {
+                let (profile, aliases) = (state.profile.clone(), state.aliases.clone());
+                *state = Arc::new(Handover { profile, aliases, ..Handover::default() });
+            }
+        }
+        Command::Merge(Box::new(step))
     }
 
     /// Whether other documents have kept the message from the sender who had it then.
@@ -284,7 +308,7 @@ impl<'s> Replay<'s> {
             library: &self.library,
             cluster: self.cluster,
             epoch: self.epoch,
-            settings: self.settings,
+            settings: &self.settings,
             at: self.at,
         };
         let decision = self.customer.apply(command, &environment);

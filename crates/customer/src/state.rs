@@ -7,6 +7,7 @@ pub(crate) mod enrolment;
 pub(crate) mod enrolments;
 pub(crate) mod experiments;
 pub(crate) mod head;
+pub(crate) mod identity;
 pub(crate) mod marks;
 pub(crate) mod own_zone;
 pub(crate) mod run_counts;
@@ -24,6 +25,7 @@ use baton_model::text_id::JourneyId;
 use baton_rules::StoredRules;
 use own_zone::OwnZone;
 
+use crate::Identity;
 use crate::{Enrolments, EventAtRest, EventsOnDisk, Failures, Head, Marks, SectionSet, Seen, Segments, Timers};
 
 /// The sections of a customer, for encoding.
@@ -45,6 +47,8 @@ pub struct Sections<'a> {
     pub timers: &'a Timers,
     /// Decisions that failed.
     pub failures: &'a Failures,
+    /// Other ids of the same person.
+    pub identity: &'a Identity,
 }
 
 /// A customer as stored: what [`Customer::restore`](crate::Customer::restore) takes.
@@ -81,10 +85,12 @@ pub struct StoredSections {
     pub timers: Timers,
     /// Decisions that failed.
     pub failures: Failures,
+    /// Other ids of the same person.
+    pub identity: Identity,
 }
 
 /// All sections but the history, shared until they are changed, and what follows from them.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(crate) struct State {
     pub head: Head,
     pub profile: Arc<Profile>,
@@ -94,10 +100,20 @@ pub(crate) struct State {
     pub marks: Arc<Marks>,
     pub timers: Arc<Timers>,
     pub failures: Arc<Failures>,
+    pub identity: Arc<Identity>,
     /// The journeys of the live enrolments.
     pub live_journeys: Arc<BTreeSet<JourneyId>>,
     /// The zone the profile states.
     pub zone: Arc<OwnZone>,
+}
+
+impl Default for State {
+    fn default() -> Self {
+        let (head, profile, segments, enrolments, ledger, marks, timers, failures, live_journeys, zone) =
+            Default::default();
+        let identity = identity::shared(Identity::default());
+        Self { head, profile, segments, enrolments, ledger, marks, timers, failures, identity, live_journeys, zone }
+    }
 }
 
 impl State {
@@ -112,6 +128,7 @@ impl State {
             marks: Arc::new(sections.marks),
             timers: Arc::new(sections.timers),
             failures: Arc::new(sections.failures),
+            identity: identity::shared(sections.identity),
             live_journeys: Arc::default(),
             zone: Arc::default(),
         };
@@ -131,6 +148,7 @@ impl State {
             marks: &self.marks,
             timers: &self.timers,
             failures: &self.failures,
+            identity: &self.identity,
         }
     }
 
@@ -159,6 +177,7 @@ impl State {
             (!Arc::ptr_eq(&self.marks, &before.marks), SectionSet::MARKS),
             (!Arc::ptr_eq(&self.timers, &before.timers), SectionSet::TIMERS),
             (!Arc::ptr_eq(&self.failures, &before.failures), SectionSet::FAILURES),
+            (!Arc::ptr_eq(&self.identity, &before.identity), SectionSet::IDENTITY),
         ];
         let changed = parts.into_iter().filter(|(changed, _)| *changed);
         changed.fold(SectionSet::default(), |all, (_, section)| all.with(section))

@@ -99,6 +99,8 @@ pub(crate) enum GivenUp {
     Parked,
     /// It looked at events that are only on disk.
     EventsNeeded,
+    /// The answer changes nothing.
+    Answered(crate::Answer),
 }
 
 impl Turn<'_> {

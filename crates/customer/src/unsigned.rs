@@ -24,7 +24,8 @@ use crate::steps::emit::{JOURNEY_SCHEDULED, SEGMENT_ENTERED, SEGMENT_LEFT};
 use crate::turn::Turn;
 
 /// The events that Baton understands, and those that it adds itself.
-const RESERVED: [&str; 13] = [
+const RESERVED: [&str; 14] = [
+    baton_model::identity::CUSTOMER_MERGED,
     consent::CHANGED,
     subscription::CHANGED,
     ticket::OPENED,
@@ -79,6 +80,16 @@ pub(crate) fn is_unsigned(event: &Event) -> bool {
 /// The profile after an unsigned event; `None` if it stays the same. Whatever would change an address is removed from the event, so that
 /// the history records only what was applied.
 pub(crate) fn profile_after(turn: &Turn<'_>, event: &mut Event, moment: Moment) -> Result<Option<Profile>, Rejection> {
+    restricted(turn, event, moment, |before, after| mark_and_compare(turn, before, after))
+}
+
+/// The same for any event that may change only what `is_allowed` accepts.
+pub(crate) fn restricted(
+    turn: &Turn<'_>,
+    event: &mut Event,
+    moment: Moment,
+    is_allowed: impl Fn(&Profile, &mut Profile) -> bool,
+) -> Result<Option<Profile>, Rejection> {
     let before = &*turn.state.profile;
     let removals: [fn(&mut Event, &Taxonomy); 3] = [
         |event, taxonomy| drop(remove_guarded_traits(event, taxonomy)),
@@ -88,7 +99,7 @@ pub(crate) fn profile_after(turn: &Turn<'_>, event: &mut Event, moment: Moment) 
     for remove in removals {
         remove(event, &turn.current.taxonomy);
         let Some(mut after) = profile::after(before, event, moment, turn.log)? else { break };
-        if mark_and_compare(turn, before, &mut after) {
+        if is_allowed(before, &mut after) {
             return Ok((after != *before).then_some(after));
         }
     }
@@ -103,7 +114,8 @@ pub(crate) fn mark_and_compare(turn: &Turn<'_>, before: &Profile, after: &mut Pr
     same_addresses(before, after, &turn.current.taxonomy)
 }
 
-fn same_addresses(before: &Profile, after: &Profile, taxonomy: &Taxonomy) -> bool {
+/// Whether every channel reaches both profiles at the same address.
+pub(crate) fn same_addresses(before: &Profile, after: &Profile, taxonomy: &Taxonomy) -> bool {
     let mut channels = taxonomy.channels.values().chain(&*BUILT_IN);
     channels.all(|channel| channel.address(before) == channel.address(after))
         && (!after.has_national_phone() || same_country(before, after))
@@ -118,7 +130,8 @@ fn keeps_stated_country(before: &Profile, after: &Profile) -> bool {
     })
 }
 
-fn same_country(before: &Profile, after: &Profile) -> bool {
+/// Whether a national phone number is the same number in both profiles.
+pub(crate) fn same_country(before: &Profile, after: &Profile) -> bool {
     let is_same = |(name, path): &(&str, &[&str])| {
         let [old, new] = [before, after].map(|profile| profile.traits.get(*name)?.at(path.iter().copied()));
         old == new
@@ -133,20 +146,31 @@ fn remove_guarded_traits(event: &mut Event, taxonomy: &Taxonomy) -> Vec<String> 
     if event.kind == EventKind::Group {
         return Vec::new();
     }
-    let empty = Profile::default();
-    let is_guarded = |name: &&String| {
-        let probe = Profile { traits: Fields::from_iter([((*name).clone(), Value::from("probe"))]), ..empty.clone() };
-        GUARDED_TRAITS.contains(&name.as_str()) || !same_addresses(&empty, &probe, taxonomy)
-    };
-    let guarded: Vec<String> = event.traits.keys().filter(is_guarded).cloned().collect();
+    let guarded: Vec<String> = event.traits.keys().filter(|name| is_guarded(name, taxonomy)).cloned().collect();
     event.traits.retain(|name, _| !guarded.contains(name));
     guarded.iter().map(|name| format!("traits.{name}")).collect()
+}
+
+/// Whether the trait decides where messages go.
+pub(crate) fn is_guarded(name: &str, taxonomy: &Taxonomy) -> bool {
+    GUARDED_TRAITS.contains(&name) || is_address(name, taxonomy)
+}
+
+/// Whether a channel reads its address from the trait.
+pub(crate) fn is_address(name: &str, taxonomy: &Taxonomy) -> bool {
+    let probe = Profile { traits: Fields::from_iter([(name.to_owned(), Value::from("probe"))]), ..Profile::default() };
+    !same_addresses(&Profile::default(), &probe, taxonomy)
+}
+
+/// Whether the trait can complete a national phone number.
+pub(crate) fn is_country(name: &str) -> bool {
+    COUNTRY_TRAITS.iter().any(|(known, _)| *known == name)
 }
 
 /// Removes the fields that a country is read from, so that the event's other traits can still be applied.
 fn remove_country(event: &mut Event) {
     if event.kind != EventKind::Group {
-        event.traits.retain(|name, _| COUNTRY_TRAITS.iter().all(|(known, _)| known != name));
+        event.traits.retain(|name, _| !is_country(name));
     }
     event.context = event.context.to_fields().into_iter().filter(|(name, _)| name != "locale").collect();
 }

@@ -171,6 +171,25 @@ impl Ledger {
         self.sends.insert(send);
     }
 
+    /// Adds the sends of a customer who is merged into this one, so that caps count the messages of both.
+    pub fn absorb(&mut self, other: &Self) {
+        self.sends = self.sends.iter().chain(other.sends.iter()).collect();
+        self.resends.extend(other.resends.clone());
+        self.unknown.extend(&other.unknown);
+        self.contents.items.extend(other.contents.items.clone());
+        for (send, message) in &other.contents.inbox {
+            self.file(*send, message.clone());
+        }
+        for (policy, theirs) in &other.cooldowns {
+            let ours = self.cooldowns.entry(policy.clone()).or_insert(*theirs);
+            match (*ours, *theirs) {
+                (Cooldown::Since(older), Cooldown::Since(newer)) if older < newer => *ours = *theirs,
+                (Cooldown::Since(_), Cooldown::Holding { .. }) => *ours = *theirs,
+                _ => {}
+            }
+        }
+    }
+
     /// Adds a send that somebody asked for.
     pub(crate) fn put_resend(&mut self, send: Send, resend: Resend) {
         self.resends.insert(send.id, resend);

@@ -98,7 +98,7 @@ impl SegmentApi {
             let body = segment::as_json(body);
             let request = segment::Request::read(&body, endpoint).map_err(Refused::Malformed)?;
             let key = shown.map_or_else(|| admit(request.write_key().map(str::to_owned)), Ok)?;
-            (key, calls(&request, &mut held)?)
+            (key, calls(&request, &mut held, self.intake.has_visitors())?)
         };
         answer::of(&self.intake.take(key, calls).await)
     }
@@ -165,16 +165,20 @@ async fn settings(
 }
 
 /// The calls of a request as events, if there is memory for them.
-fn calls(request: &segment::Request<'_>, held: &mut Held<'_>) -> Result<Vec<Result<Posted, Unreadable>>, Refused> {
+fn calls(
+    request: &segment::Request<'_>,
+    held: &mut Held<'_>,
+    has_visitors: bool,
+) -> Result<Vec<Result<Posted, Unreadable>>, Refused> {
     held.grow_to(request.bytes())?;
     let nonce = generate(&SystemRandom::new()).expect("the system has random numbers once it runs").expose();
     let read = request.calls(nonce).map(|call| call.map_err(|message| Unreadable { field: None, message }));
-    Ok(read.map(|call| call.and_then(posted)).collect())
+    Ok(read.map(|call| call.and_then(|call| posted(call, has_visitors))).collect())
 }
 
-fn posted(Call { event, is_anonymous, signature }: Call) -> Result<Posted, Unreadable> {
-    let CustomerEvent { customer, event } =
-        event.try_into().map_err(|EventError { field, message }| Unreadable { field: Some(field), message })?;
+fn posted(Call { event, is_anonymous, signature }: Call, has_visitors: bool) -> Result<Posted, Unreadable> {
+    let CustomerEvent { customer, event } = CustomerEvent::parse(event, has_visitors)
+        .map_err(|EventError { field, message }| Unreadable { field: Some(field), message })?;
     let identity = match signature {
         Some(signature) => Identity::Signed(signature),
         None if is_anonymous => Identity::Anonymous,

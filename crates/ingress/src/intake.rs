@@ -59,6 +59,10 @@ impl Intake for LibraryIntake {
         take.boxed()
     }
 
+    fn has_visitors(&self) -> bool {
+        self.calls.has_visitors()
+    }
+
     fn note_unknown_path(&self, path: &str) {
         // Libraries put their key into some paths.
         let parts: Vec<&str> =

@@ -18,7 +18,7 @@ use std::fmt;
 /// 8. The cluster has a suppression list. Statistics count unknown outcomes separately. Failed messages can be retried. Inbox keys name
 ///    the API key that issued them. A restored cluster can catch up, keeps its send ids, and may have another number of shards. Offsets of
 ///    sources name their topic. Customers store the state of rules, and sends what they were rendered from. Only the audience of a schedule
-///    has timers for it. Documents can be deleted. Customers can be erased.
+///    has timers for it. Documents can be deleted. Customers can be erased and merged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Format(pub u32);
 
@@ -105,6 +105,8 @@ impl Format {
     pub const RENDER_INPUTS: Self = Self(8);
     /// From here on customers can be erased, and API keys can have the role `privacy`.
     pub const ERASURES: Self = Self(8);
+    /// From here on customers can be merged.
+    pub const MERGES: Self = Self(8);
 }
 
 impl fmt::Display for Format {

@@ -22,6 +22,7 @@ pub mod event;
 pub mod explain;
 pub mod format;
 pub mod history;
+pub mod identity;
 pub mod ids;
 pub mod inbox;
 pub mod kill_switch;

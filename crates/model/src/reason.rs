@@ -175,6 +175,21 @@ reason_codes! {
     StepError = "step_error",
     /// Somebody ended it for this customer.
     OnRequest = "on_request",
+    /// After a merge, the customer was in the journey twice or against its rules.
+    MergedDuplicate = "merged_duplicate",
+
+    // Merges.
+    /// The customer was merged into another.
+    Merged = "merged",
+    /// One of the ids is a placeholder that many people share.
+    IllegalId = "illegal_id",
+    /// The id was merged into a different customer.
+    AlreadyMerged = "already_merged",
+    /// The customer has too many ids, or got too many in a day.
+    TooManyIds = "too_many_ids",
+    /// Another customer is being merged into the id.
+    Busy = "busy",
+
     // Bounds of a customer.
     /// Profile or sections are larger than the bound.
     CustomerTooLarge = "customer_too_large",

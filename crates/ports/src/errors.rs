@@ -37,6 +37,15 @@ pub enum AskError {
         /// As it was asked for.
         id: String,
     },
+    /// The customer is an alias. The node that was called asks again about the primary, so a client does not see this.
+    #[error("the customer was merged into `{into}`")]
+    Merged {
+        /// The primary.
+        into: baton_model::text_id::CustomerId,
+    },
+    /// The customer is about to become an alias.
+    #[error("the customer is being merged into another: try again")]
+    Merging,
     /// The question itself is wrong.
     #[error("{field}: {message}")]
     Invalid {

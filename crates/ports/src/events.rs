@@ -13,6 +13,11 @@ pub trait Events: Send + Sync {
     /// Takes a batch and answers each event, in the order of the batch. Events of one customer are decided in that order;
     /// once one of a customer could not be taken, the later ones of that customer are answered `retry: predecessor`.
     fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>>;
+
+    /// Whether an event that has only an anonymous id belongs to a [visitor](CustomerId::of_visitor).
+    fn has_visitors(&self) -> bool {
+        false
+    }
 }
 
 /// What becomes of the events of a parked customer.

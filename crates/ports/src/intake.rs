@@ -15,6 +15,11 @@ pub trait Intake: Send + Sync {
 
     /// Tells operators that a request was sent to a path below `/v1` that does not exist.
     fn note_unknown_path(&self, path: &str);
+
+    /// See [`Events::has_visitors`](crate::events::Events::has_visitors).
+    fn has_visitors(&self) -> bool {
+        false
+    }
 }
 
 /// A call that is an event.

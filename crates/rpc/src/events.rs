@@ -46,7 +46,8 @@ impl pb::event_service_server::EventService for EventService {
             let request = request.into_inner();
             check_workspace(request.workspace)?;
             let parked = if request.store_if_parked { WhenParked::Store } else { WhenParked::Retry };
-            let events = request.events.into_iter().map(batch::parse).collect();
+            let has_visitors = self.router.local.has_visitors();
+            let events = request.events.into_iter().map(|event| batch::parse(event, has_visitors)).collect();
             let Taken { answers, hints } = batch::take(&self.router, events, parked, deadline).await;
             answer::count(&*self.observer, &answers);
             Ok(pb::IngestResponse { results: answers.iter().map(answer::to_pb).collect(), hints })

@@ -22,6 +22,9 @@ use crate::server::routes::Port;
 use crate::status::{Failure, answer};
 pub use peer::{Peer, PeerError};
 
+/// The longest chain of aliases that is followed. The limit on a customer's ids keeps chains shorter.
+pub const ALIAS_HOPS_MAX: usize = 32;
+
 /// How long a call waits for a leader during an election: the other events of its batch wait, too.
 const LEADER_WAIT_MAX: Duration = Duration::from_millis(100);
 

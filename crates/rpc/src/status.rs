@@ -9,6 +9,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use baton_model::access::Refusal;
+use baton_model::text_id::CustomerId;
 use baton_ports::errors::{AskError, ClusterError, DefinitionsError, InboxKeyError, MembershipError};
 use tonic::{Code, Response, Status};
 use tonic_types::{ErrorDetails, StatusExt};
@@ -23,6 +24,8 @@ const DOMAIN: &str = "baton";
 
 /// The reason by which a node learns that it was removed.
 pub(crate) const NODE_REMOVED: &str = "NODE_REMOVED";
+
+const MERGED: &str = "MERGED";
 
 /// When to ask again if the error does not say.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -57,6 +60,13 @@ pub async fn answer<T>(call: impl Future<Output = Result<T, Failure>>) -> Result
     Ok(Response::new(call.await?))
 }
 
+/// The customer to whom an alias refers a call.
+pub fn merged_into(status: &Status) -> Option<CustomerId> {
+    let details = (status.code() == Code::Aborted).then(|| status.get_error_details())?;
+    details.error_info().filter(|info| info.reason == MERGED)?;
+    CustomerId::new(&details.resource_info()?.resource_name).ok()
+}
+
 /// What a client needs beside code and reason.
 enum Detail {
     /// A field is wrong.
@@ -88,6 +98,8 @@ fn row(failure: &Failure) -> (Code, &'static str, Detail) {
         Failure::Ask(
             AskError::NotFound { what, id } | AskError::Deleted { what, id } | AskError::Misspelt { what, id, .. },
         ) => (Code::NotFound, "NOT_FOUND", resource(what, id)),
+        Failure::Ask(AskError::Merged { into }) => (Code::Aborted, MERGED, resource("customer", into.as_str())),
+        Failure::Ask(AskError::Merging) => (Code::Unavailable, "MERGING", retry(RETRY_AFTER / 20)),
         Failure::Ask(AskError::Unavailable { after, .. }) => (Code::Unavailable, "SHARD_UNAVAILABLE", retry(*after)),
         Failure::Ask(AskError::Exhausted { after, .. }) => (Code::ResourceExhausted, "BOUND_REACHED", retry(*after)),
         Failure::Ask(AskError::Unknown) => (Code::Unknown, "OUTCOME_UNKNOWN", retry(RETRY_AFTER)),

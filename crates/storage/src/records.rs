@@ -14,6 +14,7 @@
 //! 0x22  u16        customer 0x00 number                an event that waits for its parked customer
 //! 0x23  u16        customer 0x00                       an erasure in progress
 //! 0x24  u16        state time slot hash                whether an erased customer's bytes are still on disk
+//! 0x25  u16        customer 0x00 other 0x00 task       a request: work that involves another customer
 //! 0x30  u16        segment 0x00 customer               one member of a segment
 //! 0x31  u16        customer 0x00 enrolment             an enrolment that waits for a person
 //! 0x32  u16        segment                             how many members a segment has
@@ -52,6 +53,7 @@
 //! 0x53  u16        shard                               a shard whose bounces and tokens were copied, in the suppression list
 //! 0x58  u16                                            the restore of the cluster, in the system group
 //! 0x59  u16                                            the schedule and progress of scrubs, in the system group
+//! 0x5a  u16                                            the settings for merging customers, in the system group
 //! ```
 //!
 //! Numbers are big endian, instants biased, so that bytes sort as they mean. A customer id holds no control character, so
@@ -81,6 +83,7 @@ mod failures;
 mod figures;
 mod head;
 mod history;
+mod identity;
 mod items;
 mod join_token;
 mod key;
@@ -91,6 +94,7 @@ mod ledger;
 mod link_key;
 mod marks;
 mod members;
+pub mod merges;
 mod offsets;
 mod opt_outs;
 mod outbox;
@@ -140,6 +144,7 @@ pub use figures::{
     journal_place, journal_write, lacking, old_pages, recount,
 };
 pub use history::{outcome, read_outcome};
+pub use identity::{identity_of, merged_into};
 pub use items::{item, item_count, item_count_write, item_counts, item_write, items};
 pub use join_token::{JoinTokenRecord, join_token, join_token_write};
 pub use key::{CustomerPart, MalformedKey, customer_row};

@@ -14,7 +14,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::registry::{Metric, Registry, Unit};
+use prometheus_client::registry::{Registry, Unit};
 
 mod access;
 mod delays;
@@ -25,6 +25,7 @@ mod process;
 mod providers;
 mod rules;
 mod sources;
+mod units;
 
 pub use access::AccessMetrics;
 pub use delays::DelayMetrics;
@@ -36,6 +37,7 @@ use node_state::NodeCollector;
 pub use node_state::{DiskState, NodeState, PeerState, ShardState};
 pub use providers::{ProviderState, RecipeMetrics};
 pub use sources::{SourceMetrics, SourceState};
+use units::{decades, saturating, seconds};
 
 /// The `Content-Type` of [`Metrics::encode`].
 pub const METRICS_CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -65,6 +67,7 @@ pub struct Metrics {
     call: Family<MethodLabel, Histogram, fn() -> Histogram>,
     events: Family<ResultLabel, Counter>,
     event_warnings: Family<ReasonLabel, Counter>,
+    refused_merges: Family<ReasonLabel, Counter>,
     refusals: Family<BoundLabel, Counter>,
     deliveries: Family<DeliveryLabels, Counter>,
     timers_fired: Counter,
@@ -85,6 +88,8 @@ pub struct Metrics {
     pub customer_reads: Counter,
     /// Erasures of customers that this node completed.
     pub erasures: Counter,
+    /// Merges of customers that this node completed.
+    pub merges: Counter,
     /// How long the core took for one decision, in seconds.
     pub decision: Histogram,
     /// How many decisions went into one proposal.
@@ -143,6 +148,8 @@ impl Metrics {
             standby_customers_memory: Family::default(),
             customer_reads: Counter::default(),
             erasures: Counter::default(),
+            merges: Counter::default(),
+            refused_merges: Family::default(),
             accepted: Default::default(),
             decision: Histogram::new(decades(-6, 0)),
             batch_decisions: Histogram::new((0..=12).map(|power| f64::from(1 << power))),
@@ -202,6 +209,8 @@ impl Metrics {
         let reads = "Reads of a customer's records before a decision, because they were not in memory";
         r.register("customer_reads", reads, self.customer_reads.clone());
         r.register("erasures", "Erasures of customers that this node completed", self.erasures.clone());
+        r.register("merges", "Merges of customers that this node completed", self.merges.clone());
+        r.register("refused_merges", "Merges of customers that were refused, by reason", self.refused_merges.clone());
         r.register("batch_decisions", "Decisions per Raft proposal", self.batch_decisions.clone());
         r.register("apply_lag_entries", "Log entries committed and not yet applied, by shard", self.apply_lag.clone());
         r.register("outbox_sends", "Sends in the outbox that have not finished, by shard", self.outbox_sends.clone());
@@ -281,6 +290,11 @@ impl Metrics {
     /// Counts a warning to the sender of an event. `reason` is one of a few words.
     pub fn event_warning(&self, reason: &str) {
         self.event_warnings.get_or_create(&ReasonLabel { reason: reason.to_owned() }).inc();
+    }
+
+    /// Counts a merge that was refused.
+    pub fn refused_merge(&self, reason: &str) {
+        self.refused_merges.get_or_create(&ReasonLabel { reason: reason.to_owned() }).inc();
     }
 
     /// Counts work that was refused because a bound was full.
@@ -380,20 +394,6 @@ impl Default for Metrics {
     fn default() -> Self {
         Self::new()
     }
-}
-
-fn seconds(registry: &mut Registry, name: &str, help: &str, metric: impl Metric) {
-    registry.register_with_unit(name, help, Unit::Seconds, metric);
-}
-
-/// Buckets at 1, 2.5 and 5 of each power of ten, from `10^first` to `10^last`.
-fn decades(first: i32, last: i32) -> impl Iterator<Item = f64> {
-    let steps = (first..last).flat_map(|power| [1.0, 2.5, 5.0].map(|step| step * 10_f64.powi(power)));
-    steps.chain(std::iter::once(10_f64.powi(last)))
-}
-
-fn saturating(count: impl TryInto<i64>) -> i64 {
-    count.try_into().unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

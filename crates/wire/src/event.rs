@@ -4,6 +4,7 @@
 use std::fmt;
 
 use baton_model::event::{Event, EventKind};
+use baton_model::identity::{ANONYMOUS_ID, VISITOR_PREFIX};
 use baton_model::text_id::{CustomerId, EventName, MessageId, TextIdError};
 use baton_model::time::to_millis;
 use baton_model::value::{Fields, Packed, weight};
@@ -61,7 +62,9 @@ impl TryFrom<pb::Event> for CustomerEvent {
             traits: packed("traits", message.traits.as_ref(), &message.traits_json)?.to_fields(),
         };
         check_weight(&event)?;
-        Ok(Self { customer: text_id("customer_id", CustomerId::new(trimmed(&message.customer_id)))?, event })
+        let customer =
+            [&message.customer_id, &message.anonymous_id].map(|id| trimmed(id)).into_iter().find(|id| !id.is_empty());
+        Ok(Self { customer: text_id("customer_id", CustomerId::new(customer.unwrap_or_default()))?, event })
     }
 }
 
@@ -72,6 +75,21 @@ impl From<CustomerEvent> for pb::Event {
 }
 
 impl CustomerEvent {
+    /// Parses a message for a cluster in which visitors do or do not have their own ids.
+    pub fn parse(message: pb::Event, has_visitors: bool) -> Result<Self, EventError> {
+        let anonymous_id = if has_visitors { trimmed(&message.anonymous_id).to_owned() } else { String::new() };
+        let named = trimmed(&message.customer_id);
+        let is_visitor = named.is_empty() || anonymous_id.strip_prefix(VISITOR_PREFIX).map(trimmed) == Some(named);
+        let Self { mut customer, mut event } = message.try_into()?;
+        if has_visitors && is_visitor {
+            customer = text_id("anonymous_id", CustomerId::of_visitor(customer.as_str()))?;
+        } else if !anonymous_id.is_empty() && matches!(event.kind, EventKind::Identify | EventKind::Alias) {
+            event.context = event.context.with(ANONYMOUS_ID, anonymous_id.as_str().into());
+            check_weight(&event)?;
+        }
+        Ok(Self { customer, event })
+    }
+
     /// The message for another node. Its objects are JSON text, because a `Struct` takes up to 80 times the memory.
     pub fn into_forwarded(self) -> pb::Event {
         self.into_pb(|object| {
@@ -101,6 +119,7 @@ impl CustomerEvent {
             context_json,
             traits_json,
             former_message_id: event.former_message_id.map(|id| id.to_string()).unwrap_or_default(),
+            anonymous_id: String::new(),
         }
     }
 }

@@ -8,6 +8,7 @@ mod calls;
 mod request;
 mod time;
 
+use baton_model::identity::VISITOR_PREFIX;
 use prost_types::Struct;
 use serde_json::{Map, Value};
 
@@ -114,7 +115,11 @@ impl Said {
     }
 
     fn event(mut self) -> Result<Event, String> {
-        let customer_id = self.customer_id.take().or(self.anonymous_id.take());
+        // A visitor's event also has the plain id as its customer, for nodes that do not know visitors.
+        let (customer_id, anonymous_id) = match (self.customer_id.take(), self.anonymous_id.take()) {
+            (None, Some(id)) => (Some(id.clone()), Some(format!("{VISITOR_PREFIX}{id}"))),
+            (customer_id, id) => (customer_id, id.map(|id| id.trim_start_matches(VISITOR_PREFIX).to_owned())),
+        };
         let customer_id = customer_id.ok_or("the event has no customer id: set `customer_id` or `userId`")?;
         let name = self.event.take().or(self.name.take());
         let is_identify = name.is_none() && self.traits.is_some() && self.properties.is_none();
@@ -141,6 +146,7 @@ impl Said {
             context_json,
             traits_json,
             former_message_id: String::new(),
+            anonymous_id: anonymous_id.unwrap_or_default(),
         })
     }
 }

@@ -19,6 +19,7 @@ use baton_ports::events::RetryReason;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
+use baton_storage::records::merged_into;
 use baton_storage::records::{ReadError, load_customer};
 use jiff::Timestamp;
 
@@ -118,6 +119,11 @@ impl LocalCustomers {
         self.shards.get(shard).ok_or_else(|| AskError::unavailable(shard, "it is not on this node"))
     }
 
+    /// The same for the shard that holds an id.
+    pub fn shard_with(&self, customer: &CustomerId) -> Result<Arc<ServedShard>, AskError> {
+        self.served(self.shard_of(customer))
+    }
+
     /// The shards that this node leads, in order.
     pub fn led(&self) -> Vec<Arc<ServedShard>> {
         let leads =
@@ -125,13 +131,14 @@ impl LocalCustomers {
         self.shards.all().into_iter().filter(leads).collect()
     }
 
-    /// Reads committed rows of the customer's shard, after a check that this node still leads it.
+    /// Reads committed rows of the customer's shard, after a check that this node still leads it. Fails for an alias.
     pub async fn read<T: Send + 'static>(
         &self,
         customer: &CustomerId,
         read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
     ) -> Result<T, AskError> {
-        self.served(self.shard_of(customer))?.read(read).await
+        let id = customer.clone();
+        self.shard_with(customer)?.read(move |records| unless_alias(records, &id, read)).await?
     }
 
     /// Reads rows of the customer's shard: what is committed, or what this node has of it and how old that may be.
@@ -144,9 +151,10 @@ impl LocalCustomers {
         if level == ReadLevel::Linearizable {
             return Ok(Aged { answer: self.read(customer, read).await?, staleness: None });
         }
-        let served = self.served(self.shard_of(customer))?;
+        let served = self.shard_with(customer)?;
         let as_of = served.replica.fresh_as_of().await;
-        let answer = served.read_applied(read).await?;
+        let id = customer.clone();
+        let answer = served.read_applied(move |records| unless_alias(records, &id, read)).await??;
         let staleness = as_of.map_or(Staleness::Unknown, |as_of| Staleness::AtMost(as_of.elapsed()));
         Ok(Aged { answer, staleness: Some(staleness) })
     }
@@ -172,7 +180,10 @@ impl LocalCustomers {
             return Err(AskError::unavailable(shard, "the disk is almost full"));
         }
         let answer = self.served(shard)?.handle.command(customer, command).await;
-        answer.map(|(answer, _)| answer).map_err(|error| not_carried_out(shard, error))
+        match answer.map_err(|error| not_carried_out(shard, error))? {
+            (Answer::Moved(into), _) => Err(AskError::Merged { into }),
+            (answer, _) => Ok(answer),
+        }
     }
 
     /// Erases a customer, and returns when all their rows are deleted.
@@ -229,6 +240,18 @@ impl ServedShard {
 /// The error for a customer who does not exist.
 pub fn no_customer(customer: &CustomerId) -> AskError {
     AskError::NotFound { what: "customer", id: customer.to_string() }
+}
+
+fn unless_alias<T>(
+    records: &dyn Records,
+    id: &CustomerId,
+    read: impl FnOnce(&dyn Records) -> Result<T, ReadError>,
+) -> Result<Result<T, AskError>, ReadError> {
+    Ok(match merged_into(records, id)? {
+        None => Ok(read(records)?),
+        Some((into, true)) => Err(AskError::Merged { into }),
+        Some((_, false)) => Err(AskError::Merging),
+    })
 }
 
 fn exhausted(bound: &'static str) -> AskError {

@@ -56,6 +56,7 @@ struct Known {
     adoption: Adoption,
     backlogs: Backlogs,
     erasures: Erasures,
+    requests: Vec<baton_customer::Request>,
     is_caught_up: bool,
     indexed: Option<Indexed>,
     figures: (Option<records::Counting>, records::JournalPlace),
@@ -70,6 +71,7 @@ impl Known {
             adoption: records::adoption(rows)?,
             backlogs: Backlogs::of(backlogs),
             erasures,
+            requests: records::merges::requests(rows)?,
             is_caught_up: records::is_caught_up(rows)?,
             indexed: records::indexed(rows)?,
             figures: (records::counting(rows)?, records::journal_place(rows)?),
@@ -154,6 +156,7 @@ impl ShardActor {
         self.unheld = Unheld::default();
         self.backlogs = Backlogs::default();
         self.erasures = Erasures::default();
+        self.requests = super::requests::Requests::default();
         // Also those that wait in a customer's mailbox: whatever it still decides, nobody writes.
         for number in self.in_flight.not_proposed() {
             self.answer(number, Fate::Retry(RetryReason::NoLeader), ctx);
@@ -235,7 +238,7 @@ impl ShardActor {
     }
 
     fn open(&mut self, epoch: Epoch, library: Arc<Library>, known: Known, ctx: &mut Context<Self>) {
-        let Known { counts, adoption, backlogs, erasures, is_caught_up, indexed, figures } = known;
+        let Known { counts, adoption, backlogs, erasures, requests, is_caught_up, indexed, figures } = known;
         let at = self.ports.replica.gate().at;
         let (ports, attempts) = (self.ports.clone(), Rc::clone(&self.deliveries.attempts));
         let context = ShardContext::new(self.shard, epoch, ports, library, at, attempts, ctx.address());
@@ -248,6 +251,7 @@ impl ShardActor {
         tracing::info!(shard = %self.shard, %epoch, "the shard is active on this node");
         // Before anything is decided.
         self.open_figures(&context, figures, ctx);
+        self.open_requests(&context, requests, ctx);
         self.refill_timers(&context, ctx);
         // What was released before this epoch is on the disk.
         self.deliveries.outbox.mark_unread();

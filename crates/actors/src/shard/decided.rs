@@ -41,6 +41,8 @@ pub(crate) struct Decided {
     pub(crate) timers: Vec<TimerChange>,
     /// Sends to release and withdraw.
     pub(crate) outbox: Vec<QueueChange>,
+    /// Work on other customers to start.
+    pub(crate) requests: Vec<baton_customer::Request>,
     /// What to say.
     pub(crate) answer: Answer,
     /// The send whose outcome it records, if that was the command.
@@ -52,8 +54,8 @@ pub(crate) struct Decided {
 impl Decided {
     /// An answer for which nothing is written. It still waits for what was decided before.
     pub(crate) fn unwritten(command: CommandNumber, customer: CustomerId, answer: Answer) -> Self {
-        let (writes, changes, facts, timers, outbox, permits) = Default::default();
-        Self { command, customer, writes, changes, facts, timers, outbox, answer, settles: None, permits }
+        let (writes, changes, facts, timers, outbox, requests, permits) = Default::default();
+        Self { command, customer, writes, changes, facts, timers, outbox, requests, answer, settles: None, permits }
     }
 
     /// Takes the permit of a send that this released into the same write. A row that both write is written once.
@@ -201,6 +203,7 @@ impl Fate {
     pub(crate) fn of(answer: Answer, position: Position) -> Self {
         match answer {
             Answer::Parked => Self::Retry(RetryReason::CustomerParked),
+            Answer::Later => Self::Retry(RetryReason::CustomerBusy),
             answer => Self::Applied(answer, position),
         }
     }

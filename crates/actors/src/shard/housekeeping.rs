@@ -26,6 +26,9 @@ impl ShardActor {
             self.read_ahead(&context, ctx);
             self.backlogs.retry_busy();
             self.erasures.retry_failed();
+            if self.walk.is_none() {
+                self.requests.retry_failed();
+            }
             self.deliveries.outbox.expire(context.now());
             self.begin_index(&context, ctx);
             self.begin_counting(&context, ctx);
@@ -71,6 +74,7 @@ impl ShardActor {
             return;
         }
         self.start_erasures(context, ctx);
+        self.start_requests(context, ctx);
         self.start_waiting_calls(context, ctx);
         self.continue_catch_up(context, ctx);
         self.wake_customers(context, ctx);
@@ -95,6 +99,7 @@ impl ShardActor {
             customers_to_read: to_read,
             standby_customers: cached,
             outbox: outbox.len(),
+            oldest_request: self.requests.oldest(),
             adopting: self.adoption.is_in_progress(),
             catching_up: leading.is_some() && self.is_catching_up(),
         };

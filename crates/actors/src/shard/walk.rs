@@ -41,6 +41,7 @@ impl Handler<AdvanceClock> for ShardActor {
             return;
         }
         self.walk = Some(Walk { to, done });
+        self.requests.retry_failed();
         self.continue_walk(ctx);
     }
 }
@@ -64,7 +65,8 @@ impl ShardActor {
             return;
         }
         self.start_attempts(&context, ctx);
-        if self.adoption.is_in_progress() || !self.is_still() {
+        self.start_requests(&context, ctx);
+        if self.adoption.is_in_progress() || !self.requests.is_quiet() || !self.is_still() {
             return;
         }
         if self.apply_outcomes(&context, ctx) {

@@ -298,7 +298,8 @@ impl ShardActor {
 
     /// A decision is durable: its timers are armed, its sends released, and whoever asked is told.
     fn decision_applied(&mut self, context: &Rc<ShardContext>, seq: Seq, decided: Decided, ctx: &mut Context<Self>) {
-        let Decided { command, customer, timers, outbox, answer, mut permits, .. } = decided;
+        let Decided { command, customer, timers, outbox, requests, answer, mut permits, .. } = decided;
+        self.requests.add(requests);
         let position = self.position(context, seq);
         for change in timers {
             match change {

@@ -124,6 +124,7 @@ impl World {
             items: templates.clone(),
             links: templates.clone(),
             erasure_ids: templates.clone(),
+            merges: tokio::sync::mpsc::channel(1).0,
             courier: Arc::new(Post(courier.clone())),
             library: library.clone(),
             settings: Arc::clone(&settings),

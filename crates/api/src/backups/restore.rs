@@ -3,6 +3,7 @@
 //! A shard is restored under an activation of its own, so its actor writes nothing in between. Its rows name the documents they
 //! were decided under, and no shard decides before it has those: restored last, they wake all shards at once.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_consensus::snapshot::chunk::Chunk;
@@ -12,14 +13,17 @@ use baton_control::system::placing::Placing;
 use baton_model::catch_up::Restoration;
 use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, Seq, ShardId};
+use baton_model::ids::{Slot, WorkspaceId};
 use baton_model::kill_switch::KillSwitches;
 use baton_model::suppression::{self, Action, Record, Statement};
 use baton_model::text_id::KeyName;
+use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
 use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use baton_shard_protocol::gate::Gate;
+use baton_storage::records::merges;
 use baton_storage::records::resharding::Share;
 use baton_storage::records::suppression_list::{self, backed_up_rows};
 use baton_storage::records::{
@@ -27,11 +31,15 @@ use baton_storage::records::{
     restored_write, shard_rows, shared_rows, take_kill_switches, take_link_key, take_opt_outs, take_restoration,
 };
 use baton_wire::pb::admin::v1 as pb;
+use jiff::SignedDuration;
 
 use super::{BackupService, Part, Piece, Stage};
 
 /// The opt-outs of an older backup that are written to the suppression list in one batch.
 const OPT_OUTS_AT_ONCE: usize = 2_000;
+
+/// How much the clocks of two shards may have differed when the backup was taken.
+const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_mins(1);
 
 /// The most rows that the suppression list may have before a restore.
 const REKEYED_MAX: usize = 10_000;
@@ -93,12 +101,26 @@ impl BackupService {
         shard: ShardId,
         piece: &Piece,
         number: u32,
-        rows: Vec<RowWrite>,
+        mut rows: Vec<RowWrite>,
     ) -> Result<pb::RestorePieceResponse, ClusterError> {
+        let requests =
+            merges::after_restore(&rows, saturating_add(piece.began_at, -CLOCK_SKEW_MAX)).map_err(damaged)?;
         let Some(origin) = piece.origin else {
+            let mut other_shards = BTreeSet::new();
+            rows.retain(|_| !piece.is_foreign);
+            for request in requests {
+                match Slot::of(WorkspaceId(0), &request.customer).shard(self.shard_count) {
+                    home if home == shard => rows.push(merges::request_write(&request)),
+                    home => drop(other_shards.insert(home.0)),
+                }
+            }
             self.restore_shard(shard, &piece.backup, piece.as_of, |_| Ok(rows)).await?;
-            return Ok(pb::RestorePieceResponse::default());
+            return Ok(pb::RestorePieceResponse {
+                other_shards: other_shards.into_iter().collect(),
+                ..Default::default()
+            });
         };
+        rows.extend(requests.iter().map(merges::request_write));
         self.system.check_format(Format::PORTABLE_BACKUPS).map_err(ClusterError::refused)?;
         let share = Share::of(origin, number, rows, shard, self.shard_count);
         let share = share.map_err(damaged)?;
@@ -249,7 +271,8 @@ impl BackupService {
         }
         // The backup may be from before the index and the figures, or from the midst of their making.
         writes.extend([indexed_write(None), counting_write(None)]);
-        let Gate { definitions_version, at, .. } = as_of;
+        // A piece of another shard may have come first.
+        let (definitions_version, at) = (as_of.definitions_version.max(replica.gate().definitions_version), as_of.at);
         match replica.propose(Entry::Batch(Batch { epoch, seq: Seq(1), definitions_version, at, writes })).await {
             Ok(Applied::Taken) => Ok(()),
             Ok(_) => Err(ClusterError::unavailable("another writer activated the shard during the restore")),

@@ -3,6 +3,7 @@
 use baton_control::system::audit::Call;
 use baton_control::system::placing::requests::SettingsChange;
 use baton_model::format::Format;
+use baton_model::identity::MergeMode;
 use baton_ports::errors::ClusterError;
 use baton_rpc::request::{who, wrong};
 use baton_rpc::status::Failure;
@@ -11,6 +12,9 @@ use baton_wire::pb::admin::v1 as pb;
 use super::ClusterService;
 
 const HOUR_MS: i64 = 3_600_000;
+
+/// Every `identify` that starts a merge is compared with the blocked ids.
+const BLOCKED_IDS_BYTES_MAX: usize = 4_096;
 
 impl ClusterService {
     pub(super) fn settings(&self) -> Result<pb::Settings, Failure> {
@@ -25,6 +29,8 @@ impl ClusterService {
             history_retention_ms: i64::from(cluster.history_days) * 24 * HOUR_MS,
             records_retention_ms: i64::from(cluster.records_days) * 24 * HOUR_MS,
             erase_deadline_ms: i64::from(topology.scrubs.erase_days) * 24 * HOUR_MS,
+            merge: topology.merge.mode.to_string(),
+            merge_blocked_ids: topology.merge.blocked_ids.clone(),
             test_clock: self.test_clock.is_some(),
         })
     }
@@ -38,14 +44,33 @@ impl ClusterService {
             history_days,
             records_days,
             erase_days,
+            merge,
+            merge_blocked_ids,
         } = request;
-        let change =
-            SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days, erase_days };
+        let merge = merge.map(|mode| mode.parse::<MergeMode>().map_err(|error| wrong("merge", error))).transpose()?;
+        if merge_blocked_ids.as_ref().is_some_and(|ids| ids.len() > BLOCKED_IDS_BYTES_MAX) {
+            return Err(wrong("merge_blocked_ids", format!("must be at most {BLOCKED_IDS_BYTES_MAX} bytes")).into());
+        }
+        let merge_blocked_ids = merge_blocked_ids
+            .map(|ids| ids.split(',').map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned).collect());
+        let change = SettingsChange {
+            fallback_zone,
+            trigger_max_age_hours,
+            dedup_days,
+            history_days,
+            records_days,
+            erase_days,
+            merge,
+            merge_blocked_ids,
+        };
         if change == SettingsChange::default() {
             return Err(wrong("fallback_zone", "nothing to change: specify at least one setting").into());
         }
         if erase_days.is_some() {
             self.system.check_format(Format::ERASURES)?;
+        }
+        if change.merge.is_some() || change.merge_blocked_ids.is_some() {
+            self.system.check_format(Format::MERGES)?;
         }
         let (call, definitions) = (Call::new("settings", who(by)?), &self.definitions);
         definitions.load().await.map_err(ClusterError::unavailable)?;

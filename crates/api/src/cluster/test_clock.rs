@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use baton_control::clock::TestClock;
+use baton_model::identity::MergeMode;
 use baton_ports::errors::ClusterError;
 use baton_rpc::deadline::WALK_MAX;
 use baton_rpc::forward::PeerError;
@@ -10,6 +11,7 @@ use baton_rpc::forward::fan_out::Part;
 use baton_rpc::method;
 use baton_rpc::request::{self, who, wrong};
 use baton_rpc::status::Failure;
+use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use futures::future::join_all;
@@ -30,23 +32,31 @@ impl ClusterService {
         let to = request::instant("to", request.get_ref().to)?;
         let to = to.ok_or_else(|| wrong("to", "is required: specify the time to advance the clock to"))?;
         let by = &who(request.get_ref().by.clone())?;
-        let step = |settle| async move {
+        let step = |to, settle| async move {
             let stepped = async { if settle { self.settle(to, by).await } else { self.advance(to).await } };
             deadline.bound(stepped).await??;
             Ok(pb::AdvanceClockResponse {})
         };
         if !self.forwarder.forwards() {
-            return step(request.get_ref().settle).await;
+            return step(to, request.get_ref().settle).await;
+        }
+        let there = method!(ClusterServiceClient::advance_clock);
+        let ask = |to, settle| pb::AdvanceClockRequest { to: Some(instant::to_pb(to)), settle, by: by.clone() };
+        let walk = async |to| {
+            let done = |_| Ok(pb::AdvanceClockResponse {});
+            self.forwarder.ask_leaders(deadline, &ask(to, false), step(to, false), there, done).await
+        };
+        if self.system.topology().merge.mode != MergeMode::Off {
+            // Merges end before time moves on either shard. One that waits for an attempt needs the second round.
+            let now = self.clock.now().min(to);
+            walk(now).await?;
+            walk(now).await?;
         }
         // First every shard comes to the instant, then the clock stands there: a shard that finds another leader in
         // between begins where all of them began.
-        let ask = |settle| pb::AdvanceClockRequest { settle, ..request.get_ref().clone() };
-        let there = method!(ClusterServiceClient::advance_clock);
-        self.forwarder
-            .ask_leaders(deadline, &ask(false), step(false), there, |_| Ok(pb::AdvanceClockResponse {}))
-            .await?;
+        walk(to).await?;
         // A node that is away learns it when it is back.
-        let parts = self.forwarder.ask_as_they_are(deadline, &ask(true), step(true), there).await;
+        let parts = self.forwarder.ask_as_they_are(deadline, &ask(to, true), step(to, true), there).await;
         settled(parts)
     }
 

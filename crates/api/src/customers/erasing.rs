@@ -61,14 +61,50 @@ impl CustomerService {
         request: pb::EraseCustomerRequest,
         customer: CustomerId,
     ) -> Result<pb::EraseCustomerResponse, Failure> {
+        // This refers an alias to its primary, whose erasure covers all ids of the person.
+        self.customers.read(&customer, |_| Ok(())).await?;
+        let is_preview = request.dry_run;
+        let response = self.erase_id(request, &customer, &Kept::default()).await?;
+        if !is_preview && !self.wait_for_requests(&customer, None).await? {
+            return Err(ClusterError::unavailable(
+                "the customer is erased, but their other ids are still being erased",
+            )
+            .into());
+        }
+        Ok(response)
+    }
+
+    /// Erases another id of a person who has that tombstone. It gets their opt-outs too.
+    pub(super) async fn erase_alias(&self, alias: CustomerId, primary: &Tombstone) -> Result<(), Failure> {
+        let id = self.erasure_view()?.hasher.erasure_id(&alias);
+        let known = self.customers.shard_with(&alias)?.read(move |records| erasures::tombstone(records, id)).await?;
+        // After a restore, the id may have been erased and allowed again already.
+        if known.is_some_and(|known| known.allowed.is_some_and(|(at, _)| at > primary.erased_at)) {
+            return Ok(());
+        }
+        let (by, reason, suppress) = (primary.by.to_string(), primary.reason.clone(), primary.suppressed_at.is_some());
+        let request = pb::EraseCustomerRequest { by, reason, suppress, ..Default::default() };
+        self.erase_id(request, &alias, &primary.kept).await.map(drop)
+    }
+
+    async fn erase_id(
+        &self,
+        request: pb::EraseCustomerRequest,
+        customer: &CustomerId,
+        inherited: &Kept,
+    ) -> Result<pb::EraseCustomerResponse, Failure> {
         let (by, reason, hasher) = (owner(&request.by)?, note(request.reason)?, self.erasure_view()?.hasher);
-        let (id, name, channels) = (hasher.erasure_id(&customer), customer.clone(), self.address_channels());
+        let (id, name, channels) = (hasher.erasure_id(customer), customer.clone(), self.address_channels());
         if !request.dry_run {
             self.wait_for_copied_opt_outs().await?;
         }
-        let found = self.customers.read(&customer, move |records| Found::read(records, &name, id, &channels)).await?;
+        let found = self
+            .customers
+            .shard_with(customer)?
+            .read(move |records| Found::read(records, &name, id, &channels))
+            .await?;
         if request.dry_run {
-            return Ok(pb::EraseCustomerResponse { erasure: self.find_erasure(&customer).await?, ..found.response });
+            return Ok(pb::EraseCustomerResponse { erasure: self.find_erasure(customer).await?, ..found.response });
         }
         let (now, addresses) = (to_millis(self.clock.now()), self.hashed_addresses(&found).await?);
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
@@ -81,6 +117,7 @@ impl CustomerService {
             Some(earlier) => following(earlier, new, found.has_customer),
             None => new,
         };
+        tombstone.kept.add(inherited);
         // The list has the other opt-outs already, or has lifted them since an earlier erasure.
         let mut for_list = tombstone.clone();
         for_list.addresses.iter_mut().for_each(|address| address.opt_outs.clear());
@@ -95,11 +132,11 @@ impl CustomerService {
         if complete.as_ref() != Some(&tombstone) {
             self.customers.erase(customer.clone(), tombstone.clone()).await?;
         }
-        let mut erasure = self.erasure_of(&customer).await?;
+        let mut erasure = self.erasure_of(customer).await?;
         if request.suppress && erasure.suppress_time.is_none() {
             // This call has only waited for another one.
             self.customers.erase(customer.clone(), tombstone).await?;
-            erasure = self.erasure_of(&customer).await?;
+            erasure = self.erasure_of(customer).await?;
         }
         Ok(pb::EraseCustomerResponse { erasure: Some(erasure), ..found.response })
     }
@@ -200,9 +237,10 @@ impl Found {
             let sections = known.sections();
             found.response.enrolments = sections.enrolments.live.len() as u64;
             found.response.pending_messages = sections.ledger.pending().len() as u64;
-            (found.profile, found.has_customer) = (sections.profile.clone(), true);
-            found.current = found.note(channels, sections.profile.traits.clone(), &Packed::default());
-            for token in sections.profile.devices.keys() {
+            let profile = sections.identity.handover().map_or(sections.profile, |state| &state.profile);
+            (found.profile, found.has_customer) = (profile.clone(), true);
+            found.current = found.note(channels, profile.traits.clone(), &Packed::default());
+            for token in profile.devices.keys() {
                 found.add(ChannelKind::Push, token);
             }
         }
@@ -223,7 +261,7 @@ impl Found {
             let some = inputs(records, customer, number, EVENTS_AT_ONCE.into())?;
             before = some.last().map(|oldest| oldest.number.0);
             for row in some {
-                if let Input::Event { event, traits, .. } = row.input {
+                if let Input::Event { event, traits, .. } | Input::Absorbed { event, traits } = row.input {
                     found.response.events += 1;
                     let traits = if event.kind == EventKind::Group { Fields::new() } else { traits };
                     found.note(channels, traits, &event.context);

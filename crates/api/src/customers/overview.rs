@@ -1,5 +1,6 @@
 //! What is known of a customer now.
 
+use baton_customer::{Claim, MergeCause};
 use baton_customer::{Customer, Enrolment, Parked, Waiting};
 use baton_model::cap_use::CapUse;
 use baton_model::text_id::CustomerId;
@@ -44,7 +45,7 @@ impl CustomerService {
 }
 
 /// What the customer's own sections say. Enrolments and messages come oldest first.
-fn described(customer: &Customer) -> pb::Customer {
+pub(super) fn described(customer: &Customer) -> pb::Customer {
     let sections = customer.sections();
     let mut enrolments: Vec<&Enrolment> = sections.enrolments.live.values().collect();
     enrolments.sort_by_key(|enrolment| (enrolment.entered_at, enrolment.id));
@@ -54,9 +55,11 @@ fn described(customer: &Customer) -> pb::Customer {
         segment: segment.to_string(),
         since: Some(instant::to_pb(*since)),
     });
+    let merged = sections.identity.aliases.iter().map(|claim| alias(claim, false));
     pb::Customer {
         customer_id: customer.id().to_string(),
         segments: segments.collect(),
+        aliases: merged.chain(sections.identity.claims.iter().map(|claim| alias(claim, true))).collect(),
         enrolments: enrolments.into_iter().map(enrolment).collect(),
         pending_messages: pending.into_iter().map(|send| message::to_pb(customer.id(), send)).collect(),
         next_deadline: sections.timers.armed.values().min().copied().map(instant::to_pb),
@@ -72,6 +75,14 @@ pub(super) fn parking(parked: &Parked) -> pb::Parking {
         definitions_version: parked.version.0,
         stored_events: 0,
     }
+}
+
+fn alias(Claim { secondary, at, cause, .. }: &Claim, in_progress: bool) -> pb::Alias {
+    let (by, reason) = match cause {
+        MergeCause::Event { .. } => Default::default(),
+        MergeCause::Operator { by, reason } => (by.to_string(), reason.clone()),
+    };
+    pb::Alias { customer_id: secondary.to_string(), time: Some(instant::to_pb(*at)), by, reason, in_progress }
 }
 
 fn cap_use(CapUse { policy, scope, used, limit }: CapUse) -> pb::CapUse {

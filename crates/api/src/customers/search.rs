@@ -96,7 +96,7 @@ impl CustomerService {
         let walk = move |records: &dyn Records| {
             let (began, mut page, mut hits, mut count) = (clock.machine_now(), SearchPage::default(), Vec::new(), 0);
             let look = |customer: Customer| {
-                if let Some((found, sends)) = hit(&customer, &search, version) {
+                if let Some((found, sends)) = hit(&customer, &search, version).filter(|_| !customer.is_alias()) {
                     count += sends.len().max(1);
                     hits.push((customer.id().clone(), found, sends));
                 }

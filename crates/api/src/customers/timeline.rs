@@ -1,7 +1,9 @@
 //! What happened to a customer and what was decided about it, newest first.
 
 use baton_customer::{Asked, AttemptOutcome, HistoryRow, Input};
+use baton_customer::{MergeCause, MergeStep, why_not_merged};
 use baton_model::history::StoredEvent;
+use baton_model::identity::origin;
 use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
@@ -25,8 +27,11 @@ impl CustomerService {
         let (limit, list, id) = (page::size(request.page_size)?, format!("timeline {customer}"), customer.clone());
         let before = page::number(&list, &request.page_token)?;
         let read = move |records: &dyn Records| read_timeline(records, &id, before.unwrap_or(u64::MAX), limit);
-        let Aged { answer: (entries, next), staleness: age } =
-            self.customers.read_at(level(request.stale), &customer, read).await?;
+        let Aged { answer: (entries, next), staleness: age } = if request.before_merge {
+            Aged { answer: self.customers.shard_with(&customer)?.read(read).await?, staleness: None }
+        } else {
+            self.customers.read_at(level(request.stale), &customer, read).await?
+        };
         if entries.is_empty() && before.is_none() {
             return Err(no_customer(&customer).into());
         }
@@ -65,7 +70,7 @@ pub(super) fn read_timeline(
 fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
     let other = |summary| pb::TimelineEntry { summary, ..Default::default() };
     let fact = match row.input {
-        Input::Event { event, traits, .. } => of_event(customer, &event, &traits),
+        Input::Event { event, traits, .. } | Input::Absorbed { event, traits } => of_event(customer, &event, &traits),
         Input::Emitted { event } => of_event(customer, &event, &Fields::new()),
         Input::Timer { timer, due } => routine(format!("a timer was due at {}", timer.instant(due))),
         Input::Permit { send, .. } => routine(format!("a delivery attempt was requested for {send}")),
@@ -95,16 +100,36 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
         }
         Input::Overdue { send, drop: false } => routine(format!("{send} was due during a catch-up")),
         Input::Returned(_) => other("the customer returned after an erasure, with their earlier opt-outs".to_owned()),
+        Input::Merge(step) => other(merge_step(&step)),
         Input::Adopted(version) => routine(format!("version {version} of the documents was adopted")),
         Input::SetAside { dead_letter, .. } => other(format!("a command was set aside as {dead_letter}")),
     };
     pb::TimelineEntry { number: row.number.0, time: Some(instant::to_pb(row.at)), ..fact }
 }
 
+fn merge_step(step: &MergeStep) -> String {
+    match step {
+        MergeStep::Claim { secondary, cause: MergeCause::Event { .. } } => format!("a merge of {secondary} began"),
+        MergeStep::Claim { secondary, cause: MergeCause::Operator { by, reason } } => {
+            format!("{by} began a merge of {secondary}: {reason}")
+        }
+        MergeStep::Refuse { secondary, reason, .. } => {
+            format!("{secondary} was not merged ({}): {}", reason.as_str(), why_not_merged(*reason))
+        }
+        MergeStep::Absorb(piece) if piece.state.is_some() => {
+            format!("{} was merged into this customer", piece.secondary)
+        }
+        MergeStep::Absorb(piece) => format!("events of {} were added", piece.secondary),
+        MergeStep::Seal { into, .. } => format!("this customer was merged into {into}"),
+        MergeStep::Confirm => "the merge was confirmed".to_owned(),
+    }
+}
+
 fn of_event(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::TimelineEntry {
     let (traits_pb, traits_json) = ((!traits.is_empty()).then(|| fields::to_pb(traits)), fields::exact_text(traits));
     let said = pb::Event { traits: traits_pb, traits_json, ..stored_event::to_pb(customer, event) };
-    pb::TimelineEntry { event: Some(said), summary: summary::event(event, traits), ..Default::default() }
+    let sent_as = origin(&event.context).map(|id| format!(" (as {id})")).unwrap_or_default();
+    pb::TimelineEntry { event: Some(said), summary: summary::event(event, traits) + &sent_as, ..Default::default() }
 }
 
 /// The work of the cluster: a timer, an attempt, a report.

@@ -48,6 +48,11 @@ impl EventWarnings {
     /// Counts a warning, and keeps it for operators.
     pub fn note(&self, warning: &EventWarning, customer: Option<&CustomerId>) {
         self.metrics.event_warning(&warning.reason);
+        self.show(warning, customer);
+    }
+
+    /// Keeps a warning for operators that no sender was given.
+    pub(crate) fn show(&self, warning: &EventWarning, customer: Option<&CustomerId>) {
         self.kept.note(warning, customer, self.clock.now());
     }
 

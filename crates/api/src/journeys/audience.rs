@@ -107,7 +107,7 @@ impl JourneyService {
             let environment = Environment { at: clock.now(), ..world.environment() };
             let (began, mut page) = (clock.machine_now(), AudiencePage::default());
             each_customer(records, after.as_ref(), |mut customer| {
-                if after.as_ref() == Some(customer.id()) {
+                if after.as_ref() == Some(customer.id()) || customer.is_alias() {
                     return ControlFlow::Continue(());
                 }
                 let (prospects, reason) = match customer.prospect(&journey, &step, &environment) {

@@ -47,7 +47,9 @@ impl JourneyService {
             let walk = move |records: &dyn Records| {
                 let mut found = Previews::new();
                 each_customer(records, None, |mut customer| {
-                    preview_of(&mut customer, &world.environment(), &mut found);
+                    if !customer.is_alias() {
+                        preview_of(&mut customer, &world.environment(), &mut found);
+                    }
                     ControlFlow::Continue(())
                 })?;
                 Ok(found)

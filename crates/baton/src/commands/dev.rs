@@ -5,12 +5,14 @@ use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 
+use baton_config::ClusterConfig;
 use baton_config::{
     ChannelConfig, Config, DeliveryConfig, LoadedConfig, NodeConfig, ProviderConfig, ProviderKind, TelemetryConfig,
     listen_address,
 };
 use baton_ctl::documents::Sources;
 use baton_ctl::{Connection, Endpoints, Exit, Failure};
+use baton_model::identity::MergeMode;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -130,6 +132,7 @@ impl Dev {
         let own = Config {
             // Whoever names an address of a throwaway node means it.
             node: NodeConfig { peer: ANY_PORT.into(), insecure_plaintext: true, ..NodeConfig::default() },
+            cluster: ClusterConfig { merge: MergeMode::On, ..ClusterConfig::default() },
             delivery: DeliveryConfig {
                 providers: BTreeMap::from([(PROVIDER.to_owned(), provider)]),
                 channels: self.channels.iter().map(channel).collect(),

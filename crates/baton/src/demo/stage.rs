@@ -9,6 +9,7 @@ use baton_config::{
     SmtpSecurity, TelemetryConfig,
 };
 use baton_ctl::{Connection, Endpoints};
+use baton_model::identity::MergeMode;
 use baton_providers::Secret;
 use baton_providers::sink::{HttpSink, MailSink, Receipts};
 use baton_wire::instant;
@@ -68,6 +69,7 @@ impl Stage {
                 id: CLUSTER_ID.to_owned(),
                 history_days: KEPT_DAYS,
                 records_days: KEPT_DAYS,
+                merge: MergeMode::On,
                 ..ClusterConfig::default()
             },
             clock: ClockConfig { test_start: Some(day.to_zoned(TimeZone::UTC)?.timestamp()), ..ClockConfig::default() },

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use baton_model::address::AddressHash;
 use baton_model::event::{Event, EventKind};
+use baton_model::identity::is_from_visitor;
 use baton_model::profile::{Profile, Subscription};
 use baton_model::send::Category;
 use baton_model::suppression::{Action, Cause, Scope, Statement, Subject};
@@ -66,6 +67,29 @@ impl SuppressionList {
                 answers[place] = EventAnswer::Unknown;
             }
         }
+    }
+
+    /// Makes a primary the owner of those of the tokens that belong to a customer whom it is about to absorb.
+    pub async fn hand_over_tokens(
+        &self,
+        tokens: Vec<String>,
+        from: CustomerId,
+        to: CustomerId,
+    ) -> Result<(), ListError> {
+        if tokens.is_empty() {
+            return Ok(());
+        }
+        self.catch_up().await?;
+        let changes = self.read(move |records, hasher| {
+            let mut changes = Vec::new();
+            for token in tokens.iter().map(|token| hasher.token(token)) {
+                let owner = rows::token_owner(records, token)?.filter(|owner| owner.customer == from);
+                changes.extend(owner.map(|owner| Change::Claim(token, TokenOwner { customer: to.clone(), ..owner })));
+            }
+            Ok(changes)
+        });
+        let changes = changes.await?;
+        if changes.is_empty() { Ok(()) } else { self.write(changes).await.map(drop) }
     }
 
     /// Records who registered tokens, and removes each device from the customer who loses it.
@@ -168,7 +192,10 @@ impl SuppressionList {
 }
 
 fn subscribed_topic(event: &Event) -> Option<TopicId> {
-    if event.kind != EventKind::Track || event.name.as_str() != "Subscription Changed" {
+    if event.kind != EventKind::Track
+        || event.name.as_str() != "Subscription Changed"
+        || is_from_visitor(&event.context)
+    {
         return None;
     }
     event.properties.text("status").filter(|status| status.trim().eq_ignore_ascii_case("subscribed"))?;

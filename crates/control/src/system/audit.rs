@@ -88,6 +88,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         list_group: _,
         restoration,
         scrubs,
+        merge,
         occupants: _,
     } = topology;
     let numbers =
@@ -112,6 +113,8 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
     let mut words: BTreeMap<String, String> = nodes.chain(shards).chain(operations).collect();
     words.extend(places);
     words.extend(cluster.iter().flat_map(settings));
+    words.insert("merge".to_owned(), merge.mode.to_string());
+    words.insert("merge_blocked_ids".to_owned(), merge.blocked_ids.join(", "));
     words.insert("erase_days".to_owned(), scrubs.erase_days.to_string());
     words.extend(scrubs.last.iter().map(|scrub| ("last scrub".to_owned(), format!("started at {}", scrub.started_at))));
     words.extend(balancer_in_words(balancer));

@@ -7,7 +7,9 @@ use baton_config::ClusterConfig;
 use baton_model::access::Keyring;
 use baton_model::audit::Change;
 use baton_model::format::Format;
+use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
+use baton_storage::records::merges;
 use baton_storage::records::{
     ClusterRecord, JoinTokenRecord, NodeRecord, audit_write, cluster_write, join_token_write, keyring_write,
     link_key_write, node_write,
@@ -80,8 +82,14 @@ impl SystemGroup {
         let link_key = (settings.format_max >= Format::LINK_KEY.0).then(|| link_key_write(&link_key::draw()));
         let token = founding.token.clone().map(|token| join_token_write(&JoinTokenRecord { token: token.0 }));
         let closed = founding.closed.then(|| keyring_write(&Keyring { is_closed: true, ..Keyring::default() }));
+        let merge = MergeSettings { mode: settings.merge, ..MergeSettings::default() };
+        let merge = (merge.mode != MergeMode::Off).then(|| merges::settings_write(&merge));
         let secrets = link_key.into_iter().chain(token).chain(closed);
-        let rows = [cluster_write(&record), node_write(&first)].into_iter().chain(secrets).chain(audit_write(&entry));
+        let rows = [cluster_write(&record), node_write(&first)]
+            .into_iter()
+            .chain(secrets)
+            .chain(merge)
+            .chain(audit_write(&entry));
         let version = writer.version();
         writer.write(rows.collect(), version).await
     }

@@ -54,6 +54,8 @@ pub struct Topology {
     pub restoration: Option<Restoration>,
     /// The removal of erased customers from disk.
     pub scrubs: Scrubs,
+    /// Whether events merge customers.
+    pub merge: baton_model::identity::MergeSettings,
     /// Which node last answered this one at a peer address that several nodes have. It is observed here, and not stored.
     pub occupants: BTreeMap<String, NodeId>,
 }
@@ -135,6 +137,7 @@ impl SystemGroup {
                 list_group: suppression_list::group(records)?,
                 restoration: restoration(records)?,
                 scrubs: scrubs(records)?,
+                merge: baton_storage::records::merges::settings(records)?,
                 occupants,
             })
         })

@@ -188,7 +188,11 @@ fn sum(text: &str) -> String {
 /// The settings that decisions depend on.
 fn of_decisions(settings: &admin::Settings) -> Map<String, Value> {
     let Value::Object(mut all) = json::from_pb(settings) else { return Map::new() };
-    all.retain(|name, _| !["shard_count", "test_clock", "erase_deadline_ms"].contains(&name.as_str()));
+    all.retain(|name, _| {
+        !["shard_count", "test_clock", "erase_deadline_ms", "merge_blocked_ids"].contains(&name.as_str())
+    });
+    // Earlier releases do not have this setting.
+    all.retain(|name, value| name != "merge" || value != "off");
     all
 }
 

@@ -5,6 +5,7 @@ mod explain;
 mod export;
 mod find;
 mod get;
+mod merge;
 mod pause;
 mod resume;
 mod staleness;
@@ -12,7 +13,7 @@ mod timeline;
 
 use crate::{Answer, Connection, Failure};
 
-/// Inspect, pause, export and erase customers.
+/// Inspect, pause, merge, export and erase customers.
 #[derive(Debug, clap::Subcommand)]
 pub enum CustomerVerb {
     /// Show a customer's profile, segments, enrolments and pending messages
@@ -34,6 +35,11 @@ pub enum CustomerVerb {
     ///
     /// Timers that became due during the pause fire in order.
     Resume(resume::Resume),
+    /// Merge one customer into another, or all pairs in a file
+    ///
+    /// The first ID becomes an alias of the second. A merge cannot be undone, so preview it with `--dry-run`. If the
+    /// command is interrupted, run it again.
+    Merge(merge::Merge),
     /// Write everything that is stored about a customer to a file
     Export(export::Export),
     /// Delete a customer permanently, or all customers in a file
@@ -56,6 +62,7 @@ impl CustomerVerb {
             Self::Explain(verb) => verb.run(connection).await,
             Self::Pause(verb) => verb.run(connection).await,
             Self::Resume(verb) => verb.run(connection).await,
+            Self::Merge(verb) => verb.run(connection).await,
             Self::Export(verb) => verb.run(connection).await,
             Self::Erase(verb) => verb.run(connection).await,
             Self::Allow(verb) => verb.run(connection).await,

@@ -159,6 +159,9 @@ fn fits(manifest: &Manifest, cluster: &admin::Cluster, settings: &admin::Setting
     }
     if let Some([name, wanted, found]) = manifest.other_setting(settings) {
         let message = format!("the backup was taken with {name} {wanted}, but the cluster has {found}");
+        if name == "merge" {
+            return refused(message, "set it with `baton cluster settings --merge`; `unset` means `off`");
+        }
         return refused(message, "initialise a cluster with the `settings` in the backup's manifest.json");
     }
     Ok(())

@@ -10,10 +10,12 @@ use baton_journey::journey::{JOURNEY_STARTED, STARTED_JOURNEY, Trigger};
 use baton_model::decision::Cause;
 use baton_model::event::Event;
 use baton_model::history::{InputNumber, StoredEvent};
+use baton_model::identity::is_from_visitor;
 use baton_model::inbox;
 use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 
+use crate::merge;
 use crate::phases::{entries, fire, pass};
 use crate::profile::{self, Moment};
 use crate::stimulus::Stimulus;
@@ -31,12 +33,16 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
     check_started(turn, &event)?;
     fire::due(turn);
     learn(turn, &mut event, placed)?;
+    let visitor = merge::claim::named_by(&event, turn.environment.settings);
     let stored = store(turn, event, placed);
     turn.touched.events.push(stored.name.clone());
     if placed.historical {
         pass::absorb(turn);
     } else {
         pass::react(turn, Stimulus::Event(stored));
+    }
+    if let Some(visitor) = visitor {
+        merge::claim::by_event(turn, visitor, !placed.historical);
     }
     Ok(Answer::Ingest(IngestAnswer::Accepted))
 }
@@ -104,6 +110,8 @@ fn learn(turn: &mut Turn<'_>, event: &mut Event, placed: Placed) -> Result<(), G
     let moment = Moment { at: turn.at, occurred_at: placed.occurred_at };
     let after = if is_unsigned(event) {
         unsigned::profile_after(turn, event, moment)
+    } else if !turn.state.identity.aliases.is_empty() && is_from_visitor(&event.context) {
+        merge::profile::after_visitor_event(turn, event, moment)
     } else {
         dismiss(turn, event);
         profile::after(&turn.state.profile, event, moment, turn.log)

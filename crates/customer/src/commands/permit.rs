@@ -21,6 +21,7 @@ use baton_model::value::{Fields, Value};
 use jiff::Timestamp;
 
 use super::resend::deleted_document;
+use crate::merge::profile::is_by_visitor;
 use crate::phases::exits::{self, Ending};
 use crate::phases::{fire, pass, segments};
 use crate::steps::call;
@@ -249,7 +250,7 @@ fn subscribed_at(turn: &Turn<'_>, send: &Send) -> Option<Timestamp> {
         ChannelKind::Sms | ChannelKind::Whatsapp => "phone",
         _ => channel.chat_trait.as_deref()?,
     };
-    (profile.address_since(address_trait) <= Some(stated.at)).then_some(stated.at)
+    (profile.address_since(address_trait) <= Some(stated.at) && !is_by_visitor(stated)).then_some(stated.at)
 }
 
 /// What the template itself says of variables that the message gives no value.

@@ -4,6 +4,8 @@
 //! the state: timers, the outbox and indexes. The shard removes the history afterwards.
 
 use baton_governance::OutboxChange;
+use std::sync::Arc;
+
 use baton_model::decision::{Cause, DecisionRecord, Verdict};
 use baton_model::erasure::{Kept, Tombstone};
 use baton_model::event::Event;
@@ -19,6 +21,7 @@ use crate::{
     AddressChange, Answer, Command, Decision, Enrolment, Enrolments, Environment, IngestAnswer, Membership,
     PermitAnswer, Rejection, TimerChange, profile,
 };
+use crate::{Claim, Identity, MergeStep, Request, Task};
 
 /// Why a customer has no state.
 #[derive(Debug, Clone)]
@@ -92,6 +95,13 @@ impl Customer {
                 Answer::Ingest(IngestAnswer::Rejected(Rejection::after(tombstone)))
             }
             Command::SetAside { .. } if is_allowed => return None,
+            Command::Merge(step) => match &**step {
+                MergeStep::Seal { claim, .. } if tombstone.allowed.as_ref().is_some_and(|(at, _)| *at <= claim.at) => {
+                    return None;
+                }
+                MergeStep::Seal { .. } => Answer::NotMerged(ReasonCode::Erased),
+                _ => Answer::Unknown,
+            },
             Command::Permit { .. } => Answer::Permit(PermitAnswer::Gone),
             _ => Answer::Unknown,
         };
@@ -100,10 +110,10 @@ impl Customer {
 
     fn erase(&mut self, mut tombstone: Tombstone, environment: &Environment<'_>) -> Decision {
         let state = std::mem::take(&mut self.state);
-        let runs = state.enrolments.runs.iter().map(|(.., runs)| runs.last);
-        tombstone
-            .kept
-            .add(&Kept { runs_floor: runs.fold(state.enrolments.runs_floor, Ord::max), ..opt_outs(&state.profile) });
+        tombstone.kept.add(&Kept { runs_floor: state.enrolments.highest_run(), ..opt_outs(&state.profile) });
+        if let Some(handover) = state.identity.handover() {
+            tombstone.kept.add(&opt_outs(&handover.profile));
+        }
         if let Some(absence) = &self.absence {
             tombstone.kept.add(absence.kept());
         }
@@ -131,6 +141,7 @@ impl Customer {
             state.segments.members.keys().map(|segment| Membership { segment: segment.clone(), entered: false });
         Decision {
             history_removed,
+            requests: forget_aliases(&self.id, &state.identity, &tombstone),
             records: state.enrolments.live.values().map(exited).collect(),
             memberships: memberships.collect(),
             approvals: Enrolments::default().approvals_since(&state.enrolments),
@@ -157,6 +168,20 @@ impl Rejection {
         };
         Self { reason: ReasonCode::Erased, field: "customer_id".to_owned(), detail: detail.to_owned() }
     }
+}
+
+/// The requests that erase the other ids of the person.
+fn forget_aliases(customer: &CustomerId, identity: &Identity, tombstone: &Tombstone) -> Vec<Request> {
+    let tombstone = Arc::new(Tombstone { addresses: Vec::new(), tokens: Vec::new(), ..tombstone.clone() });
+    // The primary of a sealed customer may have been erased before it got these.
+    let handed_over = identity.handover().into_iter().flat_map(|handover| &handover.aliases);
+    let complete = identity.aliases.iter().chain(handed_over).map(|alias| (alias, false));
+    let request = |(merge, is_open): (&Claim, bool)| Request {
+        customer: customer.clone(),
+        other: merge.secondary.clone(),
+        task: Task::Forget { tombstone: Arc::clone(&tombstone), is_open },
+    };
+    complete.chain(identity.claims.iter().map(|claim| (claim, true))).map(request).collect()
 }
 
 fn opt_outs(profile: &Profile) -> Kept {

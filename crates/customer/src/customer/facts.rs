@@ -17,6 +17,7 @@ use baton_stats::{Amount, Fact, Figure, Measure, Subject};
 use jiff::Timestamp;
 
 use super::Customer;
+use crate::Input;
 use crate::{Answer, Assignment, Decision, Enrolments, Failures, Head, SectionSet};
 
 /// A customer before a decision, as far as figures go.
@@ -29,6 +30,23 @@ pub struct Before {
 }
 
 impl Before {
+    /// The same with the state that the decision absorbs, if any. What happened to that was counted under the other id.
+    fn with_absorbed(&self, decision: &Decision) -> Option<Self> {
+        let theirs = decision.history.iter().find_map(|row| match &row.input {
+            Input::Merge(step) if decision.sections.contains(SectionSet::IDENTITY) => step.absorbed_state(),
+            _ => None,
+        })?;
+        let mut both = self.clone();
+        Arc::make_mut(&mut both.ledger).absorb(&theirs.ledger);
+        let Enrolments { live, experiments, .. } = Arc::make_mut(&mut both.enrolments);
+        live.extend(theirs.enrolments.live.clone());
+        experiments.assignments.extend(theirs.enrolments.experiments.assignments.iter().cloned());
+        for (journey, trial) in &theirs.enrolments.experiments.trials {
+            experiments.trials.entry(journey.clone()).or_insert_with(|| trial.clone());
+        }
+        Some(both)
+    }
+
     /// Whether the customer had a dead letter, or was parked under whichever documents.
     pub fn needed_attention(&self) -> bool {
         needs_attention(&self.ledger, &self.failures)
@@ -40,7 +58,7 @@ impl Customer {
     pub fn before(&self) -> Before {
         let state = &self.state;
         Before {
-            is_known: state.head.at != Head::default().at,
+            is_known: state.head.at != Head::default().at && !self.is_alias(),
             enrolments: Arc::clone(&state.enrolments),
             ledger: Arc::clone(&state.ledger),
             failures: Arc::clone(&state.failures),
@@ -55,9 +73,11 @@ impl Customer {
             messages::erased(&mut facts, decision.at, &before.ledger, &before.enrolments.experiments.assignments);
             self.change_gauges(&mut facts, before, SectionSet::ALL);
         } else if !decision.sections.is_empty() {
-            enrolments::recorded(&mut facts, &decision.records, &before.enrolments, &self.state.enrolments);
-            enrolments::experiments(&mut facts, &before.enrolments, &self.state.enrolments);
-            messages::decided(&mut facts, decision, &before.ledger, &self.state);
+            let with_absorbed = before.with_absorbed(decision);
+            let counted = with_absorbed.as_ref().unwrap_or(before);
+            enrolments::recorded(&mut facts, &decision.records, &counted.enrolments, &self.state.enrolments);
+            enrolments::experiments(&mut facts, &counted.enrolments, &self.state.enrolments);
+            messages::decided(&mut facts, decision, &counted.ledger, &self.state);
             self.change_gauges(&mut facts, before, decision.sections);
         }
         facts.all
@@ -95,7 +115,7 @@ impl Customer {
                 }
             }
         }
-        if before.is_known == self.is_erased() {
+        if before.is_known == (self.is_erased() || self.is_alias()) {
             facts.of_customers(DefinitionsVersion(0), Measure::Customers, if before.is_known { -1 } else { 1 });
         }
     }

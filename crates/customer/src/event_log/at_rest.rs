@@ -54,7 +54,7 @@ impl EventAtRest {
     /// The event that an input holds, if it holds one.
     pub fn of_input(input: &HistoryRow) -> Option<Self> {
         let (event, counts) = match &input.input {
-            Input::Event { event, .. } | Input::Emitted { event } => (event, true),
+            Input::Event { event, .. } | Input::Emitted { event } | Input::Absorbed { event, .. } => (event, true),
             Input::SetAside { event: Some(event), .. } => (event, false),
             _ => return None,
         };

@@ -33,6 +33,12 @@ impl EventLog {
         end
     }
 
+    /// Whether another event would displace the oldest.
+    pub fn is_full(&self) -> bool {
+        self.on_disk.len() + self.in_memory.len() >= History::LEN_MAX
+            || self.on_disk.weight() + self.in_memory.weight() >= WEIGHT_MAX
+    }
+
     /// What outlives the events below `number` that were taken since then: their message ids.
     pub fn outliving(&self, number: InputNumber, since: Timestamp) -> Vec<Seen> {
         let removed = self.summaries().enumerate().take_while(|(_, event)| event.number < number);

@@ -7,6 +7,7 @@ use baton_model::time::saturating_add;
 use jiff::{SignedDuration, Timestamp};
 
 use super::retention::{Removed, next_visit};
+use crate::merge::seal;
 use crate::turn::Turn;
 use crate::{Enrolment, TimerChange, TimerKey, Timers, Waiting};
 
@@ -72,7 +73,11 @@ fn pause_end(turn: &Turn<'_>) -> Option<Timestamp> {
 
 /// When rows are to be removed next; at once if what this decision removed asks for another one.
 fn retention(turn: &Turn<'_>, removed: &Removed) -> Option<Timestamp> {
-    if removed.asks_for_more() { Some(saturating_add(turn.at, AFTER_DEADLINE)) } else { next_visit(turn, removed) }
+    if removed.asks_for_more() {
+        return Some(saturating_add(turn.at, AFTER_DEADLINE));
+    }
+    let visit = next_visit(turn, removed);
+    seal::state_expires_at(turn).map(|expiry| visit.map_or(expiry, |visit| visit.min(expiry))).or(visit)
 }
 
 /// Arms what is needed now; the rows to remove and to add.

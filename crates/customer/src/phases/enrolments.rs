@@ -15,11 +15,7 @@ pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, touched: &Touched)
     for id in in_order(turn) {
         goals::reach(turn, id, stimulus);
         if exits::check(turn, id, stimulus, touched).is_continue() {
-            let failures = turn.budget.failures();
-            waits::check(turn, id, stimulus, touched);
-            if turn.budget.failures() > failures {
-                exits::exit(turn, id, exits::Ending::without_value());
-            }
+            waits::check_or_exit(turn, id, stimulus, touched);
         }
     }
     if let Some(event) = stimulus.event() {

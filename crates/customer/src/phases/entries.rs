@@ -25,6 +25,7 @@ use crate::turn::Turn;
 use crate::{Enrolment, Enrolments, Position, Runs, Waiting};
 pub(crate) use outlook::{outlook, standing_refusal};
 use refusal::Admitted;
+pub(crate) use refusal::no_room_for;
 
 /// Lets the customer into the journeys that the event opens, highest priority first.
 pub(crate) fn react(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {

@@ -38,7 +38,7 @@ pub(super) fn begin_trial(
 }
 
 /// Ends the trials whose goal the event is, and those whose time is over.
-pub(super) fn watch(turn: &mut Turn<'_>, event: &StoredEvent) {
+pub(crate) fn watch(turn: &mut Turn<'_>, event: &StoredEvent) {
     if turn.state.enrolments.experiments.trials.is_empty() {
         return;
     }

@@ -77,7 +77,10 @@ fn fire(turn: &mut Turn<'_>, timer: TimerKey) {
         | TimerKey::Retention
         | TimerKey::Invitations => {}
     }
-    pass::react(turn, Stimulus::Timer(timer));
+    // An alias only has rows that expire.
+    if turn.state.identity.seal.is_none() {
+        pass::react(turn, Stimulus::Timer(timer));
+    }
 }
 
 /// The end of a pause has come: of the customer's own, or of one of a journey. What it held goes on in the rounds.

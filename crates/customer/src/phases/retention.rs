@@ -11,6 +11,7 @@ use baton_model::send::Send;
 use baton_model::time::{from_millis, saturating_add};
 use jiff::{SignedDuration, Timestamp};
 
+use crate::merge::seal;
 use crate::turn::Turn;
 use crate::{Enrolments, Input, Mark, Marks, Seen, TimerKey};
 
@@ -62,7 +63,8 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> Removed {
     let settings = turn.environment.settings;
     let is_visit = is_visit(turn);
     let (marked, mut forgets, mut sends) = (mark(turn, is_visit), false, Vec::new());
-    let history = newest_mark(turn, ago(turn.at, settings.history_retention));
+    let handed_over = seal::expire_state(turn);
+    let history = newest_mark(turn, ago(turn.at, seal::history_retention(turn)));
     let records = newest_mark(turn, ago(turn.at, settings.records_retention));
     if marked || is_visit {
         // Marks that are older than those which each retention needs have done their work.
@@ -100,6 +102,7 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> Removed {
     let repeats_since = ago(turn.at, settings.dedup_retention);
     let outliving = turn.log.outliving(InputNumber(history.end), repeats_since);
     let seen = turn.log.seen.surplus(repeats_since, SEEN_REMOVED_MAX);
+    sends.extend(handed_over);
     Removed { history, records, sends, seen, outliving, forgets }
 }
 
@@ -116,7 +119,7 @@ pub(super) fn next_visit(turn: &Turn<'_>, removed: &Removed) -> Option<Timestamp
         let oldest = marks.get(place).map(|mark| mark.at.as_millisecond()).or((!is_closed).then_some(idle_since))?;
         Some((oldest + millis(retention)).max(from + millis(VISIT_GAP_MIN)).min(idle_since + millis(retention)))
     };
-    let inputs = expiry(marks.partition_point(|mark| mark.input <= head.first_input), settings.history_retention);
+    let inputs = expiry(marks.partition_point(|mark| mark.input <= head.first_input), seal::history_retention(turn));
     let records = expiry(marks.partition_point(|mark| mark.record <= head.first_record), settings.records_retention);
     let records = records.filter(|_| head.first_record < head.next_record);
     let keeps_ids = turn.log.seen.len() + removed.outliving.len() > removed.seen.len();

@@ -11,8 +11,18 @@ use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 use crate::{Enrolment, TimerKey, Waiting};
 
-/// Lets an enrolment react on its step. One whose way on is held by a pause has reacted already.
-pub(crate) fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, touched: &Touched) {
+/// Lets an enrolment react on its step, and ends it if a rule has no value.
+#[inline]
+pub(crate) fn check_or_exit(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, touched: &Touched) {
+    let failures = turn.budget.failures();
+    check(turn, id, stimulus, touched);
+    if turn.budget.failures() > failures {
+        super::exits::exit(turn, id, super::exits::Ending::without_value());
+    }
+}
+
+/// One whose way on is held by a pause has reacted already.
+fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, touched: &Touched) {
     let Some(enrolment) = turn.enrolment(id).filter(|enrolment| enrolment.held.is_none()) else {
         return;
     };

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 
 use baton_model::address::AddressHash;
 use baton_model::event::{Event, EventKind};
+use baton_model::identity::{is_from_visitor, origin};
 use baton_model::profile::{Barred, Device, Profile, Stated};
 use baton_model::text_id::ChannelId;
 use baton_model::value::{Fields, Packed, Value};
@@ -69,6 +70,8 @@ pub(super) fn apply(profile: &mut Profile, event: &Event, at: Timestamp) {
     } else if is_removal(event)
         && !is_unsigned(event)
         && let Some(token) = removed_token(event)
+        // An alias is told that it has lost a token when its own primary registers it.
+        && (origin(&event.context).is_none() || profile.devices.get(token.as_str()).is_none_or(|it| it.seen_at != at))
     {
         remove(profile, &token, at);
     }
@@ -76,7 +79,8 @@ pub(super) fn apply(profile: &mut Profile, event: &Event, at: Timestamp) {
 
 /// The token and the type of the device that an event registers.
 fn registration(event: &Event) -> Option<(String, String)> {
-    let device = event.context.get(FIELD).filter(|_| !is_removal(event) && !is_unsigned(event))?;
+    let is_trusted = || !is_unsigned(event) && !is_from_visitor(&event.context);
+    let device = event.context.get(FIELD).filter(|_| !is_removal(event) && is_trusted())?;
     let (token, platform) = token(&device)?;
     Some((token.into_owned(), device.at(["type"]).and_then(Value::as_str).unwrap_or(platform).to_owned()))
 }
@@ -93,7 +97,8 @@ fn remove(profile: &mut Profile, token: &str, at: Timestamp) {
     bar(profile, Barred { channel, address: AddressHash::of(token), stated });
 }
 
-fn register(profile: &mut Profile, token: &str, kind: String, seen_at: Timestamp) {
+/// Adds a device, unless it was removed later.
+pub(crate) fn register(profile: &mut Profile, token: &str, kind: String, seen_at: Timestamp) {
     let hash = AddressHash::of(token);
     let gone = |barred: &Barred| barred.address == hash && barred.stated.value == UNREGISTERED;
     // Events of one instant, such as a logout and a login in one batch, count in the order in which they arrive.

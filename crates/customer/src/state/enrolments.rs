@@ -91,6 +91,11 @@ impl Enrolments {
     /// The most keys of `throttle` steps that are counted; above it the one whose places are all free soonest is forgotten.
     pub const THROTTLES_MAX: usize = 500;
 
+    /// The highest run number that any enrolment has had.
+    pub(crate) fn highest_run(&self) -> Run {
+        self.runs.iter().map(|(.., runs)| runs.last).fold(self.runs_floor, Ord::max)
+    }
+
     /// Who began and who ceased to wait for a person since it was `before`.
     pub(crate) fn approvals_since(&self, before: &Self) -> Vec<ApprovalChange> {
         if std::ptr::eq(self, before) {

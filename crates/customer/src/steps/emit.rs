@@ -72,6 +72,13 @@ pub(crate) fn scheduled(journey: &JourneyId, number: InputNumber) -> Event {
     track(message_id, EventName::new(JOURNEY_SCHEDULED).expect("it is short and not empty"), properties)
 }
 
+/// The same for a merge: `Customer Merged`, with the id that was absorbed as property `merged_id`.
+pub(crate) fn merged(secondary: &baton_model::text_id::CustomerId, number: InputNumber) -> Event {
+    let message_id = MessageId::new(&format!("merge/{}", number.0)).expect("it is short and not empty");
+    let name = EventName::new(baton_model::identity::CUSTOMER_MERGED).expect("it is short and not empty");
+    track(message_id, name, Packed::from_iter([("merged_id".to_owned(), Value::from(secondary.as_str()))]))
+}
+
 fn track(message_id: MessageId, name: EventName, properties: Packed) -> Event {
     Event {
         message_id,

@@ -59,6 +59,7 @@ pub const METHODS: &[Method] = &[
     unary("/baton.v1.CustomerService/ListMembers", READ),
     unary("/baton.v1.CustomerService/Pause", SUPPORT),
     unary("/baton.v1.CustomerService/Resume", SUPPORT),
+    unary("/baton.v1.CustomerService/Merge", SUPPORT),
     unary("/baton.v1.CustomerService/Export", READ),
     unary("/baton.v1.CustomerService/Erase", PRIVACY),
     unary("/baton.v1.CustomerService/Allow", PRIVACY),

@@ -29,8 +29,8 @@ impl Times {
         self.0.get(name).and_then(|value| instant(&value))
     }
 
-    /// All of them, to be changed.
-    fn unpack(&self) -> SmallMap<String, Timestamp> {
+    /// All of them.
+    pub fn unpack(&self) -> SmallMap<String, Timestamp> {
         if self.0.is_empty() {
             return SmallMap::new();
         }

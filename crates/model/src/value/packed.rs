@@ -38,6 +38,14 @@ impl Packed {
         self.0.len()
     }
 
+    /// A copy in which the field has that value.
+    #[must_use]
+    pub fn with(&self, name: &str, value: Value) -> Self {
+        let mut fields = self.to_fields();
+        fields.insert(name.to_owned(), value);
+        fields.into()
+    }
+
     /// Whether there is such a field.
     pub fn contains(&self, name: &str) -> bool {
         self.find([name]).is_some()

@@ -100,6 +100,7 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     context.metrics.ask_node(move || Some(asked.upgrade()?.state()));
     let servers = servers::open(&context, &raft, &api, web)?;
     tasks::spawn(&context, &raft.groups, &api);
+    context.background.spawn(api.merge_customers(started.merges));
 
     let (cluster, node, grpc, http) = (context.cluster(), context.node(), servers.grpc, servers.http);
     let public = servers.public.map(tracing::field::display);

@@ -12,8 +12,8 @@ use crate::deadline::Deadline;
 pub(super) type Parsed = Result<IngestEvent, EventError>;
 
 /// Parses a message.
-pub(super) fn parse(message: pb::Event) -> Parsed {
-    let CustomerEvent { customer, event } = message.try_into()?;
+pub(super) fn parse(message: pb::Event, has_visitors: bool) -> Parsed {
+    let CustomerEvent { customer, event } = CustomerEvent::parse(message, has_visitors)?;
     Ok(IngestEvent { customer, event })
 }
 

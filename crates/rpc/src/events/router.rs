@@ -7,7 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::event::Event;
+use baton_model::identity::with_origin;
 use baton_model::ids::{NodeId, ShardId};
+use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
@@ -18,6 +21,7 @@ use futures::future::join_all;
 
 use super::answer;
 use crate::deadline::Deadline;
+use crate::forward::ALIAS_HOPS_MAX;
 use crate::forward::{Forwarder, PeerError};
 use crate::method;
 
@@ -58,6 +62,30 @@ enum Destination {
 impl Router {
     /// Takes a batch. Events that were not answered within the deadline may have been taken.
     pub async fn take(&self, events: Vec<IngestEvent>, parked: WhenParked, deadline: Deadline) -> Taken {
+        if !self.forwarder.forwards() {
+            return self.take_once(events, parked, deadline).await;
+        }
+        let mut taken = self.take_once(events.clone(), parked, deadline).await;
+        for _ in 0..ALIAS_HOPS_MAX {
+            let redirect = |(place, (answer, sent)): (usize, (&EventAnswer, &IngestEvent))| {
+                let customer = merged_into(answer)?;
+                let context = with_origin(&sent.event.context, &sent.customer);
+                Some((place, IngestEvent { customer, event: Event { context, ..sent.event.clone() } }))
+            };
+            let (places, moved): (Vec<_>, Vec<_>) =
+                taken.answers.iter().zip(&events).enumerate().filter_map(redirect).unzip();
+            if moved.is_empty() {
+                break;
+            }
+            for (place, answer) in places.into_iter().zip(self.take_once(moved, parked, deadline).await.answers) {
+                taken.answers[place] = answer;
+            }
+        }
+        taken
+    }
+
+    /// Takes a batch without following aliases.
+    async fn take_once(&self, events: Vec<IngestEvent>, parked: WhenParked, deadline: Deadline) -> Taken {
         let mut answers = vec![EventAnswer::Unknown; events.len()];
         let mut hints = Vec::new();
         let asked = self.split(events).into_iter().map(|part| async move {
@@ -159,6 +187,12 @@ impl Router {
         };
         Taken { answers, hints: Vec::new() }
     }
+}
+
+/// The customer to whom an alias refers an event.
+fn merged_into(answer: &EventAnswer) -> Option<CustomerId> {
+    let EventAnswer::Rejected { reason, .. } = answer else { return None };
+    (reason.code == ReasonCode::Merged).then(|| CustomerId::new(&reason.detail).ok())?
 }
 
 fn to_pb(IngestEvent { customer, event }: IngestEvent) -> pb::Event {

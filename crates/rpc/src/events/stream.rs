@@ -195,7 +195,8 @@ impl Session {
         }
         self.received = received;
         let answer_by = Deadline::after(self.answer_within);
-        let events = request.events.into_iter().map(batch::parse);
+        let has_visitors = self.router.local.has_visitors();
+        let events = request.events.into_iter().map(|event| batch::parse(event, has_visitors));
         self.waiting.extend(events.map(|event| Waiting { event, answer_by }));
         Ok(())
     }

@@ -6,14 +6,17 @@ use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
 use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
 use baton_wire::pb::v1 as pb;
+use tonic::Extensions;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
+use super::ALIAS_HOPS_MAX;
 use super::{Forwarder, PeerError};
 use crate::deadline::{CALL_MAX, Deadline};
 use crate::request::{RequestError, check_workspace, customer};
 use crate::status::Failure;
+use crate::status::merged_into;
 
 /// The metadata of a reply that names who leads the customer's shard: `<node>;<grpc address>;<shard>`.
 pub(crate) const OWNER_KEY: &str = "baton-owner";
@@ -25,6 +28,9 @@ pub trait AboutCustomer {
 
     /// Whether it is a question whose answer may be stale.
     fn may_be_stale(&self) -> bool;
+
+    /// Makes it a request about another customer.
+    fn redirect(&mut self, customer: &CustomerId);
 }
 
 /// Declares requests that name one customer.
@@ -40,6 +46,10 @@ macro_rules! about_customer {
                 let may_be_stale: fn(&Self) -> bool = $may_be_stale;
                 may_be_stale(self)
             }
+
+            fn redirect(&mut self, customer: &CustomerId) {
+                self.customer_id = customer.to_string();
+            }
         })*
     };
 }
@@ -50,12 +60,34 @@ about_customer!(
     PauseCustomerRequest, ResumeCustomerRequest, ListMessagesRequest, ReportOutcomeRequest, RetryMessageRequest,
     DropMessageRequest, ResendMessageRequest, GetMessageContentRequest, EndJourneyRequest, DecideApprovalRequest,
     SimulateRequest, PreviewTemplateRequest, ExportCustomerRequest, EraseCustomerRequest, AllowCustomerRequest,
-    ListErasuresRequest
+    ListErasuresRequest, MergeCustomersRequest
 );
 
 impl Forwarder {
-    /// Answers a call about one customer, `here` or `there`: by the leader, or by any replica if it may be stale.
+    /// Answers a call about one customer, `here` or `there`: by the leader, or by any replica if it may be stale. A call about an
+    /// alias is answered for its primary.
     pub async fn ask_owner<Q: AboutCustomer + Clone, A, H, P>(
+        &self,
+        request: Request<Q>,
+        here: impl Fn(Q, CustomerId) -> H,
+        there: impl Fn(Channel, Request<Q>) -> P,
+    ) -> Result<Response<A>, Status>
+    where
+        H: Future<Output = Result<A, Failure>>,
+        P: Future<Output = Result<Response<A>, Status>>,
+    {
+        let (metadata, _, mut message) = request.into_parts();
+        let mut hops = if self.forwards() { ALIAS_HOPS_MAX } else { 0 };
+        loop {
+            let request = Request::from_parts(metadata.clone(), Extensions::default(), message.clone());
+            let reply = self.ask_as_named(request, &here, &there).await;
+            let Some(primary) = reply.as_ref().err().and_then(merged_into).filter(|_| hops > 0) else { return reply };
+            message.redirect(&primary);
+            hops -= 1;
+        }
+    }
+
+    async fn ask_as_named<Q: AboutCustomer + Clone, A, H, P>(
         &self,
         request: Request<Q>,
         here: impl FnOnce(Q, CustomerId) -> H,

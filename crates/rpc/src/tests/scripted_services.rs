@@ -77,6 +77,7 @@ service! {
     export(pb::ExportCustomerRequest) -> pb::ExportCustomerResponse;
     erase(pb::EraseCustomerRequest) -> pb::EraseCustomerResponse;
     allow(pb::AllowCustomerRequest) -> pb::Erasure;
+    merge(pb::MergeCustomersRequest) -> pb::MergeCustomersResponse;
     list_erasures(pb::ListErasuresRequest) -> pb::ListErasuresResponse;
 }
 
@@ -170,6 +171,7 @@ service! {
     confirm(peer::ConfirmRequest) -> peer::ConfirmResponse;
     change_suppressions(peer::SuppressionChanges) -> peer::SuppressionEffects;
     report_scrub(peer::ReportScrubRequest) -> peer::ScrubReport;
+    merge(peer::MergeCall) -> peer::MergeReply;
     send_test(peer::TestMessage) -> pb::SendTestResponse;
 }
 

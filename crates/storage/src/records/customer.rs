@@ -31,9 +31,10 @@ use super::{
     ReadError, attention_write, decision, enrolments, erasures, event_pages, failures, head, history, ledger, marks,
     outbox, profile, rules, seen, segments, timers,
 };
+use super::{identity, merges};
 
 /// The numbers of all sections.
-const SECTIONS: [u8; 10] = [
+const SECTIONS: [u8; 11] = [
     head::SECTION,
     profile::SECTION,
     segments::SECTION,
@@ -44,6 +45,7 @@ const SECTIONS: [u8; 10] = [
     failures::SECTION,
     rules::SECTION,
     rules::POSITION_SECTION,
+    identity::SECTION,
 ];
 
 /// The number of a customer's first input, which implies the head.
@@ -83,6 +85,7 @@ pub fn decision_writes(customer: &Customer, decision: &Decision, format: Format)
             |record: &DecisionRecord| put(key::decision(id, record.number), row(decision::VERSION, record));
         writes.extend(decision.records.iter().map(record_row));
     }
+    writes.extend(decision.requests.iter().map(merges::request_write));
     for membership in &decision.memberships {
         let key = key::member(&membership.segment, id);
         writes.push(if membership.entered { put(key, Bytes::from_static(&[1])) } else { delete(key) });
@@ -156,6 +159,7 @@ pub(super) fn each_section(customer: &Customer, which: SectionSet, format: Forma
     put_section(SectionSet::MARKS, marks::SECTION, &|| row(marks::VERSION, sections.marks));
     put_section(SectionSet::TIMERS, timers::SECTION, &|| row(timers::VERSION, sections.timers));
     put_section(SectionSet::FAILURES, failures::SECTION, &|| row(failures::VERSION, sections.failures));
+    put_section(SectionSet::IDENTITY, identity::SECTION, &|| row(identity::VERSION, sections.identity));
     put_section(SectionSet::RULES, rules::SECTION, &|| rules::write(&customer.rule_state()));
     put_section(SectionSet::RULES_POSITION, rules::POSITION_SECTION, &|| rules::write_position(&customer.rule_state()));
 }
@@ -349,6 +353,7 @@ impl Reading {
             marks::SECTION => sections.marks = read_row(marks::VERSION, value)?,
             timers::SECTION => sections.timers = read_row(timers::VERSION, value)?,
             failures::SECTION => sections.failures = read_row(failures::VERSION, value)?,
+            identity::SECTION => sections.identity = read_row(identity::VERSION, value)?,
             rules::SECTION => self.rules = rules::read(value)?,
             rules::POSITION_SECTION => rules::read_position(value, &mut self.rules)?,
             tag => return Err(Malformed::UnknownTag { kind: "section", tag }),

@@ -41,6 +41,8 @@ layout_enum!(CustomerInput {
     17 => JourneyEnded { journey, key, by, reason },
     18 => Overdue { send, drop },
     19 => Returned(kept),
+    20 => Absorbed { event, traits },
+    21 => Merge(step),
 });
 layout_struct!(Asked { provider, answer });
 layout_enum!(AttemptOutcome {
@@ -80,6 +82,7 @@ pub(crate) struct LookedOver {
 const EVENT: u8 = 1;
 const SET_ASIDE: u8 = 10;
 const EMITTED: u8 = 11;
+const ABSORBED: u8 = 20;
 
 /// The tags of [`CustomerInput`] whose inputs are ends of attempts.
 const OUTCOME: u8 = 4;
@@ -115,11 +118,13 @@ pub(crate) fn look_over(bytes: &[u8]) -> Result<LookedOver, Malformed> {
     read_row_by(VERSION, bytes, |input| {
         let (number, at, version) = (Layout::take(input)?, Layout::take(input)?, Layout::take(input)?);
         let event = match input.rest().first() {
-            Some(&tag @ (EVENT | EMITTED)) => {
+            Some(&tag @ (EVENT | EMITTED | ABSORBED)) => {
                 input.byte()?;
                 let event = event_at_rest(input, true)?;
-                if tag == EVENT {
+                if tag != EMITTED {
                     Fields::take(input)?;
+                }
+                if tag == EVENT {
                     input.bool()?;
                 }
                 Some(event)

@@ -34,6 +34,8 @@ pub(crate) enum Kind {
     PendingErasure = 0x23,
     /// Whether the bytes of an erased customer are still on disk.
     Receipt = 0x24,
+    /// Work that involves another customer.
+    Request = 0x25,
     /// A member of a segment.
     Member = 0x30,
     /// An enrolment that waits for a person.
@@ -110,6 +112,8 @@ pub(crate) enum Kind {
     Restoration = 0x58,
     /// The schedule and progress of scrubs, in the system group.
     Scrubs = 0x59,
+    /// The settings for merging customers, in the system group.
+    MergeSettings = 0x5a,
 }
 
 /// Under a customer, what comes before this byte is a section, and what it begins tells of events.

@@ -114,6 +114,7 @@ fn owner(row: &Row) -> Result<Owner, ReadError> {
         Kind::RenderInputs,
         Kind::Deferred,
         Kind::PendingErasure,
+        Kind::Request,
         Kind::Approval,
     ]) {
         key::customer_of(key)?.0

@@ -97,6 +97,16 @@ pub fn is_in_a_cursor(records: &dyn Records) -> Result<bool, ReadError> {
     Ok(false)
 }
 
+/// Whether a request names an erased customer, whose other ids have then not all been erased yet.
+pub fn is_in_a_request(records: &dyn Records) -> Result<bool, ReadError> {
+    for request in super::merges::requests(records)? {
+        if matches!(request.task, baton_customer::Task::Forget { .. }) || !has_customer(records, &request.customer)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// The last scrub for which the shard was swept. A replica that has this row has applied every erasure that the scrub covers.
 pub fn swept(records: &dyn Records) -> Result<ScrubId, ReadError> {
     Ok(one(records, Kind::Swept, "sweep")?.unwrap_or_default())

@@ -32,6 +32,8 @@ pub struct NodeState {
     pub moves: BTreeMap<&'static str, u64>,
     /// For how long the one has been in its state that has been so for longest; 0 without any. Seconds.
     pub move_age_seconds: f64,
+    /// How long the oldest merge in the shards that it leads has been in progress; 0 if there is none.
+    pub merge_age_seconds: f64,
     /// By how much the oldest erasure that is still on disk has missed its deadline; 0 if none has.
     pub erasure_overdue_seconds: f64,
 }
@@ -140,6 +142,8 @@ impl Gauges<'_> {
         self.family("moves", "Replica moves in progress across the cluster, by state.", None, moves)?;
         let help = "Longest time that any replica move has been in its current state.";
         self.one("move_age", help, Some(&Unit::Seconds), &state.move_age_seconds)?;
+        let help = "Age of the oldest unfinished merge, or erasure of an alias, in the shards that this node leads.";
+        self.one("merge_age", help, Some(&Unit::Seconds), &state.merge_age_seconds)?;
         let help = "Time since the deadline of the oldest erasure whose data is still on disk; 0 if none is overdue.";
         self.one("erasure_overdue", help, Some(&Unit::Seconds), &state.erasure_overdue_seconds)
     }

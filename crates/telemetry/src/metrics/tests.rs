@@ -25,6 +25,8 @@ fn used() -> Metrics {
     metrics.set_standby_customers(ShardId(3), 9, 9_000);
     metrics.customer_reads.inc();
     metrics.erasures.inc();
+    metrics.merges.inc();
+    metrics.refused_merge("busy");
     metrics.decision.observe(0.000_2);
     metrics.batch_decisions.observe(48.0);
     metrics.log_append.observe(0.002);
@@ -65,11 +67,12 @@ fn state() -> NodeState {
         moves: BTreeMap::from([("catching_up", 2)]),
         move_age_seconds: 31.5,
         erasure_overdue_seconds: 60.5,
+        merge_age_seconds: 1.5,
     }
 }
 
 /// Family, type, unit, help, and one line that it has after [`used`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 63] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 66] = [
     (
         "access_refusals",
         "counter",
@@ -231,6 +234,21 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 63] = [
         "customer_reads_total 1",
     ),
     ("erasures", "counter", "", "Erasures of customers that this node completed.", "erasures_total 1"),
+    ("merges", "counter", "", "Merges of customers that this node completed.", "merges_total 1"),
+    (
+        "refused_merges",
+        "counter",
+        "",
+        "Merges of customers that were refused, by reason.",
+        "refused_merges_total{reason=\"busy\"} 1",
+    ),
+    (
+        "merge_age_seconds",
+        "gauge",
+        "seconds",
+        "Age of the oldest unfinished merge, or erasure of an alias, in the shards that this node leads.",
+        "merge_age_seconds 1.5",
+    ),
     ("batch_decisions", "histogram", "", "Decisions per Raft proposal.", "batch_decisions_bucket{le=\"64.0\"} 1"),
     (
         "apply_lag_entries",
@@ -448,7 +466,7 @@ fn every_family_has_its_name_type_unit_help_and_series() {
     }
     let families = text.lines().filter(|line| line.starts_with("# TYPE baton_")).count();
     assert_eq!(families, FAMILIES.len(), "a family is missing from the table above");
-    assert_eq!(text.lines().filter(|line| line.starts_with("# UNIT baton_")).count(), 18);
+    assert_eq!(text.lines().filter(|line| line.starts_with("# UNIT baton_")).count(), 19);
     assert!(text.ends_with("# EOF\n"));
 }
 

@@ -325,6 +325,7 @@ fn sections(customer: &Customer) -> StoredSections {
         marks: sections.marks.clone(),
         timers: sections.timers.clone(),
         failures: sections.failures.clone(),
+        identity: sections.identity.clone(),
     }
 }
 

@@ -191,6 +191,7 @@ fn from_payload(at: usize, payload: &Value) -> pb::Event {
         timestamp: text(&["timestamp"]),
         sent_at: text(&["sentAt"]),
         former_message_id: String::new(),
+        anonymous_id: String::new(),
         properties: Some(fields::to_pb(&fields_of(payload, "properties"))),
         context: Some(fields::to_pb(&fields_of(payload, "context"))),
         traits: Some(fields::to_pb(&fields_of(payload, "traits"))),

@@ -141,9 +141,10 @@ impl<'b> Request<'b> {
         self.calls.iter().map(move |text| {
             let mut call = self.call(text.get())?;
             if call.event.message_id.is_empty() {
-                let sent_at = std::mem::take(&mut call.event.sent_at);
+                let Event { sent_at, anonymous_id, .. } = &mut call.event;
+                let unhashed = (std::mem::take(sent_at), std::mem::take(anonymous_id));
                 let mut said = call.event.encode_to_vec();
-                call.event.sent_at = sent_at;
+                (call.event.sent_at, call.event.anonymous_id) = unhashed;
                 said.extend(nonce.iter().filter(|_| call.event.timestamp.is_empty()));
                 let hash = xxh3_128(&said);
                 let count = seen.entry(hash).or_default();

@@ -58,11 +58,19 @@ fn fields_count_in_any_spelling_and_null_as_if_it_were_not_there() {
     let expected = json!({"customer_id": "ada", "message_id": "7", "type": "EVENT_TYPE_TRACK", "name": "Seen"});
     check(&json!({"customer_id": "ada", "message_id": "7", "type": "EVENT_TYPE_TRACK", "name": "Seen"}), &expected);
     check(&json!({"userId": "ada", "messageId": 7, "type": "Track", "event": "Seen"}), &expected);
+    let with_anonymous_id = |id: &str| {
+        let mut event = expected.clone();
+        event["anonymous_id"] = id.into();
+        event
+    };
     check(
         &json!({"UserID": "ada", "anonymousId": "x", "message-id": "7", "event": "Seen", "properties": null}),
-        &expected,
+        &with_anonymous_id("x"),
     );
-    check(&json!({"userId": null, "anonymousId": "ada", "messageId": "7", "event": "Seen", "name": ""}), &expected);
+    check(
+        &json!({"userId": null, "anonymousId": "ada", "messageId": "7", "event": "Seen", "name": ""}),
+        &with_anonymous_id("anonymous:ada"),
+    );
     check(
         &json!({"userId": 70001, "traits": {}}),
         &json!({"customer_id": "70001", "type": "EVENT_TYPE_IDENTIFY", "traits": {}}),

@@ -81,6 +81,7 @@ impl Vitals {
     pub fn state(&self) -> NodeState {
         let ShardLeadership { system, shards, .. } = &self.leadership;
         let (topology, lags) = (system.topology(), self.lags());
+        let oldest_request = shards.all().iter().filter_map(|one| one.handle.status().oldest_request).min();
         let shard = |has_quorum, leads| ShardState { leads, has_quorum };
         let shards = shards.all().into_iter();
         let shards = shards.map(|one| (one.shard, shard(one.group.has_quorum(), one.handle.status().leading)));
@@ -100,6 +101,8 @@ impl Vitals {
             peers: peers.collect(),
             moves,
             move_age_seconds,
+            merge_age_seconds: oldest_request
+                .map_or(0.0, |at| self.clock.now().duration_since(at).as_secs_f64().max(0.0)),
             erasure_overdue_seconds: topology.scrubs.overdue(self.clock.now()).map_or(0.0, |late| late.as_secs_f64()),
         }
     }

@@ -8,7 +8,7 @@ use baton_model::ids::Epoch;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::scrubs::ScrubId;
-use baton_storage::records::sweep::{Page, Pass, is_in_a_cursor, swept_write};
+use baton_storage::records::sweep::{Page, Pass, is_in_a_cursor, is_in_a_request, swept_write};
 use jiff::Timestamp;
 use tokio::time::sleep;
 
@@ -33,6 +33,9 @@ pub(super) async fn sweep(served: &ServedShard, list: &SuppressionList, scrub: S
             return Err(INTERRUPTED.to_owned());
         }
         sleep(RETRY_AFTER).await;
+    }
+    if served.read(is_in_a_request).await.map_err(|error| error.to_string())? {
+        return Err("waiting until the other ids of an erased customer are erased".to_owned());
     }
     if served.read(is_in_a_cursor).await.map_err(|error| error.to_string())? {
         return Err("waiting for a background scan to move past an erased customer".to_owned());

@@ -34,6 +34,7 @@ pub(super) fn show(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock, pub
                 (waiting(customer, clock))
                 (caps(&customer.caps))
                 (statements(customer, clock))
+                (aliases(&customer.aliases, clock))
                 section.sheet {
                     h2 { "Profile" }
                     @if traits.is_empty() { p.soft { "No traits yet. Send an identify event to set them." } }
@@ -46,6 +47,25 @@ pub(super) fn show(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock, pub
                 @if customer.pause.is_none() { (forms.with_reason(Act::Pause, &[("customer", id)], "Pause", &for_how_long)) }
                 a.button href=(Address::of("export").with("id", id)) { "Export" }
                 (forms.with_reason(Act::Erase, &[("customer", id)], "Erase", &before_erasing))
+            }
+        }
+    }
+}
+
+fn aliases(aliases: &[pb::Alias], clock: &Clock) -> Markup {
+    html! {
+        @if !aliases.is_empty() {
+            section.sheet {
+                h2 { "Other IDs" }
+                @for alias in aliases.iter().rev() {
+                    div.item {
+                        p { code { bdi { (alias.customer_id) } } }
+                        p.soft {
+                            (if alias.in_progress { "Being merged since " } else { "Merged " }) (clock.full(alias.time))
+                            @if !alias.by.is_empty() { " by " bdi { (alias.by) } ": " bdi { (alias.reason) } }
+                        }
+                    }
+                }
             }
         }
     }

@@ -5,6 +5,7 @@ use baton_config::check::cluster as check;
 use baton_model::span::Span;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::cluster_write;
+use baton_storage::records::merges;
 use baton_storage::records::scrubs::scrubs_write;
 use jiff::Timestamp;
 
@@ -24,8 +25,16 @@ impl Placing {
         let Some(cluster) = &mut self.topology.cluster else {
             return Err(refused("the cluster is still being initialised".to_owned()));
         };
-        let SettingsChange { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days, erase_days } =
-            change;
+        let SettingsChange {
+            fallback_zone,
+            trigger_max_age_hours,
+            dedup_days,
+            history_days,
+            records_days,
+            erase_days,
+            merge,
+            merge_blocked_ids,
+        } = change;
         let settings = ClusterConfig {
             fallback_zone: fallback_zone.unwrap_or_else(|| cluster.fallback_zone.clone()),
             trigger_max_age_hours: trigger_max_age_hours.unwrap_or(cluster.trigger_max_age_hours),
@@ -44,6 +53,12 @@ impl Placing {
             }
             self.topology.scrubs.erase_days = days;
             self.writes.push(scrubs_write(&self.topology.scrubs));
+        }
+        if merge.is_some() || merge_blocked_ids.is_some() {
+            let known = &mut self.topology.merge;
+            known.mode = merge.unwrap_or(known.mode);
+            known.blocked_ids = merge_blocked_ids.unwrap_or_else(|| known.blocked_ids.clone());
+            self.writes.push(merges::settings_write(known));
         }
         cluster.fallback_zone = settings.fallback_zone;
         cluster.trigger_max_age_hours = settings.trigger_max_age_hours;

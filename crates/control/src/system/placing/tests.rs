@@ -51,6 +51,7 @@ fn cluster() -> Placing {
     let topology = Topology {
         restoration: None,
         scrubs: baton_storage::records::scrubs::Scrubs::default(),
+        merge: baton_model::identity::MergeSettings::default(),
         occupants: BTreeMap::new(),
         cluster: Some(cluster),
         list_group: None,

@@ -32,6 +32,12 @@ pub struct Settings {
     /// Number of days within which the data of an erased customer is removed from all disks
     #[arg(long, value_name = "DAYS", value_parser = days)]
     erase_days: Option<u32>,
+    /// Whether `identify` and `alias` events merge visitors into known customers
+    #[arg(long, value_name = "MODE", value_parser = ["on", "off", "paused"])]
+    merge: Option<String>,
+    /// Comma-separated IDs that are never merged, such as those of test accounts; replaces the current list
+    #[arg(long, value_name = "IDS")]
+    merge_blocked_ids: Option<String>,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
@@ -39,8 +45,17 @@ pub struct Settings {
 
 impl Settings {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let Self { fallback_zone, trigger_max_age_hours, dedup_days, history_days, records_days, erase_days, by } =
-            self;
+        let Self {
+            fallback_zone,
+            trigger_max_age_hours,
+            dedup_days,
+            history_days,
+            records_days,
+            erase_days,
+            merge,
+            merge_blocked_ids,
+            by,
+        } = self;
         let change = admin::SetSettingsRequest {
             by: String::new(),
             fallback_zone,
@@ -49,6 +64,8 @@ impl Settings {
             history_days,
             records_days,
             erase_days,
+            merge,
+            merge_blocked_ids,
         };
         let client = connection.client();
         let settings = if change == admin::SetSettingsRequest::default() {
@@ -71,6 +88,8 @@ fn text(settings: &admin::Settings) -> String {
         ("erase_days", (settings.erase_deadline_ms / DAY_MS).to_string()),
         ("fallback_time_zone", settings.fallback_zone.clone()),
         ("history_days", (settings.history_retention_ms / DAY_MS).to_string()),
+        ("merge", if settings.merge.is_empty() { "off" } else { &settings.merge }.to_owned()),
+        ("merge_blocked_ids", settings.merge_blocked_ids.join(",")),
         ("records_days", (settings.records_retention_ms / DAY_MS).to_string()),
         ("shard_count", settings.shard_count.to_string()),
         ("test_clock", settings.test_clock.to_string()),

@@ -21,7 +21,6 @@ pub struct GetCustomer {
 
 impl GetCustomer {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let pseudonym = Pseudonym::of(self.customer_id.trim());
         let request = pb::GetCustomerRequest {
             workspace: 0,
             customer_id: self.customer_id,
@@ -33,7 +32,7 @@ impl GetCustomer {
             .ask_about(&request.customer_id.clone(), request, async |node, request| node.customers().get(request).await)
             .await?;
         let shown = json::from_pb(&customer);
-        let text = text(&customer, &shown["traits"], pseudonym) + &staleness::note(customer.staleness.as_ref());
+        let text = text(&customer, &shown["traits"]) + &staleness::note(customer.staleness.as_ref());
         Ok(Answer::new(shown, text))
     }
 }
@@ -55,8 +54,19 @@ fn time_zones(customer: &pb::Customer) -> Vec<[String; 3]> {
     unknown.chain(known).collect()
 }
 
-fn text(customer: &pb::Customer, traits: &Value, pseudonym: Pseudonym) -> String {
-    let mut facts: Vec<[String; 3]> = Vec::new();
+/// The customer's own id and their aliases, if they have any.
+fn ids(customer: &pb::Customer) -> Vec<[String; 3]> {
+    let aliases = customer.aliases.iter().map(|pb::Alias { customer_id, time, by, reason, in_progress }| {
+        let state = if *in_progress { "being merged since" } else { "merged at" };
+        let cause = if by.is_empty() { "an event".to_owned() } else { format!("{by}: {reason}") };
+        ["alias".to_owned(), customer_id.clone(), format!("{state} {} by {cause}", when(*time))]
+    });
+    let own = ["id".to_owned(), customer.customer_id.clone(), String::new()];
+    (!customer.aliases.is_empty()).then_some(own).into_iter().chain(aliases).collect()
+}
+
+pub(super) fn text(customer: &pb::Customer, traits: &Value) -> String {
+    let mut facts = ids(customer);
     for (name, value) in traits.as_object().into_iter().flatten() {
         facts.push(["trait".to_owned(), name.clone(), value.to_string()]);
     }
@@ -109,6 +119,10 @@ fn text(customer: &pb::Customer, traits: &Value, pseudonym: Pseudonym) -> String
     if customer.next_deadline.is_some() {
         facts.push(["next timer".to_owned(), when(customer.next_deadline), String::new()]);
     }
-    facts.push(["pseudonym".to_owned(), "in logs".to_owned(), pseudonym.to_string()]);
+    facts.push([
+        "pseudonym".to_owned(),
+        "in logs".to_owned(),
+        Pseudonym::of(customer.customer_id.as_str()).to_string(),
+    ]);
     table(["TYPE", "NAME", "VALUE"], facts)
 }

@@ -12,6 +12,9 @@ use crate::{Answer, Connection, Failure, reading};
 pub struct Timeline {
     /// ID of the customer
     customer_id: String,
+    /// For an ID that was merged into another customer, show its own timeline from before the merge
+    #[arg(long)]
+    before_merge: bool,
     #[command(flatten)]
     limit: Limit,
     #[command(flatten)]
@@ -23,6 +26,7 @@ impl Timeline {
         let mut request = pb::TimelineRequest {
             customer_id: self.customer_id,
             page_size: PAGE_SIZE,
+            before_merge: self.before_merge,
             stale: self.staleness.stale,
             ..pb::TimelineRequest::default()
         };

@@ -28,6 +28,9 @@ pub struct SendEvent {
     /// Context field, such as `timezone=Europe/Berlin`
     #[arg(short, long = "context", value_name = "NAME=VALUE", value_parser = pair)]
     context: Vec<(String, Value)>,
+    /// Anonymous ID of the visitor that an identify event merges into the customer
+    #[arg(long, value_name = "ID", default_value = "", hide_default_value = true, conflicts_with = "name")]
+    anonymous_id: String,
     /// Time of the event (RFC 3339) [default: now]
     #[arg(long, value_name = "TIME", default_value = "", hide_default_value = true)]
     timestamp: String,
@@ -68,6 +71,7 @@ impl SendEvent {
             context_json,
             traits_json,
             former_message_id: String::new(),
+            anonymous_id: self.anonymous_id,
         }
     }
 }

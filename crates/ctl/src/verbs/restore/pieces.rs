@@ -94,6 +94,7 @@ impl<'a> Sender<'a> {
         let origin = origin.map(|shard| admin::PieceOrigin { shard, shard_count: manifest.shard_count });
         // A shard that gets rows of several must not be behind any of them.
         let as_of = Self::as_of(manifest.parts.iter().filter(|_| origin.is_some()).chain([part]));
+        let shards = manifest.parts.iter().filter(|part| part.shard.is_some());
         admin::RestorePieceRequest {
             backup: manifest.id.clone(),
             // Any shard names the others. This one is likely to need the piece itself.
@@ -102,6 +103,8 @@ impl<'a> Sender<'a> {
             by: self.by.to_owned(),
             cluster_id: manifest.cluster.clone(),
             backup_time: manifest.parts.iter().map(|part| part.at).max().map(instant::to_pb),
+            backup_start_time: shards.map(|part| part.at).min().map(instant::to_pb),
+            source_shard: part.shard.filter(|_| origin.is_none()),
             origin,
             ..Default::default()
         }

@@ -64,7 +64,7 @@ pub(crate) fn standing_refusal(turn: &mut Turn<'_>, journey: &Journey) -> Option
     if exits::standing(turn, journey, view).is_err() {
         return Some(ReasonCode::ExitHolds);
     }
-    journey.holds_out(turn.id).then_some(ReasonCode::Holdout)
+    super::refusal::is_held_out(turn, journey).then_some(ReasonCode::Holdout)
 }
 
 fn starts(event: &StoredEvent, journey: &Journey) -> bool {

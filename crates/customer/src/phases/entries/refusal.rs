@@ -9,6 +9,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::{CorrelationKey, JourneyId, PolicyId};
 use jiff::Timestamp;
 
+use crate::Enrolment;
 use crate::Enrolments;
 use crate::phases::{exits, patterns};
 use crate::turn::Turn;
@@ -82,10 +83,27 @@ pub(super) fn admit(
         ending.reason
     })?;
     // Last, so that those who are held out are those who would have entered.
-    if live.is_none() && journey.holds_out(turn.id) {
+    if live.is_none() && is_held_out(turn, journey) {
         return Err(Reason::new(ReasonCode::Holdout, ""));
     }
     Ok(Admitted { key, live, exit_flip })
+}
+
+/// The side of the hold-out follows from the id, unless the customer has had a side under an id that was merged into it.
+pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
+    if journey.holdout > 0.0 && !turn.state.identity.aliases.is_empty() {
+        let enrolments = &turn.state.enrolments;
+        let trial = enrolments.experiments.trials.get(&journey.id).map(|trial| trial.held_out);
+        return trial.unwrap_or_else(|| !enrolments.runs.has(&journey.id) && journey.holds_out(turn.id));
+    }
+    journey.holds_out(turn.id)
+}
+
+/// Why an enrolment of a merged customer cannot run beside the live ones.
+pub(crate) fn no_room_for(turn: &mut Turn<'_>, enrolment: &Enrolment) -> Option<Reason> {
+    let journey = turn.journey_of(enrolment)?;
+    let fits = concurrency(turn, &journey).and_then(|()| room(turn, &journey, None));
+    fits.and_then(|()| space(turn, &enrolment.event, None)).err()
 }
 
 fn live(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Option<EnrolmentId> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use baton_actors::MergeWork;
 use baton_actors::{Arbiters, CustomerMemory, ShardPorts};
 use baton_config::Config;
 use baton_control::definitions::DefinitionStore;
@@ -23,11 +24,15 @@ use baton_ports::preferences::UnsubscribeLinks;
 use baton_worker::other_replicas::Neighbours;
 use baton_worker::shards::{ShardReplica, Shards, ShardsConfig};
 use tokio::runtime::Handle;
+use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use super::Context;
 use super::disk::Disk;
 use super::raft::Raft;
 use crate::start_error::StartError;
+
+/// The requests and reports of shards that wait to be picked up. A request for which there is no room is tried again.
+const MERGE_WORK_MAX: usize = 4_096;
 
 /// The shards, and the threads of their actors.
 pub(super) struct StartedShards {
@@ -36,6 +41,7 @@ pub(super) struct StartedShards {
     pub(super) settings: Arc<SettingsKeeper>,
     pub(super) items: Arc<CatalogItems>,
     pub(super) courier: NodeCourier,
+    pub(super) merges: Receiver<MergeWork>,
 }
 
 pub(super) async fn start(
@@ -78,7 +84,9 @@ pub(super) async fn start(
         links: Links::clone(&links),
         shard_count: context.identity.shard_count,
     }));
+    let (merge_work, merges) = channel(MERGE_WORK_MAX);
     let world = World {
+        merge_work,
         node: context.node(),
         cluster: context.cluster(),
         clock: context.clock(),
@@ -103,7 +111,7 @@ pub(super) async fn start(
         world: Box::new(move |shard| world.ports(shard)),
     });
     shards.match_topology(&system.topology()).await?;
-    Ok(StartedShards { shards, arbiters, settings: keeper, items, courier })
+    Ok(StartedShards { shards, arbiters, settings: keeper, items, courier, merges })
 }
 
 fn threads(config: &Config) -> usize {
@@ -115,6 +123,7 @@ fn threads(config: &Config) -> usize {
 
 /// What the shards of a node have in common.
 struct World {
+    merge_work: Sender<MergeWork>,
     node: NodeId,
     cluster: ClusterId,
     clock: Arc<dyn Clock>,
@@ -141,6 +150,7 @@ impl World {
             items: Arc::clone(&self.items) as _,
             links: Arc::clone(&self.links),
             erasure_ids: Arc::clone(&self.list) as _,
+            merges: self.merge_work.clone(),
             courier: Arc::clone(&self.courier),
             library: self.definitions.library(),
             settings: Arc::clone(&self.settings),

@@ -59,6 +59,9 @@ proptest! {
         check::<baton_customer::RenderInputs>(&choices, flip);
         check::<baton_stats::Figure>(&choices, flip);
         check::<Tombstone>(&choices, flip);
+        check::<baton_customer::Identity>(&choices, flip);
+        check::<baton_customer::Request>(&choices, flip);
+        check::<crate::records::merges::Call>(&choices, flip);
         check::<Change>(&choices, flip);
         check::<crate::records::scrubs::Scrubs>(&choices, flip);
         check::<crate::records::scrubs::NodeReport>(&choices, flip);
@@ -92,7 +95,7 @@ fn look_over_as_read(bytes: &[u8]) {
     let LookedOver { number, at, version, event: at_rest } = looked_over;
     assert_eq!((number, at, version), (read.number, read.at, read.version));
     let (event, counts) = match read.input {
-        Input::Event { event, .. } | Input::Emitted { event } => (event, true),
+        Input::Event { event, .. } | Input::Emitted { event } | Input::Absorbed { event, .. } => (event, true),
         Input::SetAside { event: Some(event), .. } => (event, false),
         _ => return assert!(at_rest.is_none(), "it is no event"),
     };

@@ -68,6 +68,7 @@ fn message() -> impl Strategy<Value = pb::Event> {
             let unnamed = named_by_kind || (unnamed && kind != pb::EventType::Track);
             let name = if unnamed { String::new() } else { name };
             pb::Event {
+                anonymous_id: String::new(),
                 customer_id,
                 message_id,
                 r#type,

@@ -66,6 +66,7 @@ fn the_path_says_the_type_and_no_credential_is_kept() {
     assert_eq!((call.signature.as_deref(), call.is_anonymous), (Some("ab12"), false));
     let expected = json!({
         "customer_id": "ada", "message_id": "m", "type": "EVENT_TYPE_SCREEN", "name": "Cart", "context": {"locale": "de"},
+        "anonymous_id": "a-1",
     });
     assert_eq!(as_set(&call.event), expected);
     assert!(calls("p", r#"{"userId": null, "anonymousId": "a-1"}"#, 0).unwrap().remove(0).unwrap().is_anonymous);

@@ -1,0 +1,126 @@
+//! Has the shard's [requests](Request) carried out: the steps of merges and erasures that involve a second customer.
+//!
+//! A request's row is written with the decision that makes it, and deleted when it is done. The next leader reads the rows and starts
+//! again, which is harmless.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+
+use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
+use baton_customer::{Command, MergeStep, Request, Task};
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::merges::request_write;
+use jiff::Timestamp;
+use tokio::sync::oneshot;
+
+use super::ShardActor;
+use super::context::ShardContext;
+use super::decided::{Fate, Reply};
+use crate::ports::MergeWork;
+
+/// The most requests that run at once.
+const RUNNING_MAX: usize = 64;
+
+/// The requests that are tried again with each housekeeping tick. Each one that is done lets another follow.
+const RETRIED_AT_ONCE: usize = 64;
+
+/// The requests of a shard that are not done.
+#[derive(Default)]
+pub(super) struct Requests {
+    ready: VecDeque<Request>,
+    failed: VecDeque<Request>,
+    running: usize,
+    /// How many have been waiting since each instant.
+    ages: BTreeMap<Timestamp, usize>,
+}
+
+impl Requests {
+    pub(super) fn add(&mut self, requests: Vec<Request>) {
+        for request in requests {
+            *self.ages.entry(request.since()).or_default() += 1;
+            self.ready.push_back(request);
+        }
+    }
+
+    pub(super) fn retry_failed(&mut self) {
+        self.retry(RETRIED_AT_ONCE);
+    }
+
+    /// Whether every request is done or has failed.
+    pub(super) fn is_quiet(&self) -> bool {
+        self.running == 0 && self.ready.is_empty()
+    }
+
+    pub(super) fn oldest(&self) -> Option<Timestamp> {
+        self.ages.keys().next().copied()
+    }
+
+    fn retry(&mut self, count: usize) {
+        self.ready.extend(self.failed.drain(..count.min(self.failed.len())));
+    }
+
+    fn finish(&mut self, request: &Request) {
+        if let Some(count) = self.ages.remove(&request.since()).filter(|count| *count > 1) {
+            self.ages.insert(request.since(), count - 1);
+        }
+        self.retry(1);
+    }
+}
+
+impl ShardActor {
+    /// Takes over the stored requests. Customers whom a restored primary has already absorbed are sealed before they can decide anything.
+    pub(super) fn open_requests(&mut self, context: &Rc<ShardContext>, stored: Vec<Request>, ctx: &mut Context<Self>) {
+        self.requests.add(stored);
+        let (seals, others): (VecDeque<_>, _) =
+            self.requests.ready.drain(..).partition(|request| matches!(request.task, Task::Seal(_)));
+        self.requests.ready = others;
+        for request in seals {
+            self.start_request(context, request, ctx);
+        }
+    }
+
+    pub(super) fn start_requests(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+        while self.requests.running < RUNNING_MAX
+            && let Some(request) = self.requests.ready.pop_front()
+        {
+            self.start_request(context, request, ctx);
+        }
+    }
+
+    fn start_request(&mut self, context: &Rc<ShardContext>, request: Request, ctx: &mut Context<Self>) {
+        self.requests.running += 1;
+        let started_in = Rc::clone(context);
+        if let Task::Seal(claim) = &request.task {
+            let step = MergeStep::Seal { into: request.other.clone(), claim: claim.clone(), is_forced: true };
+            let customer = request.customer.clone();
+            let reply: Reply = Box::new(move |actor, _, fate| {
+                actor.end_request(&started_in, request, matches!(fate, Fate::Applied(..)));
+            });
+            // A restored shard may be about to catch up from an earlier time.
+            self.send_at(context, &customer, (Command::Merge(Box::new(step)), self.catch_up_time()), reply, ctx);
+            return self.customers.start_loads(context);
+        }
+        let (done, result) = oneshot::channel();
+        // If the node is too busy or is shutting down, `done` is dropped.
+        let _ = self.ports.merges.try_send(MergeWork::Run(request.clone(), done));
+        ctx.spawn(result.into_actor(self).map(move |result, actor, ctx| {
+            actor.end_request(&started_in, request, result.is_ok());
+            if actor.leads_with(&started_in) {
+                actor.make_progress(&started_in, ctx);
+            }
+        }));
+    }
+
+    fn end_request(&mut self, context: &Rc<ShardContext>, request: Request, is_done: bool) {
+        if !self.leads_with(context) {
+            return;
+        }
+        self.requests.running -= 1;
+        if is_done && !self.transfers.is_in_progress() {
+            self.requests.finish(&request);
+            self.push_rows(vec![RowWrite { value: None, ..request_write(&request) }], Box::new(|_, _, _| {}));
+        } else {
+            self.requests.failed.push_back(request);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! The calls from the shard of a primary to the shard of another id, and how that shard answers them.
+
+use std::sync::Arc;
+
+use baton_customer::{Answer, Claim, Command, MergeStep};
+use baton_model::reason::ReasonCode;
+use baton_model::text_id::CustomerId;
+use baton_ports::errors::AskError;
+use baton_ports::record_store::Records;
+use baton_rpc::forward::PeerError;
+use baton_rpc::method;
+use baton_rpc::request::{customer, wrong};
+use baton_rpc::status::Failure;
+use baton_storage::records::merges::{self, Call, Cursor, Reply};
+use baton_storage::records::{identity_of, load_customer_at_rest, merged_into};
+use baton_wire::pb::peer::v1 as pb;
+use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
+use baton_worker::customers::no_customer;
+use tonic::Request;
+
+use crate::customers::CustomerService;
+
+impl CustomerService {
+    /// Sends a call to the leader of that id's shard.
+    pub(super) async fn call(&self, id: &CustomerId, call: &Call) -> Result<Reply, Failure> {
+        let request = Request::new(pb::MergeCall { customer_id: id.to_string(), call: call.encode() });
+        let (here, there) = (|request, _| self.answer_call(request), method!(PeerServiceClient::merge));
+        let reply = self.forwarder.ask_leader_of(id.clone(), request, here, there).await;
+        let reply = reply.map_err(|status| PeerError::Answered(Box::new(status)))?;
+        Ok(Reply::decode(&reply.get_ref().reply).map_err(AskError::internal)?)
+    }
+
+    pub(crate) async fn answer_call(&self, request: pb::MergeCall) -> Result<pb::MergeReply, Failure> {
+        let id = customer(&request.customer_id)?;
+        let reply = match Call::decode(&request.call).map_err(|error| wrong("call", error))? {
+            Call::Seal { into, claim: Some(claim), from } => self.seal(id, into, claim, from).await?,
+            Call::Seal { claim: None, from, .. } => self.read_unsealed(id, from).await?,
+            Call::Confirm => {
+                self.customers.done(id, Command::Merge(Box::new(MergeStep::Confirm))).await?;
+                Reply::Done
+            }
+            Call::Forget { tombstone, unless_not_of } => {
+                let primary = self.primary_of(&id).await?;
+                if unless_not_of.is_none() || primary.is_none() || primary == unless_not_of {
+                    self.erase_alias(id, &tombstone).await?;
+                }
+                Reply::Done
+            }
+        };
+        Ok(pb::MergeReply { reply: reply.encode() })
+    }
+
+    async fn seal(
+        &self,
+        id: CustomerId,
+        into: CustomerId,
+        claim: Claim,
+        from: Option<Cursor>,
+    ) -> Result<Reply, AskError> {
+        if self.primary_of(&id).await?.as_ref() != Some(&into) {
+            let seal = Command::Merge(Box::new(MergeStep::Seal { into: into.clone(), claim, is_forced: false }));
+            match self.customers.command(id.clone(), seal).await {
+                Ok(Answer::NotMerged(reason)) => return Ok(Reply::Refused(reason)),
+                Err(AskError::Exhausted { .. }) => {
+                    let reason = "the other customer has a message in flight or events waiting, or is parked";
+                    return Err(AskError::NotYet { reason: reason.to_owned() });
+                }
+                answer => drop(answer?),
+            }
+        }
+        let served = self.customers.shard_with(&id)?;
+        let read = move |records: &dyn Records| {
+            // It may have been erased since.
+            let seal = identity_of(records, &id)?.seal.filter(|seal| seal.into == into);
+            seal.map(|seal| merges::piece(records, &id, seal.state.unwrap_or_default(), from)).transpose()
+        };
+        served.read(read).await?.ok_or(AskError::Unknown)
+    }
+
+    /// The piece that the customer would give if it were sealed now.
+    async fn read_unsealed(&self, id: CustomerId, from: Option<Cursor>) -> Result<Reply, AskError> {
+        let (served, now) = (self.customers.shard_with(&id)?, self.clock.now());
+        let missing = no_customer(&id);
+        let read = move |records: &dyn Records| match load_customer_at_rest(records, &id)? {
+            Some(known) if known.is_alias() => Ok(Some(Reply::Refused(ReasonCode::AlreadyMerged))),
+            Some(known) => merges::piece(records, &id, Arc::new(known.handover(now)), from).map(Some),
+            None => Ok(None),
+        };
+        served.read(read).await?.ok_or(missing)
+    }
+
+    async fn primary_of(&self, id: &CustomerId) -> Result<Option<CustomerId>, AskError> {
+        let (served, id) = (self.customers.shard_with(id)?, id.clone());
+        Ok(served.read(move |records| merged_into(records, &id)).await?.map(|(primary, _)| primary))
+    }
+}

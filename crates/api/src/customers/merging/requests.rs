@@ -1,0 +1,116 @@
+//! Carries out the requests of the shards that this node leads, and reports how merges end.
+
+use std::sync::Arc;
+
+use baton_actors::MergeWork;
+use baton_customer::{Answer, Claim, Command, MergeStep, Request, Task, why_not_merged};
+use baton_model::event::EventWarning;
+use baton_model::reason::ReasonCode;
+use baton_model::text_id::CustomerId;
+use baton_ports::errors::{AskError, ClusterError};
+use baton_rpc::status::Failure;
+use baton_storage::records::merges::{Call, Reply};
+use baton_telemetry::Metrics;
+use futures::{StreamExt, stream};
+use jiff::SignedDuration;
+use tokio::sync::mpsc::Receiver;
+use tonic::Status;
+
+use crate::customers::CustomerService;
+use crate::events::warnings::EventWarnings;
+
+/// A request that still fails after this long is shown in `baton cluster health`.
+const REPORTED_AFTER: SignedDuration = SignedDuration::from_mins(10);
+
+pub(crate) struct Merger {
+    pub(crate) service: CustomerService,
+    pub(crate) warnings: Arc<EventWarnings>,
+    pub(crate) metrics: Arc<Metrics>,
+}
+
+impl Merger {
+    /// Runs until the node stops.
+    pub(crate) async fn run(self, mut work: Receiver<MergeWork>) {
+        let work = stream::poll_fn(|context| work.poll_recv(context));
+        work.for_each_concurrent(None, |work| Box::pin(self.take(work))).await;
+    }
+
+    async fn take(&self, work: MergeWork) {
+        match work {
+            MergeWork::Run(request, done) => match self.carry_out(&request).await {
+                // The shard may have lost its leadership.
+                Ok(()) => done.send(()).unwrap_or_default(),
+                Err(failure) => self.report_delay(&request, &failure.into()),
+            },
+            MergeWork::Ended(_, None) => drop(self.metrics.merges.inc()),
+            MergeWork::Ended(customer, Some(reason)) => self.report_refusal(&customer, reason),
+        }
+    }
+
+    async fn carry_out(&self, Request { customer, other, task }: &Request) -> Result<(), Failure> {
+        match task {
+            Task::Merge(claim) => self.merge(customer, claim).await,
+            Task::Resume(claim) => {
+                let step = MergeStep::Claim { secondary: other.clone(), cause: claim.cause.clone() };
+                match self.decide(customer, step).await {
+                    // The primary was absorbed later, together with this alias.
+                    Ok(_) | Err(AskError::Merged { .. }) => self.merge(customer, claim).await,
+                    Err(error) => Err(error.into()),
+                }
+            }
+            Task::Forget { tombstone, is_open } => {
+                let call =
+                    Call::Forget { tombstone: Arc::clone(tombstone), unless_not_of: is_open.then(|| customer.clone()) };
+                self.service.call(other, &call).await.map(drop)
+            }
+            Task::Seal(_) => Err(AskError::internal("a shard seals its own customers").into()),
+        }
+    }
+
+    async fn merge(&self, primary: &CustomerId, claim: &Claim) -> Result<(), Failure> {
+        let (secondary, mut from) = (&claim.secondary, None);
+        loop {
+            let call = Call::Seal { into: primary.clone(), claim: Some(claim.clone()), from };
+            let (piece, next) = match self.service.call(secondary, &call).await? {
+                Reply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
+                Reply::Refused(reason) => {
+                    let step = MergeStep::Refuse { secondary: secondary.clone(), claim: Some(claim.number), reason };
+                    return Ok(self.decide(primary, step).await.map(drop)?);
+                }
+                Reply::Done => return Err(AskError::internal("a seal gave no piece").into()),
+            };
+            if let Some(state) = &piece.state {
+                let tokens = state.profile.devices.keys().cloned().collect();
+                let handed_over = self.service.list.hand_over_tokens(tokens, secondary.clone(), primary.clone());
+                handed_over.await.map_err(ClusterError::from)?;
+            }
+            // Without an open claim, the merge is complete already or the primary was erased.
+            let is_open = self.decide(primary, MergeStep::Absorb(piece)).await? != Answer::Unknown;
+            from = next.filter(|_| is_open);
+            if from.is_none() {
+                return self.service.call(secondary, &Call::Confirm).await.map(drop);
+            }
+        }
+    }
+
+    async fn decide(&self, customer: &CustomerId, step: MergeStep) -> Result<Answer, AskError> {
+        self.service.customers.command(customer.clone(), Command::Merge(Box::new(step))).await
+    }
+
+    fn report_refusal(&self, customer: &CustomerId, reason: ReasonCode) {
+        self.metrics.refused_merge(reason.as_str());
+        let message = format!("a merge was refused ({}): {}", reason.as_str(), why_not_merged(reason));
+        self.warnings.show(&EventWarning::new("merge_refused", "anonymous_id", message), Some(customer));
+    }
+
+    fn report_delay(&self, request: &Request, status: &Status) {
+        tracing::debug!(customer = %request.customer.pseudonym(), reason = status.message(), "a merge step will be retried");
+        if self.service.clock.now().duration_since(request.since()) >= REPORTED_AFTER {
+            let is_erased = matches!(request.task, Task::Forget { .. });
+            let what = if is_erased { "the erasure of an alias" } else { "a merge" };
+            let warning =
+                EventWarning::new("merge_delayed", "anonymous_id", format!("{what} is delayed: {}", status.message()));
+            self.warnings.show(&warning, Some(&request.customer).filter(|_| !is_erased));
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! `baton customer merge`
+
+use std::path::{Path, PathBuf};
+
+use baton_model::plural::counted;
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use futures::{StreamExt, stream};
+use serde_json::{Value, json};
+use tonic::{Code, Status};
+
+use super::get;
+use crate::import::{FileOptions, Import, OpenError, Options};
+use crate::verbs::backup::bar;
+use crate::verbs::by::by;
+use crate::{Answer, Connection, Exit, Failure};
+
+/// The pairs of a file that are merged in parallel.
+const AT_ONCE: usize = 32;
+
+/// The columns of a file.
+const FROM: &str = "from_customer_id";
+const INTO: &str = "customer_id";
+
+/// Merge one customer into another, or all pairs in a file.
+#[derive(Debug, clap::Args)]
+pub struct Merge {
+    /// ID of the customer who is absorbed
+    #[arg(required_unless_present = "file", conflicts_with = "file")]
+    from: Option<String>,
+    /// ID of the customer who remains
+    #[arg(required_unless_present = "file")]
+    into: Option<String>,
+    /// CSV, JSON or .xlsx file with the columns `from_customer_id` and `customer_id`
+    #[arg(long, value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// Reason, shown in the customer's timeline
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+    /// Show what the merge would do, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Your name, for the customer's timeline
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    by: String,
+    #[command(flatten)]
+    file_options: FileOptions,
+}
+
+/// A row of a file.
+struct Pair {
+    line: u64,
+    from: String,
+    into: String,
+}
+
+impl Merge {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        if let Some(file) = &self.file {
+            return self.merge_all(connection, self.read(file)?).await;
+        }
+        let (from, into) = (self.from.as_deref().unwrap_or_default(), self.into.as_deref().unwrap_or_default());
+        let response = self.merge(connection, from, into).await?;
+        let (shown, customer) = (json::from_pb(&response), response.customer.unwrap_or_default());
+        let into = &customer.customer_id;
+        let (exit, text) = match response.state.as_str() {
+            "refused" => (Exit::Refused, format!("refused ({}): {}", response.reason, response.message)),
+            "in_progress" => {
+                (Exit::Done, format!("the merge of {from} into {into} has begun, and completes by itself"))
+            }
+            "preview" => {
+                let mut lines = vec![format!("would merge {from} into {into}, with this result:")];
+                lines.push(get::text(&customer, &shown["customer"]["traits"]));
+                lines.extend(response.decisions.into_iter().map(|decision| decision.summary));
+                (Exit::Done, lines.join("\n"))
+            }
+            _ => (Exit::Done, format!("{from} is merged into {into}")),
+        };
+        Ok(Answer { exit, ..Answer::new(shown, text) })
+    }
+
+    async fn merge(
+        &self,
+        connection: &Connection,
+        from: &str,
+        into: &str,
+    ) -> Result<pb::MergeCustomersResponse, Status> {
+        let request = pb::MergeCustomersRequest {
+            workspace: 0,
+            customer_id: into.to_owned(),
+            from_customer_id: from.to_owned(),
+            by: self.by.clone(),
+            reason: self.reason.clone(),
+            dry_run: self.dry_run,
+        };
+        let call = async |node: baton_client::Node, request| node.customers().merge(request).await;
+        connection.client().ask_about(into, request, call).await
+    }
+
+    /// A pair that is refused does not stop the others.
+    async fn merge_all(&self, connection: &Connection, pairs: Vec<Pair>) -> Result<Answer, Failure> {
+        let bar = bar(pairs.len() as u64, "{bar:30} {pos}/{len} customers {eta}");
+        let merges =
+            stream::iter(&pairs).map(async |pair| (pair, self.merge(connection, &pair.from, &pair.into).await));
+        let (mut merges, mut problems) = (merges.buffered(AT_ONCE), Vec::new());
+        while let Some((Pair { line, from, .. }, response)) = merges.next().await {
+            match response {
+                Ok(response) if response.reason.is_empty() => {}
+                Ok(refused) => problems.push(format!("line {line}: {from}: {} ({})", refused.message, refused.reason)),
+                Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
+                    problems.push(format!("line {line}: {}", status.message()));
+                }
+                Err(status) => return Err(status.into()),
+            }
+            bar.inc(1);
+        }
+        bar.finish_and_clear();
+        let (verb, merged) = (if self.dry_run { "would merge" } else { "merged" }, pairs.len() - problems.len());
+        let value = json!({"merged": merged, "problems": problems});
+        let exit = if problems.is_empty() { Exit::Done } else { Exit::Incomplete };
+        problems.push(format!("{verb} {merged} of {}", counted(pairs.len(), "customer")));
+        Ok(Answer { exit, ..Answer::new(value, problems.join("\n")) })
+    }
+
+    /// A merge cannot be undone, so one invalid row refuses the whole file.
+    fn read(&self, path: &Path) -> Result<Vec<Pair>, Failure> {
+        let refused = |message| Failure::new(Exit::Refused, message, format!("each row needs `{FROM}` and `{INTO}`"));
+        let options = Options { columns: Vec::new(), constants: Vec::new(), file: self.file_options.clone() };
+        let file = Import::of_items(path, FROM, options).map_err(|error| match error {
+            OpenError::File(error) => Failure::file(path, &error),
+            error => refused(error.to_string()),
+        })?;
+        let invalid = |line, message: String| refused(format!("line {line}: {message}; nothing was merged"));
+        let pairs = file.items().map_err(|error| Failure::file(path, &error))?.map(|item| {
+            let item = item.map_err(|error| invalid(error.line, error.message))?;
+            let into = match item.fields.get(INTO) {
+                Some(Value::String(id)) if !id.trim().is_empty() => id.trim().to_owned(),
+                Some(Value::Number(id)) => id.to_string(),
+                _ => return Err(invalid(item.line, format!("`{INTO}` is missing"))),
+            };
+            Ok(Pair { line: item.line, from: item.id, into })
+        });
+        pairs.collect()
+    }
+}

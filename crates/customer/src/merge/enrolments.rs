@@ -1,0 +1,166 @@
+//! Unites the enrolments, entry counts and experiments of two customers.
+
+use std::collections::BTreeSet;
+use std::mem;
+use std::sync::Arc;
+
+use baton_journey::journey::ReentryPolicy;
+use baton_model::history::StoredEvent;
+use baton_model::identity::origin;
+use baton_model::ids::EnrolmentId;
+use baton_model::reason::{Reason, ReasonCode};
+use baton_model::text_id::{CorrelationKey, CustomerId};
+use jiff::Timestamp;
+
+use crate::phases::enrolments::in_order;
+use crate::phases::exits::{self, Ending};
+use crate::phases::pass::touched::Touched;
+use crate::phases::{entries, experiments, goals, waits};
+use crate::stimulus::Stimulus;
+use crate::turn::Turn;
+use crate::{Enrolment, Enrolments, Experiments, Exposure, Handover, RunCounts, Runs};
+
+/// The secondary's events and sends must have been added.
+pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &Handover) {
+    let mut theirs = Arc::new(state.enrolments.clone());
+    if is_watching(&theirs) || is_watching(&turn.state.enrolments) {
+        let ids: BTreeSet<&str> =
+            state.aliases.iter().map(|alias| alias.secondary.as_str()).chain([secondary.as_str()]).collect();
+        let is_theirs = |event: &Arc<StoredEvent>| origin(&event.context).is_some_and(|id| ids.contains(id));
+        let (their_events, our_events): (Vec<_>, Vec<_>) = turn.log.live_events().into_iter().partition(is_theirs);
+        show(turn, &their_events, &our_events);
+        let ours = replace(turn, theirs);
+        show(turn, &our_events, &their_events);
+        theirs = replace(turn, ours);
+    }
+    let our_runs = turn.state.enrolments.runs.clone();
+    unite_counts(Arc::make_mut(&mut turn.state.enrolments), &theirs);
+    unite_experiments(Arc::make_mut(&mut turn.state.enrolments), &theirs, secondary, turn.id);
+    for id in in_order(turn) {
+        let ours = turn.enrolment(id).filter(|ours| rival(ours, &theirs).is_none());
+        if let Some(reason) = ours.and_then(|ours| forbidden(turn, ours, &theirs.runs)) {
+            end_duplicate(turn, id, &reason);
+        }
+    }
+    let mut moving: Vec<&Enrolment> = theirs.live.values().collect();
+    moving.sort_by_key(|enrolment| (enrolment.entered_at, enrolment.id));
+    for enrolment in moving {
+        add(turn, enrolment, &our_runs);
+    }
+}
+
+fn is_watching(enrolments: &Enrolments) -> bool {
+    !(enrolments.live.is_empty() && enrolments.open_goals.is_empty() && enrolments.experiments.trials.is_empty())
+}
+
+fn replace(turn: &mut Turn<'_>, enrolments: Arc<Enrolments>) -> Arc<Enrolments> {
+    let before = mem::replace(&mut turn.state.enrolments, enrolments);
+    turn.state.note_live_journeys();
+    before
+}
+
+/// Lets one side's exits, goals and waits see the events that were sent under the other id. No step runs in between, so an order
+/// ends a cart journey before any reminder is decided.
+fn show(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>], own: &[Arc<StoredEvent>]) {
+    // Goals of ended enrolments and trials do not record when they began, but it was no later than this.
+    let begun_by = own.last().map_or(Timestamp::MIN, |newest| newest.occurred_at);
+    let (order, untouched) = (in_order(turn), Touched::at_first(false, false));
+    for event in missed {
+        let (stimulus, at) = (Stimulus::Event(Arc::clone(event)), event.occurred_at);
+        for &id in &order {
+            let began_earlier = |it: &&Enrolment| it.entered_at.min(it.event.occurred_at) <= at;
+            let Some(enrolment) = turn.enrolment(id).filter(began_earlier) else { continue };
+            let was_on_its_step = enrolment.position.entered_at <= at;
+            goals::reach(turn, id, &stimulus);
+            if exits::check(turn, id, &stimulus, &untouched).is_continue() && was_on_its_step {
+                waits::check_or_exit(turn, id, &stimulus, &untouched);
+            }
+        }
+        if begun_by <= at {
+            goals::reach_after_exit(turn, event);
+            experiments::watch(turn, event);
+        }
+    }
+}
+
+/// Adds an enrolment of the secondary. Of two with the same journey and key, the one that has sent more stays, or else the primary's.
+fn add(turn: &mut Turn<'_>, enrolment: &Enrolment, our_runs: &RunCounts) {
+    let sent = |id| turn.state.ledger.sends().of_enrolment(id).filter(|send| send.counted_at().is_some()).count();
+    let ending = if let Some(ours) = rival(enrolment, &turn.state.enrolments) {
+        let loser = if sent(enrolment.id) > sent(ours) { ours } else { enrolment.id };
+        Some((loser, Reason::new(ReasonCode::AlreadyLive, "")))
+    } else {
+        let refusal = forbidden(turn, enrolment, our_runs).or_else(|| entries::no_room_for(turn, enrolment));
+        refusal.map(|reason| (enrolment.id, reason))
+    };
+    Arc::make_mut(&mut turn.state.enrolments).live.insert(enrolment.id, enrolment.clone());
+    turn.state.note_live_journeys();
+    if let Some((id, reason)) = ending {
+        end_duplicate(turn, id, &reason);
+    }
+}
+
+fn rival(enrolment: &Enrolment, others: &Enrolments) -> Option<EnrolmentId> {
+    let is_rival = |other: &&Enrolment| other.journey == enrolment.journey && other.key == enrolment.key;
+    others.live.values().find(is_rival).map(|other| other.id)
+}
+
+/// Why the journey would not have been entered, had the other side's entries been known.
+fn forbidden(turn: &Turn<'_>, enrolment: &Enrolment, other_runs: &RunCounts) -> Option<Reason> {
+    let (journey, other) = (turn.journey_of(enrolment)?, other_runs.get(&enrolment.journey, enrolment.key.as_ref())?);
+    if journey.reentry.policy == ReentryPolicy::Never {
+        return Some(Reason::new(ReasonCode::ReentryNever, ""));
+    }
+    let (first, second) = (other.last_entry.min(enrolment.entered_at), other.last_entry.max(enrolment.entered_at));
+    let allowed_from = journey.reentry.min_interval.as_ref()?.after(first, &turn.zone_for(&journey));
+    (second < allowed_from).then(|| Reason::new(ReasonCode::MinInterval, ""))
+}
+
+fn end_duplicate(turn: &mut Turn<'_>, id: EnrolmentId, reason: &Reason) {
+    exits::exit(turn, id, Ending::of(ReasonCode::MergedDuplicate, reason.to_string()));
+    // The other run gets the goal.
+    Arc::make_mut(&mut turn.state.enrolments).open_goals.retain(|goal| goal.enrolment != id);
+}
+
+fn unite_counts(ours: &mut Enrolments, theirs: &Enrolments) {
+    for (journey, key, their_runs) in theirs.runs.iter() {
+        let key = key.and_then(|key| CorrelationKey::new(key).ok());
+        let known = ours.runs.get(journey, key.as_ref());
+        if known.is_some() || ours.runs.len() < Enrolments::RUNS_MAX {
+            // The primary's next enrolment id is derived from this number, so it must not decrease.
+            let Runs { last, last_entry } = known.unwrap_or(Runs { last: ours.runs_floor, last_entry: Timestamp::MIN });
+            let runs = Runs { last: last.max(their_runs.last), last_entry: last_entry.max(their_runs.last_entry) };
+            ours.runs.insert(journey, key.as_ref(), runs);
+        }
+    }
+    for (key, places) in &theirs.throttles {
+        if ours.throttles.len() < Enrolments::THROTTLES_MAX || ours.throttles.contains_key(key) {
+            ours.throttles.entry(key.clone()).or_default().extend(places);
+        }
+    }
+    for (journey, due) in &theirs.invitations {
+        ours.invitations.entry(journey.clone()).or_insert(*due);
+    }
+    for (journey, their_time) in &theirs.served {
+        let served = ours.served.entry(journey.clone()).or_insert(*their_time);
+        *served = (*their_time).max(*served);
+    }
+    let room = Enrolments::OPEN_GOALS_MAX.saturating_sub(ours.open_goals.len());
+    ours.open_goals.extend(theirs.open_goals.iter().rev().take(room).rev().cloned());
+}
+
+/// Where both have a variant or a side of a hold-out, the primary's stays.
+fn unite_experiments(ours: &mut Enrolments, theirs: &Enrolments, secondary: &CustomerId, primary: &CustomerId) {
+    for (Exposure { experiment, unit }, variant) in &theirs.exposures {
+        if ours.exposures.len() < Enrolments::EXPOSURES_MAX {
+            let unit = if unit == secondary.as_str() { primary.to_string() } else { unit.clone() };
+            ours.exposures.entry(Exposure { experiment: experiment.clone(), unit }).or_insert_with(|| variant.clone());
+        }
+    }
+    let Experiments { trials, assignments } = &mut ours.experiments;
+    for (journey, trial) in &theirs.experiments.trials {
+        trials.entry(journey.clone()).or_insert_with(|| trial.clone());
+    }
+    let room = Experiments::ASSIGNMENTS_MAX.saturating_sub(assignments.len());
+    assignments.extend(theirs.experiments.assignments.iter().rev().take(room).rev().cloned());
+}

@@ -1,0 +1,157 @@
+//! The secondary hands over its state, and from then on is only an alias.
+//!
+//! Its history stays where it is, and expires together with its decision records.
+
+use std::sync::Arc;
+
+use baton_governance::Ledger;
+use baton_model::ids::SendId;
+use baton_model::profile::Profile;
+use baton_model::reason::{Reason, ReasonCode};
+use baton_model::send::{Send, SendState};
+use baton_model::text_id::{CustomerId, SegmentId};
+use baton_model::time::saturating_add;
+use jiff::{SignedDuration, Timestamp};
+
+use super::{MergeStep, claim};
+use crate::phases::fire;
+use crate::state::State;
+use crate::turn::{GivenUp, Turn};
+use crate::{
+    Answer, Claim, Command, Enrolments, Handover, Identity, IngestAnswer, Membership, OutboxChange, PermitAnswer,
+    Rejection, Seal,
+};
+
+const DECLINED_MAX: usize = 100;
+
+/// Seals the customer. Due timers do not fire, because the primary may have an event that cancels them.
+pub(super) fn run(turn: &mut Turn<'_>, into: CustomerId, claim: Claim, is_forced: bool) -> Result<Answer, GivenUp> {
+    if !is_forced {
+        if decline(turn, &into, &claim) {
+            return Ok(Answer::NotMerged(ReasonCode::Busy));
+        }
+        if turn.is_parked() || turn.state.ledger.pending().any(|send| may_be_in_flight(turn, send)) {
+            return Err(GivenUp::Answered(Answer::Later));
+        }
+    }
+    claim::note(turn, MergeStep::Seal { into: into.clone(), claim: claim.clone(), is_forced });
+    let (old, output) = (&turn.state, &mut turn.output);
+    output.outbox.extend(old.ledger.pending().map(|send| OutboxChange::Withdraw(send.id)));
+    let left = |segment: &SegmentId| Membership { segment: segment.clone(), entered: false };
+    output.memberships.extend(old.segments.members.keys().map(left));
+    let state = Some(Arc::new(handover(old, turn.at)));
+    let seal = Seal { into, confirmed_at: is_forced.then_some(turn.at), claim, state };
+    // If the id is erased and returns, its send ids must not repeat.
+    let runs_floor = old.enrolments.highest_run();
+    turn.state = State {
+        head: old.head,
+        marks: Arc::clone(&old.marks),
+        timers: Arc::clone(&old.timers),
+        enrolments: Arc::new(Enrolments { runs_floor, ..Enrolments::default() }),
+        identity: Arc::new(Identity { seal: Some(seal), ..Identity::default() }),
+        ..State::default()
+    };
+    Ok(Answer::Done)
+}
+
+/// What the primary gets. Released sends must pass its checks again.
+pub(crate) fn handover(state: &State, at: Timestamp) -> Handover {
+    let mut ledger = Ledger::clone(&state.ledger);
+    for send in state.ledger.pending().filter(|send| matches!(send.state, SendState::Released { .. })) {
+        let state = SendState::Deferred { wake: Some(at), reason: Reason::new(ReasonCode::Merged, "") };
+        ledger.put(Send { state, ..send.clone() });
+    }
+    Handover {
+        version: state.head.version,
+        profile: Profile::clone(&state.profile),
+        segments: state.segments.members.clone(),
+        enrolments: Enrolments::clone(&state.enrolments),
+        ledger,
+        aliases: state.identity.aliases.clone(),
+    }
+}
+
+/// Answers a command for a sealed customer.
+pub(crate) fn as_alias(turn: &mut Turn<'_>, command: &Command) -> Result<Answer, GivenUp> {
+    let seal = turn.state.identity.seal.clone().ok_or(GivenUp::Unknown)?;
+    let answer = match command {
+        Command::Wake if fire::due(turn) => return Ok(Answer::Done),
+        Command::Merge(step) => match &**step {
+            MergeStep::Confirm if seal.confirmed_at.is_none() => {
+                Arc::make_mut(&mut turn.state.identity).seal = Some(Seal { confirmed_at: Some(turn.at), ..seal });
+                return Ok(Answer::Done);
+            }
+            MergeStep::Seal { into, .. } if *into != seal.into => Answer::NotMerged(ReasonCode::AlreadyMerged),
+            MergeStep::Claim { .. } => Answer::Moved(seal.into),
+            _ => Answer::Unknown,
+        },
+        Command::Wake | Command::Adopt | Command::Unhold => Answer::Done,
+        Command::Permit { .. } => Answer::Permit(PermitAnswer::Gone),
+        Command::Settle { .. }
+        | Command::NoteOutcome { .. }
+        | Command::Overdue { .. }
+        | Command::CatchUp { .. }
+        | Command::SetAside { .. } => Answer::Unknown,
+        // The primary would not yet recognise a repeated event, or know the send that a report is about.
+        _ if seal.confirmed_at.is_none() => Answer::Later,
+        Command::Ingest(_) | Command::Screen(_) => {
+            let (reason, detail) = (ReasonCode::Merged, seal.into.to_string());
+            Answer::Ingest(IngestAnswer::Rejected(Rejection { reason, field: String::new(), detail }))
+        }
+        _ => Answer::Moved(seal.into),
+    };
+    Err(GivenUp::Answered(answer))
+}
+
+/// When an alias deletes the state that it has handed over.
+pub(crate) fn state_expires_at(turn: &Turn<'_>) -> Option<Timestamp> {
+    let seal = turn.state.identity.seal.as_ref().filter(|seal| seal.state.is_some())?;
+    Some(saturating_add(seal.confirmed_at?, kept_for(turn)))
+}
+
+/// Deletes that state if it is time to, and returns its sends.
+pub(crate) fn expire_state(turn: &mut Turn<'_>) -> Vec<SendId> {
+    if state_expires_at(turn).is_none_or(|at| turn.at < at) {
+        return Vec::new();
+    }
+    let state = Arc::make_mut(&mut turn.state.identity).seal.as_mut().and_then(|seal| seal.state.take());
+    state.iter().flat_map(|state| state.ledger.sends().iter()).map(|send| send.id).collect()
+}
+
+/// How long the customer keeps inputs. An alias needs its events only as long as its state, because the primary has copies.
+pub(crate) fn history_retention(turn: &Turn<'_>) -> SignedDuration {
+    let is_spent = turn.state.identity.seal.as_ref().is_some_and(|seal| seal.state.is_none());
+    if is_spent { kept_for(turn) } else { turn.environment.settings.history_retention }
+}
+
+fn kept_for(turn: &Turn<'_>) -> SignedDuration {
+    let settings = turn.environment.settings;
+    settings.records_retention.min(settings.history_retention)
+}
+
+/// Refuses the claim while this customer is absorbing somebody, so that two merges cannot form a cycle.
+fn decline(turn: &mut Turn<'_>, into: &CustomerId, claim: &Claim) -> bool {
+    let hash = xxhash_rust::xxh3::xxh3_64(format!("{} {} {into}", claim.number.0, claim.at).as_bytes());
+    let identity = &turn.state.identity;
+    if identity.declined.contains(&hash) {
+        return true;
+    }
+    let is_busy = !identity.claims.is_empty() || identity.has_alias(into);
+    if is_busy {
+        let declined = &mut Arc::make_mut(&mut turn.state.identity).declined;
+        if declined.len() >= DECLINED_MAX {
+            declined.remove(0);
+        }
+        declined.push(hash);
+    }
+    is_busy
+}
+
+/// Attempts belong to one shard, so a send cannot move while an outcome may still arrive.
+fn may_be_in_flight(turn: &Turn<'_>, send: &Send) -> bool {
+    match send.state {
+        SendState::Released { epoch, .. } => epoch != turn.environment.epoch,
+        SendState::Attempting { .. } => true,
+        _ => false,
+    }
+}

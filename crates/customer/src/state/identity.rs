@@ -1,0 +1,130 @@
+//! The other ids of a customer, or the customer whose alias this id has become. Most customers do not have this section.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+
+use baton_governance::Ledger;
+use baton_model::history::InputNumber;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::profile::Profile;
+use baton_model::reason::ReasonCode;
+use baton_model::text_id::{CustomerId, Owner, SegmentId};
+use jiff::Timestamp;
+
+use super::enrolments::Enrolments;
+
+/// The identity section of a customer.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Identity {
+    /// Set if this customer was merged into another. The other sections are then empty, except for the counters and the retention timer.
+    pub seal: Option<Seal>,
+    /// The merges into this customer that are complete, including those into customers that it has absorbed.
+    pub aliases: Vec<Claim>,
+    /// The merges into this customer that are in progress.
+    pub claims: Vec<Claim>,
+    /// The latest merges into this customer that were refused.
+    pub refused: Vec<Refused>,
+    /// Hashes of the latest claims on this customer that it refused as `busy`. A delayed copy of such a claim must be refused too,
+    /// because its primary no longer waits for it.
+    pub declined: Vec<u64>,
+}
+
+/// One merge.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Claim {
+    /// The customer who is absorbed.
+    pub secondary: CustomerId,
+    /// The input of the primary that began the merge. It distinguishes this claim from an earlier one on the same id.
+    pub number: InputNumber,
+    /// When the merge began, or for an alias when it was complete.
+    pub at: Timestamp,
+    /// What began it.
+    pub cause: MergeCause,
+}
+
+/// What began a merge.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MergeCause {
+    /// An `identify` or `alias` event.
+    Event {
+        /// The event was not historical, so the merge may start journeys.
+        is_live: bool,
+    },
+    /// A call of `Merge`.
+    Operator {
+        /// Who.
+        by: Owner,
+        /// Why.
+        reason: String,
+    },
+}
+
+/// A merge that did not happen.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Refused {
+    /// The customer who was not absorbed.
+    pub secondary: CustomerId,
+    /// When.
+    pub at: Timestamp,
+    /// Why.
+    pub reason: ReasonCode,
+}
+
+/// Makes a customer an alias.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Seal {
+    /// The primary.
+    pub into: CustomerId,
+    /// When the primary was known to have absorbed everything. Until then, events and reads for the alias must be retried.
+    pub confirmed_at: Option<Timestamp>,
+    /// The primary's claim.
+    pub claim: Claim,
+    /// It is kept as long as decision records are, because a backup may have read the primary before the merge.
+    pub state: Option<Arc<Handover>>,
+}
+
+/// The state that a secondary passes to its primary.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Handover {
+    /// The documents of the secondary's last decision.
+    pub version: DefinitionsVersion,
+    /// Its profile.
+    pub profile: Profile,
+    /// Since when it was in which segments.
+    pub segments: BTreeMap<SegmentId, Timestamp>,
+    /// Its enrolments, entry counts and experiments.
+    pub enrolments: Enrolments,
+    /// Its sends. None is in the outbox.
+    pub ledger: Ledger,
+    /// Its own aliases.
+    pub aliases: Vec<Claim>,
+}
+
+/// The section in memory. Customers who do not have it share one allocation.
+pub(super) fn shared(identity: Identity) -> Arc<Identity> {
+    static EMPTY: LazyLock<Arc<Identity>> = LazyLock::new(Arc::default);
+    if identity == **EMPTY { Arc::clone(&EMPTY) } else { Arc::new(identity) }
+}
+
+impl Identity {
+    /// The most aliases of a customer. Some browsers get a new anonymous id every week.
+    pub const ALIASES_MAX: usize = 1_000;
+
+    /// The most aliases that are not visitors. This also limits the length of a chain of aliases.
+    pub const KNOWN_ALIASES_MAX: usize = 10;
+
+    /// Whether that id was merged into this customer.
+    pub fn has_alias(&self, id: &CustomerId) -> bool {
+        self.aliases.iter().any(|alias| alias.secondary == *id)
+    }
+
+    /// The merge of that id into this customer, if it is in progress.
+    pub fn claim_on(&self, id: &CustomerId) -> Option<&Claim> {
+        self.claims.iter().find(|claim| claim.secondary == *id)
+    }
+
+    /// The state that this alias still has.
+    pub fn handover(&self) -> Option<&Arc<Handover>> {
+        self.seal.as_ref()?.state.as_ref()
+    }
+}

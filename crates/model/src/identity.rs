@@ -1,0 +1,123 @@
+//! Which ids belong to one person: the ids of visitors, and the settings that allow merging them into known customers.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::text_id::{CustomerId, TextIdError};
+use crate::value::{Packed, Value};
+
+/// Begins the id of every visitor. Without it, a signed-in user could take over any customer by calling their id anonymous.
+pub const VISITOR_PREFIX: &str = "anonymous:";
+
+/// The field of the context in which an `identify` or `alias` event names the visitor to merge.
+pub const ANONYMOUS_ID: &str = "anonymous_id";
+
+/// The field of the context that has the id under which an event was sent, if that id was merged into another.
+const MERGED_FROM: &str = "merged_from";
+
+/// The event that Baton adds when a merge is complete.
+pub const CUSTOMER_MERGED: &str = "Customer Merged";
+
+/// The ids that faulty code sends for everyone who is not signed in.
+const PLACEHOLDERS: [&str; 8] = ["null", "undefined", "none", "nil", "nan", "anonymous", "guest", "[object object]"];
+
+/// Whether events merge customers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MergeMode {
+    /// An anonymous id is an ordinary customer id.
+    #[default]
+    Off,
+    /// Visitors have their own ids, and `identify` and `alias` merge them.
+    On,
+    /// Visitors have their own ids, but no event starts a merge.
+    Paused,
+}
+
+/// The cluster-wide settings for merging.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct MergeSettings {
+    /// Whether events merge customers.
+    pub mode: MergeMode,
+    /// Ids that are never merged, in addition to the built-in placeholders.
+    pub blocked_ids: Vec<String>,
+}
+
+impl MergeSettings {
+    /// Whether the id is probably shared by many people. Case and quotes do not matter.
+    pub fn is_blocked(&self, id: &CustomerId) -> bool {
+        let plain = |id: &str| {
+            let id = id.strip_prefix(VISITOR_PREFIX).unwrap_or(id);
+            id.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | '\'')).to_lowercase()
+        };
+        let id = plain(id.as_str());
+        id.chars().all(|c| matches!(c, '0' | '-'))
+            || PLACEHOLDERS.contains(&id.as_str())
+            || self.blocked_ids.iter().any(|blocked| plain(blocked) == id)
+    }
+}
+
+impl CustomerId {
+    /// The customer id of the visitor with that anonymous id.
+    pub fn of_visitor(anonymous_id: &str) -> Result<Self, TextIdError> {
+        Self::new(&format!("{VISITOR_PREFIX}{}", anonymous_id.strip_prefix(VISITOR_PREFIX).unwrap_or(anonymous_id)))
+    }
+
+    /// Whether it names a browser or an app rather than a person.
+    pub fn is_visitor(&self) -> bool {
+        self.as_str().starts_with(VISITOR_PREFIX)
+    }
+}
+
+/// The context of an event that was sent under an id which has been merged into another.
+pub fn with_origin(context: &Packed, origin: &CustomerId) -> Packed {
+    context.with(MERGED_FROM, Value::from(origin.as_str()))
+}
+
+/// The id that [`with_origin`] has added.
+pub fn origin(context: &Packed) -> Option<&str> {
+    context.text(MERGED_FROM)
+}
+
+/// Whether the event was sent under the id of a merged visitor. Somebody else may be using that browser by now.
+pub fn is_from_visitor(context: &Packed) -> bool {
+    origin(context).is_some_and(|id| id.starts_with(VISITOR_PREFIX))
+}
+
+impl fmt::Display for MergeMode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Off => "off",
+            Self::On => "on",
+            Self::Paused => "paused",
+        })
+    }
+}
+
+impl FromStr for MergeMode {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let known = [Self::Off, Self::On, Self::Paused].into_iter().find(|mode| mode.to_string() == text);
+        known.ok_or_else(|| format!("invalid value `{text}`: expected `on`, `off` or `paused`"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn placeholders_are_blocked_in_any_spelling() {
+        let settings = MergeSettings { blocked_ids: vec!["Kiosk".to_owned()], ..MergeSettings::default() };
+        let is_blocked = |id: &str| settings.is_blocked(&CustomerId::new(id).unwrap());
+        for id in ["null", "\"NULL\"", "'guest'", "anonymous:undefined", "0", "0000-00", "anonymous:", "kiosk"] {
+            assert!(is_blocked(id), "{id}");
+        }
+        for id in ["ada", "10", "anonymous:v7", "nullah", "kiosk-2"] {
+            assert!(!is_blocked(id), "{id}");
+        }
+    }
+}

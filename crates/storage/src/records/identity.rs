@@ -1,0 +1,87 @@
+//! The identity section, and the layouts of the steps of a merge.
+//!
+//! Key: customer rows, section 11. Only a customer who was part of a merge has one. Layout version 1.
+
+use baton_customer::{Claim, Handover, Identity, MergeCause, MergeStep, Piece, Refused, Seal};
+use baton_model::format::Format;
+use baton_model::text_id::CustomerId;
+use baton_ports::record_store::Records;
+
+use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row, read_row_by};
+use super::{ReadError, key, ledger, profile};
+
+/// The section's number within the customer.
+pub(crate) const SECTION: u8 = 11;
+
+/// The layout this version writes.
+pub(crate) const VERSION: u8 = 1;
+
+layout_struct!(Identity { seal, aliases, claims, refused, declined });
+layout_struct!(Seal { into, confirmed_at, claim, state });
+layout_struct!(Claim { secondary, number, at, cause });
+layout_struct!(Refused { secondary, at, reason });
+layout_struct!(Piece { secondary, is_first, events, rendered, state });
+layout_enum!(MergeCause { 1 => Event { is_live }, 2 => Operator { by, reason } });
+layout_enum!(MergeStep {
+    1 => Claim { secondary, cause },
+    2 => Refuse { secondary, claim, reason },
+    3 => Seal { into, claim, is_forced },
+    4 => Absorb(piece),
+    5 => Confirm,
+});
+
+/// The profile and the ledger are whole rows, because their layouts depend on what they contain.
+impl Layout for Handover {
+    fn put(&self, out: &mut Vec<u8>) {
+        for row in [profile::write(&self.profile, Format::NEWEST), ledger::write(&self.ledger, Format::NEWEST)] {
+            (row.len() as u64).put(out);
+            out.extend_from_slice(&row);
+        }
+        self.version.put(out);
+        self.segments.put(out);
+        self.enrolments.put(out);
+        self.aliases.put(out);
+    }
+
+    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        let mut row = || input.count().and_then(|len| input.bytes(len));
+        let (profile, ledger) = (profile::read(row()?)?, ledger::read(row()?)?);
+        let (version, segments) = Layout::take(input)?;
+        Ok(Self { version, profile, segments, enrolments: Layout::take(input)?, ledger, aliases: Layout::take(input)? })
+    }
+}
+
+#[cfg(test)]
+impl super::tests::made_up::MadeUp for Handover {
+    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
+        use super::tests::made_up::MadeUp;
+        let ((version, profile), (segments, enrolments)) = MadeUp::make_up(choices);
+        Self {
+            version,
+            profile,
+            segments,
+            enrolments,
+            ledger: MadeUp::make_up(choices),
+            aliases: MadeUp::make_up(choices),
+        }
+    }
+}
+
+/// The section of a customer; an empty one if there is none.
+pub fn identity_of(records: &dyn Records, customer: &CustomerId) -> Result<Identity, ReadError> {
+    let key = key::section(customer, SECTION);
+    let Some(row) = records.get(&key)? else { return Ok(Identity::default()) };
+    read_row(VERSION, &row).map_err(|cause| ReadError::row("identity", &key, cause))
+}
+
+/// The customer whose alias an id is, and whether that merge is complete. This reads only the beginning of the section.
+pub fn merged_into(records: &dyn Records, id: &CustomerId) -> Result<Option<(CustomerId, bool)>, ReadError> {
+    let key = key::section(id, SECTION);
+    let Some(row) = records.get(&key)? else { return Ok(None) };
+    let beginning = read_row_by(VERSION, &row, |input| {
+        let seal = if input.bool()? { Some((CustomerId::take(input)?, input.bool()?)) } else { None };
+        input.bytes(input.rest().len())?;
+        Ok(seal)
+    });
+    beginning.map_err(|cause| ReadError::row("identity", &key, cause))
+}

@@ -1,0 +1,207 @@
+//! The requests of a shard, what shards send each other to merge customers, and the cluster's settings for it.
+//!
+//! Keys: kind 0x25, the customer, 0x00, the other customer, 0x00, a tag and the number of the claim for a request. Kind 0x5a alone, in the
+//! system group, for the settings. Values, layout version 1.
+
+use std::sync::Arc;
+
+use baton_customer::{Claim, Handover, Identity, Input, Piece, Request, Task};
+use baton_model::erasure::Tombstone;
+use baton_model::identity::{MergeMode, MergeSettings};
+use baton_model::ids::SendId;
+use baton_model::reason::ReasonCode;
+use baton_model::text_id::CustomerId;
+use baton_ports::record_store::{KeyRange, Records};
+use baton_shard_protocol::entry::RowWrite;
+use bytes::Bytes;
+use jiff::Timestamp;
+
+use super::cluster::{VERSION, list, one, write};
+use super::key::{self, CustomerPart, Kind};
+use super::layout::{Malformed, layout_enum, layout_struct, read_row, row};
+use super::{ReadError, history, identity, render_inputs};
+
+/// A piece ends with the row that brings it to this size.
+const PIECE_BYTES: usize = 256 * 1024;
+
+/// What the leader of a primary asks of the shard of another id.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Call {
+    /// Seals the customer unless that was done, and reads a piece.
+    Seal {
+        /// The primary.
+        into: CustomerId,
+        /// Its claim. Without one the customer is only read, for a preview.
+        claim: Option<Claim>,
+        /// Where the piece begins; `None` for the first.
+        from: Option<Cursor>,
+    },
+    /// The primary has absorbed everything.
+    Confirm,
+    /// Erases the id, because the primary was erased.
+    Forget {
+        /// The primary's tombstone.
+        tombstone: Arc<Tombstone>,
+        /// If set, an alias of any other customer than this is not erased.
+        unless_not_of: Option<CustomerId>,
+    },
+}
+
+/// The answer to a [`Call`].
+#[derive(Debug, Clone, PartialEq)]
+pub enum Reply {
+    /// The call has been carried out.
+    Done,
+    /// The customer refuses the claim, and will do so again.
+    Refused(ReasonCode),
+    /// A piece, and where the next one begins.
+    Piece(Arc<Piece>, Option<Cursor>),
+}
+
+/// How far a sealed customer has been read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Cursor {
+    /// The inputs below this number remain.
+    before: u64,
+    /// The render inputs from this send on remain.
+    send: SendId,
+}
+
+layout_struct!(Request { customer, other, task });
+layout_enum!(Task { 1 => Merge(claim), 2 => Resume(claim), 3 => Seal(claim), 4 => Forget { tombstone, is_open } });
+layout_enum!(Call { 1 => Seal { into, claim, from }, 2 => Confirm, 3 => Forget { tombstone, unless_not_of } });
+layout_enum!(Reply { 1 => Done, 2 => Refused(reason), 3 => Piece(piece, next) });
+layout_struct!(Cursor { before, send });
+layout_struct!(MergeSettings { mode, blocked_ids });
+layout_enum!(MergeMode { 1 => Off, 2 => On, 3 => Paused });
+
+impl Call {
+    /// The call on its way to another node.
+    pub fn encode(&self) -> Bytes {
+        row(VERSION, self)
+    }
+
+    /// Reads what [`Self::encode`] wrote.
+    pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
+        read_row(VERSION, bytes)
+    }
+}
+
+impl Reply {
+    /// The answer on its way to another node.
+    pub fn encode(&self) -> Bytes {
+        row(VERSION, self)
+    }
+
+    /// Reads what [`Self::encode`] wrote.
+    pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
+        read_row(VERSION, bytes)
+    }
+}
+
+/// The row of a request.
+pub fn request_write(request: &Request) -> RowWrite {
+    let (tag, number) = match &request.task {
+        Task::Merge(claim) => (1, claim.number.0),
+        Task::Resume(claim) => (2, claim.number.0),
+        Task::Seal(claim) => (3, claim.number.0),
+        Task::Forget { tombstone, .. } => (4, tombstone.erased_at.as_millisecond().cast_unsigned()),
+    };
+    let mut key = key::customer_prefix(Kind::Request, &request.customer);
+    key::put_text(&mut key, request.other.as_str());
+    key.push(tag);
+    key.extend(number.to_be_bytes());
+    write(key.into(), request)
+}
+
+/// The requests that are not done.
+pub fn requests(records: &dyn Records) -> Result<Vec<Request>, ReadError> {
+    list(records, Kind::Request, "request")
+}
+
+/// Whether a customer has a request, for that other customer if one is given.
+pub fn has_request(
+    records: &dyn Records,
+    customer: &CustomerId,
+    other: Option<&CustomerId>,
+) -> Result<bool, ReadError> {
+    let mut prefix = key::customer_prefix(Kind::Request, customer);
+    if let Some(other) = other {
+        key::put_text(&mut prefix, other.as_str());
+    }
+    Ok(records.range(KeyRange::prefix(prefix)).next().transpose()?.is_some())
+}
+
+/// Reads a piece of a customer who has that state.
+pub fn piece(
+    records: &dyn Records,
+    secondary: &CustomerId,
+    state: Arc<Handover>,
+    from: Option<Cursor>,
+) -> Result<Reply, ReadError> {
+    let mut cursor = from.unwrap_or(Cursor { before: u64::MAX, send: SendId(0) });
+    let (mut events, mut rendered, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut inputs = records.range(KeyRange::between(key::input(secondary, 0), key::input(secondary, cursor.before)));
+    while bytes < PIECE_BYTES
+        && let Some(row) = inputs.next_back().transpose()?
+    {
+        let input: baton_customer::HistoryRow =
+            read_row(history::VERSION, &row.value).map_err(|cause| ReadError::row("input", &row.key, cause))?;
+        (cursor.before, bytes) = (input.number.0, bytes + row.value.len());
+        match input.input {
+            Input::Event { event, traits, .. } | Input::Absorbed { event, traits } => events.push((event, traits)),
+            Input::Emitted { event } => events.push((event, baton_model::value::Fields::new())),
+            _ => {}
+        }
+    }
+    events.reverse();
+    let mut sends: Vec<SendId> =
+        state.ledger.sends().iter().map(|send| send.id).filter(|id| *id >= cursor.send).collect();
+    sends.sort_unstable();
+    for send in sends {
+        cursor.send = send;
+        if bytes >= PIECE_BYTES {
+            break;
+        }
+        if let Some(inputs) = render_inputs(records, secondary, send)? {
+            bytes += row(VERSION, &inputs).len();
+            rendered.push((send, inputs));
+        }
+        cursor.send = SendId(send.0.saturating_add(1));
+    }
+    let next = (bytes >= PIECE_BYTES).then_some(cursor);
+    let (is_first, state) = (from.is_none(), next.is_none().then_some(state));
+    Ok(Reply::Piece(Arc::new(Piece { secondary: secondary.clone(), is_first, events, rendered, state }), next))
+}
+
+/// The requests that make both sides of each merge agree after a restore, found in some rows of a backup that began at `since`.
+///
+/// A backup reads each shard at a different instant, so it can have one customer from before a merge and the other from after it.
+pub fn after_restore(rows: &[RowWrite], since: Timestamp) -> Result<Vec<Request>, ReadError> {
+    let mut requests = Vec::new();
+    for RowWrite { key, value } in rows {
+        let (Some((_, CustomerPart::Section(identity::SECTION))), Some(value)) = (key::customer_row(key), value) else {
+            continue;
+        };
+        let (id, _) = key::customer_of(key)?;
+        let Identity { seal, aliases, .. } =
+            read_row(identity::VERSION, value).map_err(|cause| ReadError::row("identity", key, cause))?;
+        if let Some(seal) = seal.filter(|seal| seal.state.is_some() && seal.claim.at >= since) {
+            requests.push(Request { customer: seal.into, other: id.clone(), task: Task::Resume(seal.claim) });
+        }
+        for alias in aliases.into_iter().filter(|alias| alias.at >= since) {
+            requests.push(Request { customer: alias.secondary.clone(), other: id.clone(), task: Task::Seal(alias) });
+        }
+    }
+    Ok(requests)
+}
+
+/// The cluster's settings.
+pub fn settings(records: &dyn Records) -> Result<MergeSettings, ReadError> {
+    Ok(one(records, Kind::MergeSettings, "merge settings")?.unwrap_or_default())
+}
+
+/// Their row.
+pub fn settings_write(settings: &MergeSettings) -> RowWrite {
+    write(key::prefix(Kind::MergeSettings).into(), settings)
+}

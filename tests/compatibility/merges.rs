@@ -1,0 +1,81 @@
+//! The rows and tags that merges added to format 8.
+
+use std::sync::Arc;
+
+use baton_customer::{
+    Claim, Customer, Decision, HistoryRow, Identity, Input, MergeCause, MergeStep, Piece, Refused, Request, Seal,
+    SectionSet, Stored, StoredSections, Task,
+};
+use baton_model::format::Format;
+use baton_model::history::InputNumber;
+use baton_model::identity::{MergeMode, MergeSettings};
+use baton_model::reason::ReasonCode;
+use baton_model::text_id::CustomerId;
+use baton_storage::records::{self, merges};
+use jiff::Timestamp;
+
+use crate::everything::everything;
+use crate::golden::golden;
+use crate::{not_asked, stored, text};
+
+#[test]
+fn aliases_steps_and_requests_are_written_and_read_as_ever() {
+    let (full, base) = everything(Format::NEWEST);
+    let (id, other, at) = (full.id().clone(), CustomerId::new("ben").unwrap(), Timestamp::from_second(9).unwrap());
+    let cause = MergeCause::Operator { by: "eve".parse().unwrap(), reason: "why".to_owned() };
+    let claim = Claim { secondary: other.clone(), number: InputNumber(4), at, cause: cause.clone() };
+    let state = Some(Arc::new(full.handover(at)));
+    let identity = Identity {
+        seal: Some(Seal { into: other.clone(), confirmed_at: Some(at), claim: claim.clone(), state: state.clone() }),
+        aliases: vec![Claim { cause: MergeCause::Event { is_live: true }, ..claim.clone() }],
+        claims: vec![claim.clone()],
+        refused: vec![Refused { secondary: other.clone(), at, reason: ReasonCode::Busy }],
+        declined: vec![7],
+    };
+    let piece = Piece { secondary: other.clone(), is_first: true, events: Vec::new(), rendered: Vec::new(), state };
+    let steps = [
+        MergeStep::Claim { secondary: other.clone(), cause },
+        MergeStep::Refuse { secondary: other.clone(), claim: Some(InputNumber(4)), reason: ReasonCode::Erased },
+        MergeStep::Seal { into: other.clone(), claim: claim.clone(), is_forced: true },
+        MergeStep::Absorb(piece),
+    ];
+    let absorbed = base.history.iter().find_map(|row| match &row.input {
+        Input::Event { event, traits, .. } => Some(Input::Absorbed { event: event.clone(), traits: traits.clone() }),
+        _ => None,
+    });
+    let inputs = steps.into_iter().map(|step| Input::Merge(Arc::new(step))).chain(absorbed);
+    let mut history: Vec<_> =
+        (1..).map(InputNumber).zip(inputs).map(|(number, input)| HistoryRow { number, input, ..not_asked() }).collect();
+    let tasks = [Task::Merge(claim.clone()), Task::Resume(claim.clone()), Task::Seal(claim)];
+    let requests = tasks.map(|task| Request { customer: id.clone(), other: other.clone(), task }).to_vec();
+    let settings = MergeSettings { mode: MergeMode::Paused, blocked_ids: vec!["kiosk".to_owned()] };
+
+    let sections = StoredSections { identity: identity.clone(), ..StoredSections::default() };
+    let customer = Customer::restore(id.clone(), Stored { sections, ..Stored::default() });
+    let (records, memberships, approvals, timers, outbox) = Default::default();
+    let decision = Decision {
+        sections: SectionSet::IDENTITY,
+        history: history.clone(),
+        requests: requests.clone(),
+        records,
+        memberships,
+        approvals,
+        timers,
+        outbox,
+        ..base
+    };
+    let rows = records::decision_writes(&customer, &decision, Format::NEWEST);
+    let written: Vec<_> = rows.iter().chain([&merges::settings_write(&settings)]).map(text).collect();
+    assert_eq!(written, golden("merges-1.txt", &written));
+
+    let directory = tempfile::tempdir().unwrap();
+    let read = stored(&directory, "merges-1.txt");
+    history.reverse();
+    assert_eq!(records::inputs(read.as_ref(), &id, u64::MAX, usize::MAX).unwrap(), history);
+    assert_eq!(records::identity_of(read.as_ref(), &id).unwrap(), identity);
+    assert_eq!(records::merged_into(read.as_ref(), &id).unwrap(), Some((other, true)));
+    assert_eq!(
+        (merges::requests(read.as_ref()).unwrap(), merges::settings(read.as_ref()).unwrap()),
+        (requests, settings)
+    );
+}
