@@ -109,6 +109,12 @@ impl Inner {
     pub(crate) fn may_lead(&self) -> bool {
         self.candidacy.may_lead()
     }
+
+    /// Ends when the group has stopped, and openraft no longer uses the records.
+    pub(crate) fn until_released(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut released = self.released.clone();
+        async move { while released.changed().await.is_ok() {} }
+    }
 }
 
 /// How far a group is, for people and metrics.

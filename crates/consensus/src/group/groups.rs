@@ -329,9 +329,8 @@ fn when_failed(failed: &watch::Sender<Option<GroupFailed>>, replica: &Replica) -
 async fn stop(group: &Group) {
     // Fails only when the instance has ended before.
     let _ = group.inner().raft.shutdown().await;
-    let mut released = group.inner().released.clone();
     let gone = async {
-        while released.changed().await.is_ok() {}
+        group.inner().until_released().await;
         group.inner().walking.closed().await;
     };
     if tokio::time::timeout(RELEASE_WAIT_MAX, gone).await.is_err() {

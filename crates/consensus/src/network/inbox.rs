@@ -183,7 +183,8 @@ async fn serve_lane(
             Some((request, requests))
         }
     });
-    let mut results = Box::pin(group.inner().raft.stream_append(input));
+    // The peer's stream outlives a replica that is removed, and this task would keep the replica's files on disk.
+    let mut results = Box::pin(group.inner().raft.stream_append(input.take_until(group.inner().until_released())));
     while let Some(result) = results.next().await {
         let answered = in_flight.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
         let InFlight { id, sign } = answered.expect("each result is of a request that was taken before");

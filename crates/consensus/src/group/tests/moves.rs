@@ -1,6 +1,7 @@
 //! Replicas that go from node to node: who is left forgets them, and may get another one of the same group.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::ids::ReplicaId;
@@ -36,8 +37,16 @@ async fn a_replica_goes_away_and_another_one_comes_back() {
         let members = leader.members();
         assert!(members.voters == voters && members.all.keys().eq(&voters) && !members.joint, "{members:?}");
 
+        let retired = Arc::downgrade(&moving.inner().replica);
         moving = next;
         peers[from].groups.retire(GROUP, &peers[from].records).await.unwrap();
+        // The store deletes the files only when the last handle is gone.
+        let is_released = async {
+            while retired.strong_count() > 0 {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+        };
+        tokio::time::timeout(WAIT, is_released).await.expect("something still holds the retired replica");
         assert!(peers[from].groups.group(GROUP).is_none());
         assert_eq!(peers[from].records.taken().unwrap(), []);
         led.put("a", &(round + 1).to_string()).await;
