@@ -2,6 +2,7 @@
 
 mod known;
 mod restores;
+mod retention;
 mod visitors;
 
 use baton_wire::pb::v1 as pb;

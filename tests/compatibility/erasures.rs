@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use baton_customer::{HistoryRow, Input};
 use baton_model::access::{Key, KeyHash, Keyring, Role};
-use baton_model::erasure::{ErasureId, HashedAddress, Kept, OptOut, Tombstone};
+use baton_model::erasure::{ErasureId, Expiry, HashedAddress, Kept, OptOut, Tombstone};
 use baton_model::format::Format;
 use baton_model::ids::{NodeId, ReplicaId, Run, ShardId, Slot};
 use baton_model::suppression::{Cause, Scope};
@@ -46,6 +46,7 @@ fn full_tombstone() -> Tombstone {
             HashedAddress { key: 3, national: None, is_current: false, opt_outs: Vec::new() },
         ],
         tokens: vec![4],
+        expiry: Some(Expiry { cutoff: at(2), is_first: true }),
     }
 }
 
@@ -53,7 +54,7 @@ fn full_tombstone() -> Tombstone {
 fn tombstones_and_returns_are_written_and_read_as_ever() {
     let (full, ben) = (full_tombstone(), CustomerId::new("ben").unwrap());
     let (kept, addresses, tokens) = (Kept::default(), Vec::new(), Vec::new());
-    let bare = Tombstone { allowed: None, suppressed_at: None, kept, addresses, tokens, ..full.clone() };
+    let bare = Tombstone { allowed: None, suppressed_at: None, kept, addresses, tokens, expiry: None, ..full.clone() };
     let input = HistoryRow { input: Input::Returned(full.kept.clone()), ..not_asked() };
     let mut written = added(|decision| decision.history = vec![input.clone()]);
     written.extend([erasures::tombstone_write(&full), erasures::pending_write(&ben, &bare)].iter().map(text));

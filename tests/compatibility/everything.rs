@@ -373,6 +373,7 @@ pub fn everything(format: Format) -> (Customer, Decision) {
         next_input: InputNumber(1_000),
         first_record: 1,
         next_record: 2_000,
+        silent_since: None,
     };
     let sections = StoredSections {
         head,

@@ -138,8 +138,8 @@ pub trait Observer: Send + Sync {
     fn attempted(&self, channel: &ChannelId, outcome: &'static str, took: Duration);
     /// A rule of a document, such as `segment buyers`, was too expensive in a decision about that customer.
     fn rule_failed(&self, document: &str, customer: &CustomerId);
-    /// An erasure is complete.
-    fn erased(&self);
+    /// An erasure is complete. It is an expiry if retention caused it.
+    fn erased(&self, is_expiry: bool);
     /// An enrolment without a wake source was found.
     fn wake_violation(&self);
 }

@@ -4,6 +4,7 @@
 pub mod addresses;
 mod erasing;
 pub(crate) mod erasures;
+mod expiry;
 mod explain;
 mod export;
 pub(crate) mod merging;

@@ -171,6 +171,11 @@ impl Api {
         Merger { service: self.customers(Port::Public), warnings, metrics }.run(work)
     }
 
+    /// Applies the retention of silent customers to this node's shards, until the node stops.
+    pub fn erase_silent_customers(&self) -> impl Future<Output = ()> + Send + use<> {
+        self.customers(Port::Public).erase_silent_customers()
+    }
+
     fn forwarder(&self, port: Port) -> Forwarder {
         Forwarder { routing: Arc::clone(&self.routing), peers: self.peers.clone(), port }
     }

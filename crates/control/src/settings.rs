@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use baton_config::ClusterConfig;
 use baton_consensus::group::groups::Groups;
 use baton_customer::Settings;
+use baton_model::capabilities::Capabilities;
 use baton_model::format::Format;
 use baton_model::identity::MergeMode;
 use baton_model::kill_switch::{KillSwitch, Scope};
 use baton_model::span::Span;
-use baton_model::taxonomy::Unkeyed;
 use baton_storage::records::ClusterRecord;
 use jiff::SignedDuration;
 
@@ -20,7 +20,11 @@ use crate::system::topology::Topology;
 pub type SharedSettings = Arc<RwLock<Arc<Settings>>>;
 
 /// The settings of decisions; the defaults while the cluster is not known.
-pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed, default_country: Option<&str>) -> Settings {
+pub(crate) fn decision_settings(
+    topology: &Topology,
+    capabilities: &Capabilities,
+    default_country: Option<&str>,
+) -> Settings {
     let Some(cluster) = &topology.cluster else {
         return Settings { format: Format::OLDEST, ..Settings::default() };
     };
@@ -34,7 +38,7 @@ pub(crate) fn decision_settings(topology: &Topology, unkeyed: &Unkeyed, default_
         lifted_holds: topology.kill_switches.lifted.clone(),
         lineage: topology.restoration.map(|restoration| restoration.lineage),
         catch_up: topology.restoration.and_then(|restoration| restoration.catch_up),
-        unkeyed: unkeyed.clone(),
+        capabilities: capabilities.clone(),
         default_country: default_country.map(str::to_owned),
         merge: topology.merge.clone(),
         format: Format(cluster.format),
@@ -63,7 +67,7 @@ pub struct SettingsKeeper {
     /// The settings that decisions read.
     pub shared: SharedSettings,
     system: Arc<SystemGroup>,
-    unkeyed: Unkeyed,
+    capabilities: Capabilities,
     default_country: Option<String>,
     /// What they were made from.
     known: Mutex<Arc<Topology>>,
@@ -71,15 +75,16 @@ pub struct SettingsKeeper {
 
 impl SettingsKeeper {
     /// Starts with the settings in the current topology.
-    pub fn new(system: Arc<SystemGroup>, unkeyed: Unkeyed, default_country: Option<String>) -> Self {
+    pub fn new(system: Arc<SystemGroup>, capabilities: Capabilities, default_country: Option<String>) -> Self {
         let known = system.topology();
-        let shared = Arc::new(RwLock::new(Arc::new(decision_settings(&known, &unkeyed, default_country.as_deref()))));
-        Self { shared, system, unkeyed, default_country, known: Mutex::new(known) }
+        let shared =
+            Arc::new(RwLock::new(Arc::new(decision_settings(&known, &capabilities, default_country.as_deref()))));
+        Self { shared, system, capabilities, default_country, known: Mutex::new(known) }
     }
 
     /// The settings as the topology says at this moment.
     pub fn current(&self) -> Settings {
-        decision_settings(&self.system.topology(), &self.unkeyed, self.default_country.as_deref())
+        decision_settings(&self.system.topology(), &self.capabilities, self.default_country.as_deref())
     }
 
     /// Brings them up to date with the topology.
@@ -90,7 +95,7 @@ impl SettingsKeeper {
             != (&known.cluster, &known.kill_switches, known.restoration, &known.merge)
         {
             *self.shared.write().unwrap_or_else(PoisonError::into_inner) =
-                Arc::new(decision_settings(&now, &self.unkeyed, self.default_country.as_deref()));
+                Arc::new(decision_settings(&now, &self.capabilities, self.default_country.as_deref()));
             *known = now;
         }
     }

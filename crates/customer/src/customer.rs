@@ -261,8 +261,11 @@ impl Customer {
     }
 
     /// Takes on the new state.
-    fn take(&mut self, state: State, output: Output, written: Written) -> Decision {
+    fn take(&mut self, mut state: State, output: Output, written: Written) -> Decision {
         let Written { answer, finished, at, work, format } = written;
+        let is_silent = format >= Format::ERASURES && !output.rows.iter().any(|row| row.input.is_activity());
+        let last_active = Some(self.state.head.last_active()).filter(|then| Timestamp::MIN < *then && *then < at);
+        state.head.silent_since = last_active.filter(|_| is_silent);
         let Finished { removed, timers, wake_violations, too_expensive } = finished;
         if !removed.history.is_empty() {
             self.log.rules.remove_before(state.head.first_input);

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use baton_journey::library::Library;
+use baton_model::capabilities::Capabilities;
 use baton_model::catch_up::CatchUp;
 use baton_model::format::Format;
 use baton_model::identity::MergeSettings;
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::kill_switch::{KillSwitch, Lifted};
 use baton_model::profile::Pause;
-use baton_model::taxonomy::Unkeyed;
 use baton_model::text_id::{ChannelId, JourneyId};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -59,8 +59,8 @@ pub struct Settings {
     pub catch_up: Option<CatchUp>,
     /// The kill switches of its backup, each ending with the restore at the latest. They apply only to the steps of the catch-up.
     pub backed_up_holds: Vec<KillSwitch>,
-    /// The providers that cannot tell a repeated attempt from a second message.
-    pub unkeyed: Unkeyed,
+    /// What the providers can do.
+    pub capabilities: Capabilities,
     /// The country of national phone numbers whose customer has none.
     pub default_country: Option<String>,
     /// Whether events merge customers.
@@ -88,7 +88,7 @@ impl Default for Settings {
             lineage: None,
             catch_up: None,
             backed_up_holds: Vec::new(),
-            unkeyed: Unkeyed::default(),
+            capabilities: Capabilities::default(),
             default_country: None,
             merge: MergeSettings::default(),
             format: Format::NEWEST,

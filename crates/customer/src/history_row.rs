@@ -179,3 +179,14 @@ pub enum Input {
         dead_letter: String,
     },
 }
+
+impl Input {
+    /// Whether it restarts the period after which [retention](baton_model::erasure::Retention) erases a customer.
+    pub fn is_activity(&self) -> bool {
+        match self {
+            Self::Event { .. } | Self::SetAside { event: Some(_), .. } | Self::Merge(_) | Self::Paused(_) => true,
+            Self::Report { status, .. } => matches!(status, MessageStatus::Clicked | MessageStatus::Replied),
+            _ => false,
+        }
+    }
+}

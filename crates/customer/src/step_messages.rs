@@ -1,6 +1,6 @@
 //! What governance asks about a message step, answered from the published documents.
 
-use baton_governance::{Message, Messages, OnRefusal, Strategy};
+use baton_governance::{Devices, Message, Messages, OnRefusal, Strategy};
 use baton_journey::journey::Journey;
 use baton_journey::library::Library;
 use baton_journey::step::StepKind;
@@ -26,6 +26,7 @@ impl Messages for StepMessages<'_> {
         Some(Message {
             channels: &message.channels,
             strategy: message.strategy,
+            devices: message.devices,
             providers: &message.providers,
             template: &message.template,
             category: journey.category,
@@ -51,6 +52,7 @@ fn of_call<'a>(journey: &'a Journey, call: &'a Call) -> Message<'a> {
     Message {
         channels: &call.channels,
         strategy: Strategy::FirstReachable,
+        devices: Devices::Latest,
         providers: &[],
         template: &call.template,
         category: Category::Transactional,

@@ -9,7 +9,6 @@ use baton_actors::WaitingSends;
 use baton_control::rule_health::FailingRules;
 use baton_control::suppression::SuppressionList;
 use baton_model::redaction::without_provider_words;
-use baton_model::taxonomy::Unkeyed;
 use baton_model::text_id::ChannelId;
 use baton_ports::clock::{Clock, MachineTime};
 use baton_providers::ProviderCourier;
@@ -51,8 +50,6 @@ pub struct ProviderHealth {
     pub courier: Arc<ProviderCourier>,
     /// Of those with a recipe, by name.
     pub accounts: BTreeMap<String, Arc<RecipeAccount>>,
-    /// How long each provider recognises a repeated attempt.
-    pub unkeyed: Unkeyed,
     /// Bounce and complaint rates by channel.
     pub reputation: Reputation,
     /// The sends that wait for a provider.

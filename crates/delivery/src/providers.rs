@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_config::{DeliveryConfig, ProviderConfig, ProviderKind, SmtpSecurity};
-use baton_model::taxonomy::Unkeyed;
+use baton_model::capabilities::Capabilities;
 use baton_model::text_id::ChannelId;
 use baton_ports::callbacks::References;
 use baton_ports::channel::Provider;
@@ -133,18 +133,21 @@ impl Providers {
         Ok(Self { transports, channels: channels.collect::<Result<_, _>>()?, accounts })
     }
 
-    /// Those whose recipe has no idempotency key, or one that expires.
-    pub fn unkeyed(&self) -> Unkeyed {
-        let keys_last = |name: &String| {
-            let recipe = &self.accounts.get(name)?.account.recipe;
-            if recipe.is_idempotent { recipe.idempotency_window } else { Some(Duration::ZERO) }
+    /// What decisions need to know about them. Only providers with a recipe have such limits.
+    pub fn capabilities(&self) -> Capabilities {
+        let key_lifetime = |(name, known): (&String, &Arc<RecipeAccount>)| {
+            let recipe = &known.account.recipe;
+            Some((name.clone(), if recipe.is_idempotent { recipe.idempotency_window? } else { Duration::ZERO }))
         };
-        let providers = self.accounts.keys().filter_map(|name| Some((name.clone(), keys_last(name)?)));
-        let channels = self
-            .channels
-            .iter()
-            .filter_map(|(channel, names)| Some((channel.clone(), names.iter().filter_map(keys_last).min()?)));
-        Unkeyed { providers: providers.collect(), channels: channels.collect() }
+        let platforms = self.transports.iter().filter_map(|(transport, ..)| match transport {
+            Transport::Http(provider) => Some((provider.name().to_owned(), provider.platforms().to_vec())),
+            _ => None,
+        });
+        Capabilities {
+            key_lifetimes: self.accounts.iter().filter_map(key_lifetime).collect(),
+            platforms: platforms.collect(),
+            channels: self.channels.clone(),
+        }
     }
 
     /// Opens the files, and gives the courier over all of them.

@@ -25,6 +25,7 @@ mod carried;
 mod country;
 mod decided;
 pub mod destination;
+mod devices;
 mod intent;
 mod ledger;
 mod life;
@@ -39,6 +40,7 @@ mod world;
 pub use carried::Carried;
 pub use country::of as country_of;
 pub use decided::{Decided, OutboxChange};
+pub use devices::device_of;
 pub use intent::Intent;
 pub use ledger::{Contents, Cooldown, Ledger, Resend};
 pub use life::{
@@ -46,7 +48,7 @@ pub use life::{
     drop_dead, expires_at, forget_old, forget_surplus, next_wake, overdue, permit, permit_deadline, report, resend,
     retry_dead, retry_failed, settle, was_attempted,
 };
-pub use message::{Message, Messages, OnRefusal, Strategy};
+pub use message::{Devices, Message, Messages, OnRefusal, Strategy};
 pub use pipeline::caps::cap_uses;
 pub use policy::{AppliesTo, Charter, CheckDocument, Policies, Policy, PolicyDocument, entry_refusal};
 pub use visit::{VisitStatus, visit_status};

@@ -22,6 +22,8 @@ pub struct Message<'a> {
     pub channels: &'a [ChannelId],
     /// Which of the channels.
     pub strategy: Strategy,
+    /// Which devices get it on a push channel.
+    pub devices: Devices,
     /// The providers that its step names; none means the channel's.
     pub providers: &'a [String],
     /// What it is rendered from.
@@ -66,6 +68,18 @@ pub enum Strategy {
     /// The one on which the customer reacts most often, of those that reach them.
     Affinity,
     /// Each of them, as a send of its own.
+    All,
+}
+
+/// Which of a customer's devices get a push message. Only devices that one of the message's providers can reach are considered.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "PushDevices")]
+pub enum Devices {
+    /// The most recently seen device.
+    #[default]
+    Latest,
+    /// Every device. Frequency caps and gaps count this as one message.
     All,
 }
 

@@ -134,8 +134,7 @@ pub(crate) fn first_refusal(
     checks: &mut Vec<Check>,
 ) -> Option<(Row, Refusal)> {
     let Subject { send, ledger, .. } = subject;
-    let applies =
-        |row: &&Row| row.applies_to(send.kind.category) && !(row.is_about_others() && ledger.is_resend(send.id));
+    let applies = |row: &&Row| row.applies_to(send.kind.category) && !(row.is_about_others() && ledger.is_exempt(send));
     for row in rows.iter().filter(applies) {
         let refusal = match row {
             Row::Holds => holds::check(subject, checks),

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use baton_model::capabilities::Capabilities;
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::profile::{Pause, Profile};
 use baton_model::send::Send;
-use baton_model::taxonomy::{Taxonomy, Unkeyed};
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId};
 use baton_rules::{Facts, Recall};
 use jiff::Timestamp;
@@ -36,8 +37,8 @@ pub struct World<'a> {
     pub policies: &'a Policies,
     /// The message steps of the versions in use.
     pub messages: &'a dyn Messages,
-    /// The providers that cannot tell a repeated attempt from a second message.
-    pub unkeyed: &'a Unkeyed,
+    /// What the providers can do.
+    pub capabilities: &'a Capabilities,
     /// What people hold.
     pub holds: Holds<'a>,
     /// The customer's zone, or the cluster's if it is not known.

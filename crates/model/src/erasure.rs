@@ -2,6 +2,8 @@
 //!
 //! It makes Baton reject events for the id until an operator allows them again. It also preserves the customer's opt-outs, and has enough
 //! to repeat the erasure in a restored backup. It is never deleted.
+//!
+//! [`Retention`] erases silent customers in the same way. Their ids are allowed at once.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +13,7 @@ use jiff::Timestamp;
 
 use crate::ids::{Run, Slot};
 use crate::suppression::{Cause, Scope};
-use crate::text_id::{Owner, PurposeId, TopicId};
+use crate::text_id::{CustomerId, Owner, PurposeId, TopicId};
 
 /// The id of a customer's tombstone, printed as 35 hexadecimal digits. Ids sort by shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,6 +45,26 @@ pub struct Tombstone {
     pub addresses: Vec<HashedAddress>,
     /// The keys that the customer's push tokens have in the suppression list.
     pub tokens: Vec<u128>,
+    /// Set if retention erases the customer.
+    pub expiry: Option<Expiry>,
+}
+
+/// An erasure that nobody requested.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Expiry {
+    /// It does not happen if the customer was active at or after this time.
+    pub cutoff: Timestamp,
+    /// The id has no earlier tombstone.
+    pub is_first: bool,
+}
+
+/// After how many days without activity customers are erased. Zero means never.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Retention {
+    /// For visitors.
+    pub visitor_days: u32,
+    /// For all customers, including visitors.
+    pub silent_days: u32,
 }
 
 /// The state that survives an erasure.
@@ -89,6 +111,12 @@ impl Tombstone {
     /// The most addresses, and the most tokens, that a tombstone names. The oldest are left out.
     pub const HASHES_MAX: usize = 1_000;
 
+    /// Whether it has to be stored. Most visitors who expire leave nothing that a return or a restore would need.
+    pub fn is_needed(&self) -> bool {
+        let has_opt_outs = self.addresses.iter().any(|address| !address.opt_outs.is_empty());
+        self.expiry.is_none_or(|expiry| !expiry.is_first) || self.kept != Kept::default() || has_opt_outs
+    }
+
     /// Adds an entry that stops all messages to each current address.
     pub fn suppress(&mut self, at: Timestamp) {
         self.suppressed_at = Some(at);
@@ -110,6 +138,14 @@ impl Tombstone {
             newer.kept.add(&older.kept);
         }
         newer
+    }
+}
+
+impl Retention {
+    /// The days that apply to a customer, if any do.
+    pub fn days_of(self, customer: &CustomerId) -> Option<u32> {
+        let as_visitor = customer.is_visitor().then_some(self.visitor_days);
+        as_visitor.into_iter().chain([self.silent_days]).filter(|days| *days > 0).min()
     }
 }
 
@@ -162,6 +198,7 @@ mod tests {
             kept: Kept::default(),
             addresses: Vec::new(),
             tokens: Vec::new(),
+            expiry: None,
         }
     }
 

@@ -107,6 +107,8 @@ impl Format {
     pub const ERASURES: Self = Self(8);
     /// From here on customers can be merged.
     pub const MERGES: Self = Self(8);
+    /// From here on a message step can have `devices`.
+    pub const DEVICES: Self = Self(8);
 }
 
 impl fmt::Display for Format {

@@ -191,6 +191,12 @@ impl SendId {
     pub fn retry(self) -> Self {
         self.again("")
     }
+
+    /// The id of the same push message to a further device.
+    #[must_use]
+    pub fn for_device(self, token: &str) -> Self {
+        Self(hash("baton/send-to-device/1", &[&self.0.to_be_bytes(), token.as_bytes()]))
+    }
 }
 
 /// XXH3-128 over a domain name and parts, each preceded by its length, so that no two lists of parts give one input.

@@ -13,6 +13,7 @@ pub mod attempted;
 pub mod audit;
 pub mod bucket;
 pub mod cap_use;
+pub mod capabilities;
 pub mod catch_up;
 pub mod clock_time;
 pub mod decision;

@@ -51,7 +51,8 @@ pub struct Send {
     pub state: SendState,
     /// What the customer did with it.
     pub engagement: Rare<Engagement>,
-    /// Where the last attempt went. `None`: to the address that the customer has still, or nowhere.
+    /// Where the last attempt went. `None`: to the address that the customer has still, or nowhere. The sends of a message to all devices
+    /// have this from their release on.
     pub went_to: Option<AddressHash>,
 }
 

@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -55,7 +54,7 @@ pub struct Channel {
     pub roles: Vec<String>,
     /// The providers to try, in order, as the nodes' configuration names them.
     pub providers: Vec<String>,
-    /// The attempt is recorded before it is made and never repeated. `None`: its providers decide, see [`Unkeyed`].
+    /// The attempt is recorded before it is made and never repeated. `None`: its providers decide, see [`Capabilities`](crate::capabilities::Capabilities).
     pub at_most_once: Option<bool>,
 }
 
@@ -70,7 +69,7 @@ pub enum ChannelKind {
     Sms,
     /// Sends to the trait `phone`.
     Whatsapp,
-    /// Sends to the token of the customer's most recently seen device.
+    /// Sends to the customer's devices, as the step's `devices` says.
     Push,
     /// Sends to the trait that the channel names, unless an unsigned event set that trait.
     Chat,
@@ -119,14 +118,4 @@ fn text_or_number(address: &Value) -> Option<Cow<'_, str>> {
         Value::Int(number) => Some(number.to_string().into()),
         other => other.as_str().filter(|text| !text.trim().is_empty()).map(Cow::from),
     }
-}
-
-/// For how long providers recognise a repeated attempt by its idempotency key, as the nodes are configured: zero if they take no key.
-/// Providers that recognise it for ever are not listed.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Unkeyed {
-    /// By name.
-    pub providers: BTreeMap<String, Duration>,
-    /// By channel: the shortest time among the providers that the configuration gives it.
-    pub channels: BTreeMap<ChannelId, Duration>,
 }

@@ -26,6 +26,7 @@ use crate::call::destination::{self, Forbidden, Resolver};
 use crate::courier::said::{HIDDEN, Secrets};
 use crate::webhook::{client, lost, read_bounded};
 use auth::Authenticator;
+use baton_model::capabilities::includes_platform;
 
 /// The most bytes of an answer that are read. Some providers repeat the message in it.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
@@ -128,6 +129,11 @@ impl HttpProvider {
     #[must_use]
     pub fn with_references(self, references: Option<Arc<dyn References>>) -> Self {
         Self { references, ..self }
+    }
+
+    /// The device types that it reaches; empty means all.
+    pub fn platforms(&self) -> &[String] {
+        &self.platforms
     }
 
     /// What it is told and nobody may read.
@@ -247,7 +253,7 @@ impl Provider for HttpProvider {
     }
 
     fn serves(&self, platform: &str) -> bool {
-        self.platforms.is_empty() || self.platforms.iter().any(|served| served.eq_ignore_ascii_case(platform.trim()))
+        includes_platform(&self.platforms, platform)
     }
 
     fn unread_answers(&self) -> Option<u64> {

@@ -79,6 +79,7 @@ mod enrolments;
 pub mod erasures;
 mod event_pages;
 mod experiments;
+pub mod expiry;
 mod failures;
 mod figures;
 mod head;

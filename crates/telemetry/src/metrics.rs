@@ -88,6 +88,8 @@ pub struct Metrics {
     pub customer_reads: Counter,
     /// Erasures of customers that this node completed.
     pub erasures: Counter,
+    /// Silent customers whom retention has erased.
+    pub expired_customers: Counter,
     /// Merges of customers that this node completed.
     pub merges: Counter,
     /// How long the core took for one decision, in seconds.
@@ -148,6 +150,7 @@ impl Metrics {
             standby_customers_memory: Family::default(),
             customer_reads: Counter::default(),
             erasures: Counter::default(),
+            expired_customers: Counter::default(),
             merges: Counter::default(),
             refused_merges: Family::default(),
             accepted: Default::default(),
@@ -209,6 +212,7 @@ impl Metrics {
         let reads = "Reads of a customer's records before a decision, because they were not in memory";
         r.register("customer_reads", reads, self.customer_reads.clone());
         r.register("erasures", "Erasures of customers that this node completed", self.erasures.clone());
+        r.register("expired_customers", "Silent customers that this node erased", self.expired_customers.clone());
         r.register("merges", "Merges of customers that this node completed", self.merges.clone());
         r.register("refused_merges", "Merges of customers that were refused, by reason", self.refused_merges.clone());
         r.register("batch_decisions", "Decisions per Raft proposal", self.batch_decisions.clone());

@@ -81,8 +81,8 @@ impl Observer for ShardObserver {
         self.rules.note(document, customer);
     }
 
-    fn erased(&self) {
-        self.metrics.erasures.inc();
+    fn erased(&self, is_expiry: bool) {
+        if is_expiry { &self.metrics.expired_customers } else { &self.metrics.erasures }.inc();
     }
 
     fn wake_violation(&self) {

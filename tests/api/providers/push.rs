@@ -2,9 +2,10 @@
 
 use serde_json::json;
 
-use super::account::Account;
+use super::account::{Account, body};
 use super::credentials::Browser;
 use super::stage::{Stage, fate};
+use crate::harness::eventually;
 
 const ALL: &str = "
 {kind: Channel, id: push, type: push, providers: [apns, fcm, webpush]}
@@ -46,4 +47,59 @@ async fn a_provider_serves_its_platform_alone_and_keeps_its_token_and_connection
         (true, other.connection, &other.headers["authorization"])
     );
     assert_eq!((fcm.asked().len(), fcm.asked_for_tokens().len(), webpush.asked().len()), (2, 1, 2));
+}
+
+const EVERYWHERE: &str = "
+---
+kind: Journey
+id: everywhere
+category: service
+entry: {event: everywhere}
+steps: [{id: tell, message: {channel: push, devices: all, template: tea, vars: {cups: 1}}}]
+";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_goes_to_the_latest_device_that_has_a_provider_or_to_all_of_those() {
+    let accounts = [Account::of("apns").await, Account::of("fcm").await, Account::of("webpush").await];
+    let ([apns, fcm, _], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    stage.operator.applies(&format!("{ALL}{EVERYWHERE}")).await;
+    for (token, platform) in [("old", "android"), ("tablet", "ios"), ("phone", "android"), ("telly", "tv")] {
+        stage.see("eva", &json!({"token": token, "type": platform})).await;
+    }
+    let tokens = || {
+        let mut tokens: Vec<_> = fcm.asked().iter().map(|asked| body(asked)["message"]["token"].to_string()).collect();
+        tokens.sort();
+        tokens.join(" ").replace('"', "")
+    };
+    let fates = async |count: usize| {
+        let ended = async || {
+            let listed = stage.operator.does("message list --customer eva -o json").await;
+            let listed: serde_json::Value = listed.parse().unwrap();
+            let states = listed["messages"].as_array()?.iter().filter_map(|message| message["state"].as_str());
+            let mut states: Vec<_> = states.filter(|state| ["accepted", "failed"].contains(state)).collect();
+            states.sort_unstable();
+            (states.len() == count).then(|| states.join(" "))
+        };
+        eventually("the messages have ended", ended).await
+    };
+
+    assert_eq!(fate(&stage.send("eva", "all").await), "accepted");
+    assert_eq!((tokens(), apns.asked().len()), ("phone".to_owned(), 0));
+
+    // The tablet's app was uninstalled. That affects no other device.
+    apns.script(apns.answer("bad_address"));
+    stage.begin("eva", "everywhere").await;
+    assert_eq!(fates(4).await, "accepted accepted accepted failed");
+    assert_eq!((tokens(), apns.asked().len()), ("old phone".to_owned(), 1));
+    let customer = stage.operator.does("customer get eva").await;
+    assert!(customer.contains("android") && !customer.contains("ios"), "{customer}");
+
+    // A token that ends is that of the device which was tried, although another one is the latest.
+    fcm.script(fcm.answer("bad_address"));
+    stage.begin("eva", "all").await;
+    fates(5).await;
+    stage.begin("eva", "everywhere").await;
+    fates(6).await;
+    assert_eq!(tokens(), "old phone");
+    stage.operator.does("cluster check").await;
 }

@@ -4,6 +4,8 @@
 //! 2. The customer decides. That batch writes the tombstone, and deletes the sections, timers, outbox and index rows.
 //! 3. The history is deleted in further batches. The last one also deletes the row of the request.
 //!
+//! If retention erases a customer who has just been active, the customer declines in step 2, and only the row of the request is deleted.
+//!
 //! Invariant: while that row exists, no other command reaches the customer and no event is stored for them. So nothing is sent, and a
 //! customer who returns never meets rows from before the erasure.
 
@@ -12,7 +14,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
-use baton_customer::Command;
+use baton_customer::{Answer, Command};
 use baton_model::erasure::Tombstone;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
@@ -86,6 +88,13 @@ impl Handler<Erase> for ShardActor {
             let _ = done.send(Err(RetryReason::NoLeader));
             return;
         };
+        // An expiry may be declined, so it must neither stand in for a requested erasure nor discard stored events.
+        let is_expiring = self.erasures.by_id.get(&customer).is_some_and(|pending| pending.tombstone.expiry.is_some());
+        let has_events = self.is_catching_up() || self.backlogs.in_the_way(&customer).is_some();
+        if is_expiring || (tombstone.expiry.is_some() && has_events) {
+            let _ = done.send(Err(RetryReason::CustomerBusy));
+            return;
+        }
         if let Some(pending) = self.erasures.by_id.get_mut(&customer) {
             pending.callers.retain(|caller| !caller.is_closed());
             return pending.callers.push(done);
@@ -115,7 +124,8 @@ impl ShardActor {
             let (sent_in, erased) = (Rc::clone(context), customer.clone());
             let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
                 _ if !actor.leads_with(&sent_in) => {}
-                Fate::Applied(..) => actor.remove_history(&sent_in, erased, ctx),
+                Fate::Applied(Answer::Erased(_), _) => actor.remove_history(&sent_in, erased, ctx),
+                Fate::Applied(..) if !actor.transfers.is_in_progress() => actor.end_declined(&sent_in, erased, ctx),
                 _ => actor.erasures.fail(erased),
             });
             self.erasures.running += 1;
@@ -141,7 +151,12 @@ impl ShardActor {
             let written_in = Rc::clone(&context);
             let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
                 _ if !actor.leads_with(&written_in) => {}
-                Fate::Applied(..) if is_last => actor.finish_erasure(&written_in, &customer, ctx),
+                Fate::Applied(..) if is_last => {
+                    let pending = actor.erasures.by_id.get(&customer);
+                    actor.ports.observer.erased(pending.is_some_and(|pending| pending.tombstone.expiry.is_some()));
+                    actor.timers.parked.forget(&customer);
+                    actor.finish_erasure(&written_in, &customer, ctx);
+                }
                 Fate::Applied(..) => actor.remove_history(&written_in, customer, ctx),
                 _ => actor.erasures.fail(customer),
             });
@@ -150,13 +165,22 @@ impl ShardActor {
         }));
     }
 
+    fn end_declined(&mut self, context: &Rc<ShardContext>, customer: CustomerId, ctx: &mut Context<Self>) {
+        let (row, written_in) = (erasures::declined_write(&customer), Rc::clone(context));
+        let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
+            _ if !actor.leads_with(&written_in) => {}
+            Fate::Applied(..) => actor.finish_erasure(&written_in, &customer, ctx),
+            _ => actor.erasures.fail(customer),
+        });
+        self.push_rows(vec![row], reply);
+        self.propose_batches(context, ctx);
+    }
+
     fn finish_erasure(&mut self, context: &Rc<ShardContext>, customer: &CustomerId, ctx: &mut Context<Self>) {
         self.erasures.running -= 1;
-        self.ports.observer.erased();
         for caller in self.erasures.by_id.remove(customer).into_iter().flat_map(|pending| pending.callers) {
             let _ = caller.send(Ok(()));
         }
-        self.timers.parked.forget(customer);
         if !self.transfers.is_in_progress() {
             self.start_erasures(context, ctx);
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_customer::Command;
-use baton_model::erasure::{Kept, Tombstone};
+use baton_model::erasure::{Expiry, Kept, Tombstone};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -69,6 +69,7 @@ fn tombstone(customer: &str) -> Tombstone {
         kept: Kept::default(),
         addresses: Vec::new(),
         tokens: Vec::new(),
+        expiry: None,
     }
 }
 
@@ -202,6 +203,27 @@ fn the_next_leader_completes_an_erasure_whichever_batch_was_the_last() {
         assert!(world.courier.log().is_empty(), "after {step}");
         check_counts(&world);
     }
+}
+
+#[test]
+fn an_expiry_spares_a_customer_who_has_become_active_since_the_scan() {
+    let world = World::with(config(), DOCUMENTS);
+    let expiry = Some(Expiry { cutoff: START.parse().unwrap(), is_first: true });
+    accept(&world, vec![sign_up(FINN, "m1")]);
+    let before = stored_kinds(&world, FINN);
+
+    // An erasure that somebody requests meanwhile must not count as done.
+    world.replica.hold();
+    let requested = async {
+        let refused = world.shard.erase(id(FINN), tombstone(FINN)).await;
+        world.replica.release();
+        refused
+    };
+    let expiring = world.shard.erase(id(FINN), Tombstone { expiry, ..tombstone(FINN) });
+    assert_eq!(world.wait(join(expiring, requested)), (Ok(()), Err(CommandError::Retry(RetryReason::CustomerBusy))));
+    let after = stored_kinds(&world, FINN);
+    assert!(after.contains(&0x10) && !after.contains(&PENDING_KIND), "{before:?} became {after:?}");
+    accept(&world, vec![named(FINN, "m2", "Seen")]);
 }
 
 /// The erased customer was the only one, and has left the statistics and the segment exactly once.

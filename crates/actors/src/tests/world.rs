@@ -489,7 +489,7 @@ impl Counts {
 }
 
 impl Observer for Counts {
-    fn erased(&self) {}
+    fn erased(&self, _: bool) {}
     fn decided(&self, _: Duration) {
         self.decided.fetch_add(1, Ordering::SeqCst);
     }

@@ -29,6 +29,8 @@ impl ClusterService {
             history_retention_ms: i64::from(cluster.history_days) * 24 * HOUR_MS,
             records_retention_ms: i64::from(cluster.records_days) * 24 * HOUR_MS,
             erase_deadline_ms: i64::from(topology.scrubs.erase_days) * 24 * HOUR_MS,
+            visitor_retention_ms: i64::from(topology.retention.visitor_days) * 24 * HOUR_MS,
+            silent_retention_ms: i64::from(topology.retention.silent_days) * 24 * HOUR_MS,
             merge: topology.merge.mode.to_string(),
             merge_blocked_ids: topology.merge.blocked_ids.clone(),
             test_clock: self.test_clock.is_some(),
@@ -44,6 +46,8 @@ impl ClusterService {
             history_days,
             records_days,
             erase_days,
+            visitor_days,
+            silent_days,
             merge,
             merge_blocked_ids,
         } = request;
@@ -60,13 +64,15 @@ impl ClusterService {
             history_days,
             records_days,
             erase_days,
+            visitor_days,
+            silent_days,
             merge,
             merge_blocked_ids,
         };
         if change == SettingsChange::default() {
             return Err(wrong("fallback_zone", "nothing to change: specify at least one setting").into());
         }
-        if erase_days.is_some() {
+        if erase_days.or(visitor_days).or(silent_days).is_some() {
             self.system.check_format(Format::ERASURES)?;
         }
         if change.merge.is_some() || change.merge_blocked_ids.is_some() {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use baton_customer::{Command, Input, opt_outs_in, token_in};
-use baton_model::erasure::{ErasureId, HashedAddress, Kept, Tombstone};
+use baton_model::erasure::{ErasureId, Expiry, HashedAddress, Kept, Tombstone};
 use baton_model::event::EventKind;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::profile::Profile;
@@ -23,7 +23,7 @@ use baton_rpc::status::Failure;
 use baton_storage::records::suppression_list::is_copied;
 use baton_storage::records::{Deferred, ReadError, backlog, deferred, erasures, inputs, load_customer_at_rest};
 use baton_wire::pb::v1 as pb;
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use tokio::time::sleep;
 
 use super::CustomerService;
@@ -64,7 +64,7 @@ impl CustomerService {
         // This refers an alias to its primary, whose erasure covers all ids of the person.
         self.customers.read(&customer, |_| Ok(())).await?;
         let is_preview = request.dry_run;
-        let response = self.erase_id(request, &customer, &Kept::default()).await?;
+        let response = self.erase_id(request, &customer, &Kept::default(), None).await?;
         if !is_preview && !self.wait_for_requests(&customer, None).await? {
             return Err(ClusterError::unavailable(
                 "the customer is erased, but their other ids are still being erased",
@@ -84,14 +84,18 @@ impl CustomerService {
         }
         let (by, reason, suppress) = (primary.by.to_string(), primary.reason.clone(), primary.suppressed_at.is_some());
         let request = pb::EraseCustomerRequest { by, reason, suppress, ..Default::default() };
-        self.erase_id(request, &alias, &primary.kept).await.map(drop)
+        // If this request is repeated, the id may have returned as another customer.
+        let cutoff = primary.expiry.map(|_| primary.erased_at);
+        self.erase_id(request, &alias, &primary.kept, cutoff).await.map(drop)
     }
 
-    async fn erase_id(
+    /// With a `cutoff`, this is an expiry: it spares a customer who was active since then, and the id is allowed at once.
+    pub(super) async fn erase_id(
         &self,
         request: pb::EraseCustomerRequest,
         customer: &CustomerId,
         inherited: &Kept,
+        cutoff: Option<Timestamp>,
     ) -> Result<pb::EraseCustomerResponse, Failure> {
         let (by, reason, hasher) = (owner(&request.by)?, note(request.reason)?, self.erasure_view()?.hasher);
         let (id, name, channels) = (hasher.erasure_id(customer), customer.clone(), self.address_channels());
@@ -109,8 +113,10 @@ impl CustomerService {
         let (now, addresses) = (to_millis(self.clock.now()), self.hashed_addresses(&found).await?);
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
         let (tokens, kept) = (tokens.map(|(_, token)| hasher.token(token).0).collect(), found.opt_outs);
+        let expiry = cutoff.map(|cutoff| Expiry { cutoff, is_first: found.tombstone.is_none() });
+        let allowed = expiry.map(|_| (now, by.clone()));
         let new =
-            Tombstone { id, erased_at: now, by, reason, allowed: None, suppressed_at: None, kept, addresses, tokens };
+            Tombstone { id, erased_at: now, by, reason, allowed, suppressed_at: None, kept, addresses, tokens, expiry };
         let complete = found.tombstone.clone().filter(|_| !found.is_pending && !found.response.found);
         let mut tombstone = match found.tombstone {
             Some(known) if known.allowed.is_none() => known,
@@ -131,6 +137,9 @@ impl CustomerService {
         // Repeating a complete erasure would write the id to the log again, and so need another scrub.
         if complete.as_ref() != Some(&tombstone) {
             self.customers.erase(customer.clone(), tombstone.clone()).await?;
+        }
+        if expiry.is_some() {
+            return Ok(found.response);
         }
         let mut erasure = self.erasure_of(customer).await?;
         if request.suppress && erasure.suppress_time.is_none() {

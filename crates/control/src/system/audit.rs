@@ -89,6 +89,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         restoration,
         scrubs,
         merge,
+        retention,
         occupants: _,
     } = topology;
     let numbers =
@@ -115,6 +116,8 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
     words.extend(cluster.iter().flat_map(settings));
     words.insert("merge".to_owned(), merge.mode.to_string());
     words.insert("merge_blocked_ids".to_owned(), merge.blocked_ids.join(", "));
+    words.insert("visitor_days".to_owned(), retention.visitor_days.to_string());
+    words.insert("silent_days".to_owned(), retention.silent_days.to_string());
     words.insert("erase_days".to_owned(), scrubs.erase_days.to_string());
     words.extend(scrubs.last.iter().map(|scrub| ("last scrub".to_owned(), format!("started at {}", scrub.started_at))));
     words.extend(balancer_in_words(balancer));

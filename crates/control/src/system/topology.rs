@@ -56,6 +56,8 @@ pub struct Topology {
     pub scrubs: Scrubs,
     /// Whether events merge customers.
     pub merge: baton_model::identity::MergeSettings,
+    /// When silent customers are erased.
+    pub retention: baton_model::erasure::Retention,
     /// Which node last answered this one at a peer address that several nodes have. It is observed here, and not stored.
     pub occupants: BTreeMap<String, NodeId>,
 }
@@ -138,6 +140,7 @@ impl SystemGroup {
                 restoration: restoration(records)?,
                 scrubs: scrubs(records)?,
                 merge: baton_storage::records::merges::settings(records)?,
+                retention: baton_storage::records::expiry::settings(records)?,
                 occupants,
             })
         })

@@ -107,25 +107,32 @@ pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<Plan> {
     let send = turn.state.ledger.get(id).filter(|_| !turn.is_parked())?;
     let deadline = turn.govern(|_, world, _| baton_governance::permit_deadline(&send, world));
     let deadline = deadline.filter(|deadline| turn.at <= *deadline)?;
-    let (providers, device) = providers_and_device(turn, &send);
+    let (providers, device) = (providers(turn, &send), device(turn, &send));
     let (category, channel) = (send.kind.category, send.kind.channel.clone());
     let route =
-        Route { category, channel, providers, platform: device.map(|device| device.kind), was_turned_away: false };
+        Route { category, channel, providers, platform: device.map(|(_, device)| device.kind), was_turned_away: false };
     Some(Plan { route, deadline, lacks_items: lacks_items(turn, &send) })
 }
 
-/// The providers that the step names, else those of the channel's document; and the device of a push message.
-fn providers_and_device(turn: &Turn<'_>, send: &Send) -> (Vec<String>, Option<Device>) {
+/// The providers that the step names, else those of the channel's document.
+fn providers(turn: &Turn<'_>, send: &Send) -> Vec<String> {
     let journey =
         turn.environment.library.version(send.kind.version).and_then(|it| it.journeys.get(&send.kind.journey));
     let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
-    let providers = match journey.and_then(|journey| journey.find(&send.kind.step)).map(|(_, step)| &step.kind) {
+    match journey.and_then(|journey| journey.find(&send.kind.step)).map(|(_, step)| &step.kind) {
         Some(StepKind::Message(message)) if !message.providers.is_empty() => message.providers.clone(),
         _ => channel.map(|channel| channel.providers.clone()).unwrap_or_default(),
-    };
-    let device =
-        channel.filter(|channel| channel.kind == ChannelKind::Push).and_then(|_| turn.state.profile.newest_device());
-    (providers, device.map(|(_, device)| device.clone()))
+    }
+}
+
+/// The token and the device of a push message.
+fn device(turn: &mut Turn<'_>, send: &Send) -> Option<(String, Device)> {
+    if turn.state.profile.devices.is_empty() {
+        return None;
+    }
+    turn.govern(|ledger, world, _| {
+        baton_governance::device_of(send, ledger, world).map(|(token, device)| (token.to_owned(), device.clone()))
+    })
 }
 
 fn lacks_items(turn: &Turn<'_>, send: &Send) -> bool {
@@ -174,9 +181,9 @@ fn given(
         Some(StepKind::Call(call)) => Some(call::request(turn, call, &journey, send.enrolment)),
         _ => None,
     };
+    let (providers, (token, device)) = (providers(turn, &send), device(turn, &send).unzip());
     let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
-    let address = channel.and_then(|channel| channel.address(&turn.state.profile)).unwrap_or_default().into_owned();
-    let (providers, device) = providers_and_device(turn, &send);
+    let address = token.or_else(|| Some(channel?.address(&turn.state.profile)?.into_owned())).unwrap_or_default();
     let contents = Contents {
         attempt,
         record_first,

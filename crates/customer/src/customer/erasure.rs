@@ -9,6 +9,7 @@ use std::sync::Arc;
 use baton_model::decision::{Cause, DecisionRecord, Verdict};
 use baton_model::erasure::{Kept, Tombstone};
 use baton_model::event::Event;
+use baton_model::ids::DefinitionsVersion;
 use baton_model::profile::{Consent, Profile, Subscription};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -27,7 +28,7 @@ use crate::{Claim, Identity, MergeStep, Request, Task};
 #[derive(Debug, Clone)]
 pub(crate) enum Absence {
     /// Once the tombstone allows it, the next event brings the customer back.
-    Erased(Tombstone),
+    Erased(Box<Tombstone>),
     /// In a replay: the next input brings the customer back.
     Returning(Kept),
 }
@@ -35,7 +36,8 @@ pub(crate) enum Absence {
 impl Absence {
     pub(super) fn kept(&self) -> &Kept {
         match self {
-            Self::Erased(Tombstone { kept, .. }) | Self::Returning(kept) => kept,
+            Self::Erased(tombstone) => &tombstone.kept,
+            Self::Returning(kept) => kept,
         }
     }
 }
@@ -55,12 +57,18 @@ pub fn opt_outs_in<'e>(events: impl IntoIterator<Item = (&'e Event, Timestamp)>)
 impl Customer {
     /// A customer who has that tombstone and no rows.
     pub fn erased(id: CustomerId, tombstone: Tombstone) -> Self {
-        Self { absence: Some(Box::new(Absence::Erased(tombstone))), ..Self::new(id) }
+        Self { absence: Some(Box::new(Absence::Erased(Box::new(tombstone)))), ..Self::new(id) }
     }
 
     /// Whether the customer was erased and has not returned.
     pub fn is_erased(&self) -> bool {
         self.absence.is_some()
+    }
+
+    /// Whether retention must leave the customer alone for now, however long they have been silent.
+    pub fn is_exempt_from_expiry(&self, version: DefinitionsVersion, at: Timestamp) -> bool {
+        let is_paused = self.state.profile.pause.as_ref().is_some_and(|pause| pause.until.is_none_or(|end| at < end));
+        is_paused || !self.state.identity.claims.is_empty() || self.parked(version).is_some()
     }
 
     /// In a replay: the next input is the first one after an erasure.
@@ -71,8 +79,16 @@ impl Customer {
     /// The decision, unless the command is to be decided as usual.
     pub(super) fn decide_erasure(&mut self, command: &Command, environment: &Environment<'_>) -> Option<Decision> {
         let tombstone = match (command, self.absence.as_deref()) {
-            (Command::Erase(tombstone), _) => return Some(self.erase(Tombstone::clone(tombstone), environment)),
-            (_, Some(Absence::Erased(tombstone))) => tombstone,
+            (Command::Erase(tombstone), _) => {
+                let is_active = tombstone.expiry.is_some_and(|expiry| expiry.cutoff <= self.state.head.last_active());
+                let declined = is_active.then(|| nothing(environment.at, Answer::Done, 0));
+                return declined.or_else(|| Some(self.erase(Tombstone::clone(tombstone), environment)));
+            }
+            // An id that has expired is treated like a new one.
+            (_, Some(Absence::Erased(tombstone))) if tombstone.expiry.is_some() && creates_customer(command) => {
+                return None;
+            }
+            (_, Some(Absence::Erased(tombstone))) => &**tombstone,
             (Command::Allow { .. }, _) => return Some(nothing(environment.at, Answer::Unknown, 0)),
             _ => return None,
         };
@@ -119,7 +135,8 @@ impl Customer {
         }
         // Without its first input a customer does not exist. One who was already erased has no rows to remove.
         let history_removed = if self.is_erased() { 0..0 } else { 1..2 };
-        *self = Self::erased(self.id.clone(), tombstone.clone());
+        let id = self.id.clone();
+        *self = if tombstone.is_needed() { Self::erased(id, tombstone.clone()) } else { Self::new(id) };
         // These records are counted in the statistics, and not stored.
         let exited = |enrolment: &Enrolment| DecisionRecord {
             number: 0,
@@ -167,6 +184,13 @@ impl Rejection {
             "the customer was erased: stop sending their events, or run `baton customer allow`"
         };
         Self { reason: ReasonCode::Erased, field: "customer_id".to_owned(), detail: detail.to_owned() }
+    }
+}
+
+fn creates_customer(command: &Command) -> bool {
+    match command {
+        Command::Merge(step) => matches!(**step, MergeStep::Seal { .. }),
+        _ => matches!(command, Command::Ingest(_) | Command::Screen(_) | Command::CatchUp { next: Some(_) }),
     }
 }
 

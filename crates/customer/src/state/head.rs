@@ -19,6 +19,15 @@ pub struct Head {
     pub first_record: u64,
     /// The number of the next decision record.
     pub next_record: u64,
+    /// The customer's last [activity](crate::Input::is_activity), if other decisions have followed it.
+    pub silent_since: Option<Timestamp>,
+}
+
+impl Head {
+    /// The customer's last activity. For a customer of an earlier format, it is their last decision in that format.
+    pub fn last_active(&self) -> Timestamp {
+        self.silent_since.unwrap_or(self.at)
+    }
 }
 
 impl Default for Head {
@@ -30,6 +39,7 @@ impl Default for Head {
             next_input: InputNumber(1),
             first_record: 1,
             next_record: 1,
+            silent_since: None,
         }
     }
 }

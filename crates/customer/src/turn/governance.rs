@@ -30,7 +30,7 @@ impl Turn<'_> {
             taxonomy: &self.current.taxonomy,
             policies: &self.current.policies,
             messages: &self.messages,
-            unkeyed: &settings.unkeyed,
+            capabilities: &settings.capabilities,
             holds: Holds {
                 cluster: settings.cluster_hold.as_ref(),
                 journeys: &settings.journey_holds,

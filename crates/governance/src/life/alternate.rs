@@ -46,7 +46,7 @@ pub(super) fn first(
 }
 
 /// The send on the next channel that reaches the customer and has no send for this visit yet; `None` after the last one, and
-/// for a message that goes to all its channels anyway, and for one that somebody asked for.
+/// for a message that goes to all its channels anyway, for one that somebody asked for, and while another device may get the message.
 pub(super) fn next(
     send: &Send,
     message: &Message<'_>,
@@ -55,6 +55,9 @@ pub(super) fn next(
     world: &World<'_>,
 ) -> Option<Send> {
     if message.strategy == Strategy::All || ledger.resends().contains_key(&send.id) {
+        return None;
+    }
+    if ledger.to_other_devices(send).any(|other| other.may_arrive()) {
         return None;
     }
     let tried = |channel: &ChannelId| {

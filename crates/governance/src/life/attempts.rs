@@ -78,16 +78,14 @@ impl Repeats {
         let Some(channel) = world.taxonomy.channels.get(&send.kind.channel) else { return Self::Always };
         let is_unkeyed = || {
             let of_step = world.message(send).map(|message| message.providers).unwrap_or_default();
-            let keys_last = match [of_step, &channel.providers].into_iter().find(|names| !names.is_empty()) {
-                Some(names) => names.iter().filter_map(|name| world.unkeyed.providers.get(name)).min(),
-                None => world.unkeyed.channels.get(&channel.id),
-            };
+            let providers = world.capabilities.providers_of(of_step, channel);
+            let keys_last = providers.iter().filter_map(|name| world.capabilities.key_lifetimes.get(name)).min();
             let first_attempt = made(send).map_or(world.at, |attempts| attempts.since);
             keys_last.is_some_and(|keys_last| world.at.duration_since(first_attempt).unsigned_abs() >= *keys_last)
         };
         match channel.at_most_once {
             Some(true) => Self::Never,
-            None if !world.unkeyed.providers.is_empty() && is_unkeyed() => Self::UnlessInDoubt,
+            None if !world.capabilities.key_lifetimes.is_empty() && is_unkeyed() => Self::UnlessInDoubt,
             Some(false) | None => Self::Always,
         }
     }

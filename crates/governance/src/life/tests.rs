@@ -4,6 +4,7 @@ mod alternates;
 mod arbitration;
 mod attempts;
 mod caps;
+mod devices;
 mod ends;
 mod holds;
 mod names;

@@ -87,8 +87,7 @@ impl Standing<'_> {
 /// yield. Either all caps have a place or none is taken.
 pub(crate) fn reserve(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Place {
     let Subject { send, ledger, .. } = subject;
-    // Who asks for a message gets it, also if there is no place under a cap; and it takes none.
-    if send.kind.category != Category::Marketing || ledger.is_resend(send.id) {
+    if send.kind.category != Category::Marketing || ledger.is_exempt(send) {
         return Place::Reserved { displaced: Vec::new() };
     }
     let standings = standings(subject);
@@ -136,7 +135,7 @@ fn standings<'s>(subject: &Subject<'s>) -> Vec<Standing<'s>> {
 fn standing<'s>(subject: &Subject<'s>, id: &'s PolicyId, cap: &'s FrequencyCap) -> Standing<'s> {
     let Subject { send, ledger, world, .. } = *subject;
     let zone = world.zone_of(subject.message);
-    let joins = move |other: &Send| cap.joins(send, other) && !ledger.is_resend(other.id);
+    let joins = move |other: &Send| cap.joins(send, other) && ledger.counts_for_caps(other);
     let pending = || ledger.pending().filter(move |other| joins(other));
     let changed = world.profile.zone_changed_at;
     let counted = ledger.sends().counted_after(cap.window.reach(world.at)).into_iter();

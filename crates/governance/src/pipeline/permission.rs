@@ -6,15 +6,17 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Category;
 
 use super::{Refusal, Subject, passed, refused};
+use crate::devices::{bound_token, device_of};
 use crate::message::OnRefusal;
 
-/// Refuses an erased customer, a channel on the suppression list, a purpose without consent, a topic without subscription.
-/// A transactional message asks the first two only, a service message no purpose.
+/// Refuses an erased customer, a channel on the suppression list, a removed device, a purpose without consent, a topic without subscription.
+/// A transactional message asks the first three only, a service message no purpose.
 pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
     let category = subject.send.kind.category;
     let answers = [
         Some(erased(subject)),
         Some(suppression_list(subject)),
+        removed_device(subject),
         (category == Category::Marketing).then(|| consent(subject)).flatten(),
         (category != Category::Transactional).then(|| subscription(subject)).flatten(),
     ];
@@ -45,6 +47,12 @@ fn suppression_list(subject: &Subject<'_>) -> Answer {
         None => Ok(String::new()),
     };
     ("suppression_list", ReasonCode::SuppressionList, answer)
+}
+
+/// A send that is for one device ends when the customer no longer has that device.
+fn removed_device(&Subject { send, ledger, world, .. }: &Subject<'_>) -> Option<Answer> {
+    let is_removed = bound_token(send, ledger, world).is_some() && device_of(send, ledger, world).is_none();
+    is_removed.then(|| ("device", ReasonCode::Unreachable, Err("the device was removed".to_owned())))
 }
 
 /// What was never said about a purpose is a no.

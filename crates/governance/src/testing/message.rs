@@ -6,13 +6,14 @@ use baton_model::text_id::{ChannelId, PolicyId, PurposeId, TemplateId, TopicId};
 use baton_rules::{Names, Rule, RuleDocument, RulePlace};
 use jiff::tz::TimeZone;
 
-use crate::message::{Message, OnRefusal, Strategy};
+use crate::message::{Devices, Message, OnRefusal, Strategy};
 
 /// What a [`Message`] borrows from.
 #[derive(Debug, Clone)]
 pub(crate) struct TestMessage {
     pub channels: Vec<ChannelId>,
     pub strategy: Strategy,
+    pub devices: Devices,
     pub template: TemplateId,
     pub category: Category,
     pub priority: u8,
@@ -35,6 +36,7 @@ impl Default for TestMessage {
         Self {
             channels: vec![ChannelId::new("email").unwrap()],
             strategy: Strategy::FirstReachable,
+            devices: Devices::Latest,
             template: TemplateId::new("hello").unwrap(),
             category: Category::Marketing,
             priority: 50,
@@ -76,6 +78,7 @@ impl TestMessage {
                     _ => Strategy::FirstReachable,
                 };
             }
+            "devices" => self.devices = serde_json::from_value(value.into()).unwrap(),
             "category" => self.category = serde_json::from_value(value.into()).unwrap(),
             "priority" => self.priority = value.parse().unwrap(),
             "topic" => self.topic = Some(TopicId::new(value).unwrap()),
@@ -101,6 +104,7 @@ impl TestMessage {
         Message {
             channels: &self.channels,
             strategy: self.strategy,
+            devices: self.devices,
             providers: &[],
             template: &self.template,
             category: self.category,

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use baton_model::capabilities::Capabilities;
 use baton_model::event::EventKind;
 use baton_model::history::{History, InputNumber, StoredEvent};
 use baton_model::ids::{ClusterId, DefinitionsVersion, EnrolmentId, Epoch, Run, SendId, Visit};
-use baton_model::profile::{Consent, Pause, Profile, Stated, Subscription, Ticket};
+use baton_model::profile::{Consent, Device, Pause, Profile, Stated, Subscription, Ticket};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::taxonomy::{Channel, ChannelKind, Purpose, Taxonomy, Topic, Unkeyed};
+use baton_model::taxonomy::{Channel, ChannelKind, Purpose, Taxonomy, Topic};
 use baton_model::text_id::{
     ChannelId, CustomerId, EventName, JourneyId, MessageId, Owner, PurposeId, SegmentId, StepId, TicketId, TopicId,
 };
@@ -38,7 +39,7 @@ pub(crate) struct Stage {
     customer: CustomerId,
     live_journeys: BTreeSet<JourneyId>,
     pub taxonomy: Taxonomy,
-    pub unkeyed: Unkeyed,
+    pub capabilities: Capabilities,
     pub policies: Policies,
     pub messages: TestMessages,
     cluster_hold: Option<Pause>,
@@ -75,7 +76,7 @@ impl Default for Stage {
             customer: CustomerId::new("ana").unwrap(),
             live_journeys: BTreeSet::new(),
             taxonomy: taxonomy(),
-            unkeyed: Unkeyed::default(),
+            capabilities: Capabilities::default(),
             policies: Policies::new(),
             messages: TestMessages::default(),
             cluster_hold: None,
@@ -196,7 +197,7 @@ impl Stage {
             taxonomy: &self.taxonomy,
             policies: &self.policies,
             messages: &self.messages,
-            unkeyed: &self.unkeyed,
+            capabilities: &self.capabilities,
             holds: Holds {
                 cluster: self.cluster_hold.as_ref(),
                 journeys: &self.journey_holds,
@@ -222,8 +223,8 @@ impl Stage {
             ("unkeyed", [channel, after @ ..]) => {
                 let after =
                     after.first().map_or(jiff::SignedDuration::ZERO, |after| after.parse().unwrap()).unsigned_abs();
-                self.unkeyed.providers.insert("api".to_owned(), after);
-                self.unkeyed.channels.insert(ChannelId::new(channel).unwrap(), after);
+                self.capabilities.key_lifetimes.insert("api".to_owned(), after);
+                self.capabilities.channels.insert(ChannelId::new(channel).unwrap(), vec!["api".to_owned()]);
             }
             ("permit" | "settle" | "report" | "cancel" | "retry" | "drop", [send, rest @ ..]) => {
                 said = self.about_send(verb, send, rest);
@@ -329,6 +330,10 @@ impl Stage {
                     properties: Packed::default(),
                     context: Packed::default(),
                 }));
+            }
+            ("devices", tokens) => {
+                let device = Device { kind: "ios".to_owned(), seen_at: self.at };
+                self.profile.devices = tokens.iter().map(|token| ((*token).to_owned(), device.clone())).collect();
             }
             ("untrait", [name]) => drop(self.profile.traits.remove(*name)),
             ("ticket", ["open"]) => {

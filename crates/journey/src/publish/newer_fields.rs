@@ -15,10 +15,8 @@ use crate::text::path::Path;
 pub fn check_format(documents: &[Document], format: Format) -> Result<(), Vec<DocumentError>> {
     let mut faults = Faults::default();
     for document in documents {
-        let status = newer_status(&document.tree, &Path::root()).map(|path| (path, Format::PROVIDER_OUTCOMES));
-        if let Some((path, since)) =
-            newest_word(&document.body).into_iter().chain(status).find(|(_, since)| format < *since)
-        {
+        let in_body = newest_word(&document.body).filter(|(_, since)| format < *since);
+        if let Some((path, since)) = in_body.or_else(|| nested_word(&document.tree, &Path::root(), format)) {
             let message = format!(
                 "this feature needs data format {since}, which nodes of an earlier release cannot read: publish it \
                  after every node has been upgraded"
@@ -49,19 +47,24 @@ fn newest_word(body: &Body) -> Option<(Path, Format)> {
     }
 }
 
-/// Where a rule or a wait, wherever it stands, asks for a status of a message that came later.
-fn newer_status(node: &Node, path: &Path) -> Option<Path> {
-    // A rule has it within `message`, a wait beside it.
-    let status = node.get("message").and_then(|message| message.get("status").or(node.get("status")));
-    let mut words =
-        status.into_iter().flat_map(|status| [status].into_iter().chain(status.items())).filter_map(Node::as_str);
-    if words
-        .any(|word| [MessageStatus::Undelivered, MessageStatus::Unsubscribed].map(MessageStatus::name).contains(&word))
-    {
-        return Some(path.field("message"));
+/// Where a step, a rule or a wait, however deeply it is nested, has a word that is too new for `format`.
+fn nested_word(node: &Node, path: &Path, format: Format) -> Option<(Path, Format)> {
+    if let Some(message) = node.get("message") {
+        // A rule has the status within `message`, and a wait has it beside that.
+        let status = message.get("status").or(node.get("status"));
+        let mut words =
+            status.into_iter().flat_map(|status| [status].into_iter().chain(status.items())).filter_map(Node::as_str);
+        let newer = [MessageStatus::Undelivered, MessageStatus::Unsubscribed].map(MessageStatus::name);
+        if format < Format::PROVIDER_OUTCOMES && words.any(|word| newer.contains(&word)) {
+            return Some((path.field("message"), Format::PROVIDER_OUTCOMES));
+        }
+        if format < Format::DEVICES && message.get("devices").is_some() {
+            return Some((path.field("message").field("devices"), Format::DEVICES));
+        }
     }
-    let in_fields = node.fields().iter().find_map(|field| newer_status(&field.value, &path.field(&field.name)));
-    in_fields.or_else(|| node.items().iter().enumerate().find_map(|(at, item)| newer_status(item, &path.item(at))))
+    let in_fields = node.fields().iter().find_map(|field| nested_word(&field.value, &path.field(&field.name), format));
+    in_fields
+        .or_else(|| node.items().iter().enumerate().find_map(|(at, item)| nested_word(item, &path.item(at), format)))
 }
 
 #[cfg(test)]
@@ -102,6 +105,10 @@ mod tests {
             6,
             Some("steps[0].wait_for.message"),
         );
+        let push = "{id: b, message: {channel: push, template: a, devices: all}}";
+        let journey = format!("{{kind: Journey, id: a, category: service, entry: {{event: A}}, steps: [{push}]}}");
+        check(&journey, 7, Some("steps[0].message.devices"));
+        check(&journey, 8, None);
         let source = "{kind: Source, id: a, webhook: {}, format: cloudevents}";
         check(source, 5, Some("kind"));
         check(source, 6, None);

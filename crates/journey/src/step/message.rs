@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use baton_governance::Devices;
 pub use baton_governance::Strategy;
 use baton_model::span::Span;
 use baton_model::text_id::{ChannelId, TemplateId, TopicId};
@@ -17,6 +18,8 @@ pub struct Message {
     pub channels: Vec<ChannelId>,
     /// Which of the channels.
     pub strategy: Strategy,
+    /// Which devices get it on a push channel.
+    pub devices: Devices,
     /// What it is rendered from.
     pub template: TemplateId,
     /// The template's variables; computed when a sender is permitted to send.

@@ -101,6 +101,7 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     let servers = servers::open(&context, &raft, &api, web)?;
     tasks::spawn(&context, &raft.groups, &api);
     context.background.spawn(api.merge_customers(started.merges));
+    context.background.spawn(api.erase_silent_customers());
 
     let (cluster, node, grpc, http) = (context.cluster(), context.node(), servers.grpc, servers.http);
     let public = servers.public.map(tracing::field::display);

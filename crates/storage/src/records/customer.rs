@@ -79,7 +79,7 @@ pub fn decision_writes(customer: &Customer, decision: &Decision, format: Format)
             writes.extend(SECTIONS.map(|section| delete(key::section(id, section))));
             writes.push(attention_write(id, false));
         }
-        writes.push(erasures::tombstone_write(tombstone));
+        writes.extend(tombstone.is_needed().then(|| erasures::tombstone_write(tombstone)));
     } else {
         let record_row =
             |record: &DecisionRecord| put(key::decision(id, record.number), row(decision::VERSION, record));
@@ -138,9 +138,9 @@ fn newest_input_tells_head(customer: &Customer, decision: &Decision) -> bool {
         && decision.history.last().is_some_and(|newest| after(head, newest.number, newest.at, newest.version) == head)
 }
 
-/// The head of a customer whose newest input is the one of that number.
+/// The head of a customer whose newest input is the one of that number. A decision that is no activity therefore writes the head.
 fn after(head: Head, number: InputNumber, at: Timestamp, version: DefinitionsVersion) -> Head {
-    Head { at, version, next_input: InputNumber(number.0 + 1), ..head }
+    Head { at, version, next_input: InputNumber(number.0 + 1), silent_since: None, ..head }
 }
 
 /// Gives `take` the rows of some sections, for nodes that read that format.

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use baton_customer::catch_up::addresses;
-use baton_model::erasure::{ErasureId, HashedAddress, Kept, OptOut, Tombstone};
+use baton_model::erasure::{ErasureId, Expiry, HashedAddress, Kept, OptOut, Tombstone};
 use baton_model::ids::Slot;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
@@ -18,7 +18,8 @@ use super::key::{self, Kind};
 use super::layout::{Input, Layout, Malformed, layout_struct, read_row, row};
 use super::{Deferred, ReadError, receipts, stored_address_write};
 
-layout_struct!(Tombstone { id, erased_at, by, reason, allowed, suppressed_at, kept, addresses, tokens });
+layout_struct!(Tombstone { id, erased_at, by, reason, allowed, suppressed_at, kept, addresses, tokens, expiry });
+layout_struct!(Expiry { cutoff, is_first });
 layout_struct!(ErasureId { slot, hash });
 layout_struct!(Kept { runs_floor, denied, unsubscribed });
 layout_struct!(HashedAddress { key, national, is_current, opt_outs });
@@ -118,6 +119,11 @@ pub fn removal(records: &dyn Records, customer: &CustomerId, max: usize) -> Resu
     }
     writes.push(delete(key));
     Ok((writes, true))
+}
+
+/// Ends an expiry that the customer has declined.
+pub fn declined_write(customer: &CustomerId) -> RowWrite {
+    RowWrite { key: pending_key(customer), value: None }
 }
 
 /// The first `max` ids after that one which have a customer or stored events, in order.

@@ -1,14 +1,37 @@
 //! The head section: counters, written where they do not follow from the newest input.
 //!
-//! Key: customer rows, section 1. One per customer. Layout version 1.
+//! Key: customer rows, section 1. One per customer. Layout version 1. From format 8 on, the time of the last activity may follow.
 
 use baton_customer::Head;
 
-use super::layout::layout_struct;
+use super::layout::{Input, Layout, Malformed};
 
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 1;
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 1;
 
-layout_struct!(Head { at, version, first_input, next_input, first_record, next_record });
+impl Layout for Head {
+    fn put(&self, out: &mut Vec<u8>) {
+        let Self { at, version, first_input, next_input, first_record, next_record, silent_since } = *self;
+        ((at, version), ((first_input, next_input), (first_record, next_record))).put(out);
+        if let Some(since) = silent_since {
+            since.put(out);
+        }
+    }
+
+    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        let ((at, version), ((first_input, next_input), (first_record, next_record))) = Layout::take(input)?;
+        let silent_since = if input.rest().is_empty() { None } else { Some(Layout::take(input)?) };
+        Ok(Self { at, version, first_input, next_input, first_record, next_record, silent_since })
+    }
+}
+
+#[cfg(test)]
+impl super::tests::made_up::MadeUp for Head {
+    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
+        use super::tests::made_up::MadeUp;
+        let ((at, version), ((first_input, next_input), (first_record, next_record))) = MadeUp::make_up(choices);
+        Self { at, version, first_input, next_input, first_record, next_record, silent_since: None }
+    }
+}

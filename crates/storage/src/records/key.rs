@@ -114,6 +114,8 @@ pub(crate) enum Kind {
     Scrubs = 0x59,
     /// The settings for merging customers, in the system group.
     MergeSettings = 0x5a,
+    /// When silent customers are erased, in the system group.
+    Retention = 0x5b,
 }
 
 /// Under a customer, what comes before this byte is a section, and what it begins tells of events.

@@ -3,7 +3,7 @@
 //! Key: kind 0x24, the state, the time of the erasure and its id. The value, layout version 1, depends on the state. An erasure that is
 //! repeated waits again, and may then have rows in several states. The earliest state counts.
 
-use baton_model::erasure::Tombstone;
+use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::ids::Slot;
 use baton_model::time::from_millis;
 use baton_ports::record_store::{KeyRange, Records, Row};
@@ -11,11 +11,11 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::ReadError;
 use super::cluster::{VERSION, write};
 use super::key::{self, Kind, MalformedKey};
 use super::layout::{Layout, read_row};
 use super::scrubs::ScrubId;
+use super::{ReadError, erasures};
 
 /// `Covered` sorts first, so that a scan does not meet the rows again that it has moved there.
 #[derive(Clone, Copy)]
@@ -64,14 +64,23 @@ pub(super) fn cover(row: Row, scrub: ScrubId) -> Vec<RowWrite> {
     vec![RowWrite { key: row.key, value: None }, covered]
 }
 
-/// Issues the receipt for a covered erasure. One that another scrub covers has come from a backup, and waits again.
-pub(super) fn confirm(row: Row, scrub: ScrubId, at: Timestamp) -> Result<Vec<RowWrite>, ReadError> {
+/// Issues the receipt for a covered erasure, unless it has left no tombstone. One that another scrub covers has come from a backup, and
+/// waits again.
+pub(super) fn confirm(
+    records: &dyn Records,
+    row: Row,
+    scrub: ScrubId,
+    at: Timestamp,
+) -> Result<Vec<RowWrite>, ReadError> {
     let next = if read::<ScrubId>(&row.key, &row.value)? == scrub {
-        write(key_of(State::Removed, suffix(&row.key)), &at)
+        let (slot, hash) =
+            slot(&row.key).zip(row.key.last_chunk()).ok_or_else(|| MalformedKey::new("receipt", &row.key))?;
+        let tombstone = erasures::tombstone(records, ErasureId { slot, hash: u128::from_be_bytes(*hash) })?;
+        tombstone.map(|_| write(key_of(State::Removed, suffix(&row.key)), &at))
     } else {
-        write(key_of(State::Waiting, suffix(&row.key)), &true)
+        Some(write(key_of(State::Waiting, suffix(&row.key)), &true))
     };
-    Ok(vec![RowWrite { key: row.key, value: None }, next])
+    Ok([RowWrite { key: row.key, value: None }].into_iter().chain(next).collect())
 }
 
 /// The slot in the key of a row.

@@ -73,7 +73,7 @@ impl Pass {
     fn writes(self, records: &dyn Records, row: Row) -> Result<Vec<RowWrite>, ReadError> {
         let is_deleted = match self {
             Self::Cover(scrub) => return Ok(receipts::cover(row, scrub)),
-            Self::Confirm(scrub, at) => return receipts::confirm(row, scrub, at),
+            Self::Confirm(scrub, at) => return receipts::confirm(records, row, scrub, at),
             Self::ProviderIds => match read_row::<(CustomerId, SendId)>(VERSION, &row.value) {
                 Ok((customer, _)) => !has_customer(records, &customer)?,
                 // It is of no use, and may name anybody.

@@ -25,6 +25,7 @@ fn used() -> Metrics {
     metrics.set_standby_customers(ShardId(3), 9, 9_000);
     metrics.customer_reads.inc();
     metrics.erasures.inc();
+    metrics.expired_customers.inc();
     metrics.merges.inc();
     metrics.refused_merge("busy");
     metrics.decision.observe(0.000_2);
@@ -72,7 +73,7 @@ fn state() -> NodeState {
 }
 
 /// Family, type, unit, help, and one line that it has after [`used`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 66] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 67] = [
     (
         "access_refusals",
         "counter",
@@ -234,6 +235,7 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 66] = [
         "customer_reads_total 1",
     ),
     ("erasures", "counter", "", "Erasures of customers that this node completed.", "erasures_total 1"),
+    ("expired_customers", "counter", "", "Silent customers that this node erased.", "expired_customers_total 1"),
     ("merges", "counter", "", "Merges of customers that this node completed.", "merges_total 1"),
     (
         "refused_merges",

@@ -40,6 +40,10 @@ pub struct SettingsChange {
     pub records_days: Option<u32>,
     /// Days within which the bytes of an erased customer are removed from disk.
     pub erase_days: Option<u32>,
+    /// Days without activity after which a visitor is erased, or zero.
+    pub visitor_days: Option<u32>,
+    /// Days without activity after which any customer is erased, or zero.
+    pub silent_days: Option<u32>,
     /// Whether events merge customers.
     pub merge: Option<baton_model::identity::MergeMode>,
     /// The ids that are never merged.

@@ -2,11 +2,12 @@
 
 use baton_config::ClusterConfig;
 use baton_config::check::cluster as check;
+use baton_model::erasure::Retention;
 use baton_model::span::Span;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::cluster_write;
-use baton_storage::records::merges;
 use baton_storage::records::scrubs::scrubs_write;
+use baton_storage::records::{expiry, merges};
 use jiff::Timestamp;
 
 use super::requests::SettingsChange;
@@ -14,6 +15,7 @@ use super::{Placing, refused};
 use crate::settings::days;
 
 const ERASE_DAYS_MAX: u32 = 90;
+const RETENTION_DAYS_MAX: u32 = 3_660;
 
 impl Placing {
     /// Changes settings, if they are in range and the newest documents look back no further than events are kept then.
@@ -32,6 +34,8 @@ impl Placing {
             history_days,
             records_days,
             erase_days,
+            visitor_days,
+            silent_days,
             merge,
             merge_blocked_ids,
         } = change;
@@ -54,6 +58,14 @@ impl Placing {
             self.topology.scrubs.erase_days = days;
             self.writes.push(scrubs_write(&self.topology.scrubs));
         }
+        if visitor_days.is_some() || silent_days.is_some() {
+            let known = self.topology.retention;
+            self.topology.retention = Retention {
+                visitor_days: retention_days("visitor_days", visitor_days.unwrap_or(known.visitor_days))?,
+                silent_days: retention_days("silent_days", silent_days.unwrap_or(known.silent_days))?,
+            };
+            self.writes.push(expiry::settings_write(self.topology.retention));
+        }
         if merge.is_some() || merge_blocked_ids.is_some() {
             let known = &mut self.topology.merge;
             known.mode = merge.unwrap_or(known.mode);
@@ -74,4 +86,11 @@ impl Placing {
         self.topology.scrubs.start(now, self.at);
         self.writes.push(scrubs_write(&self.topology.scrubs));
     }
+}
+
+fn retention_days(name: &str, days: u32) -> Result<u32, ClusterError> {
+    if days > RETENTION_DAYS_MAX {
+        return Err(refused(format!("cluster.{name} is {days}: expected 1 to {RETENTION_DAYS_MAX}, or 0 for never")));
+    }
+    Ok(days)
 }

@@ -52,6 +52,7 @@ fn cluster() -> Placing {
         restoration: None,
         scrubs: baton_storage::records::scrubs::Scrubs::default(),
         merge: baton_model::identity::MergeSettings::default(),
+        retention: baton_model::erasure::Retention::default(),
         occupants: BTreeMap::new(),
         cluster: Some(cluster),
         list_group: None,
@@ -289,13 +290,13 @@ fn a_format_is_raised_for_the_nodes_that_were_asked() {
     let asked = |last: u64| (1..=last).map(NodeId).collect::<BTreeSet<_>>();
     check_refused(placing.raise_format(Format(2), &asked(3)), "membership has changed");
     assert_eq!(
-        decision_settings(&placing.topology, &baton_model::taxonomy::Unkeyed::default(), None).format,
+        decision_settings(&placing.topology, &baton_model::capabilities::Capabilities::default(), None).format,
         Format(1),
         "what is decided is written for all nodes"
     );
     placing.raise_format(Format(2), &asked(4)).unwrap();
     assert_eq!(
-        decision_settings(&placing.topology, &baton_model::taxonomy::Unkeyed::default(), None).format,
+        decision_settings(&placing.topology, &baton_model::capabilities::Capabilities::default(), None).format,
         Format(2)
     );
     check_refused(placing.raise_format(Format(2), &asked(4)), "already uses data format 2");

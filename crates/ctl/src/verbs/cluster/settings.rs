@@ -32,6 +32,12 @@ pub struct Settings {
     /// Number of days within which the data of an erased customer is removed from all disks
     #[arg(long, value_name = "DAYS", value_parser = days)]
     erase_days: Option<u32>,
+    /// Permanently erase visitors after this many days without activity, or `off`
+    #[arg(long, value_name = "DAYS", value_parser = days_or_off)]
+    visitor_days: Option<u32>,
+    /// Permanently erase any customer after this many days without activity, or `off`
+    #[arg(long, value_name = "DAYS", value_parser = days_or_off)]
+    silent_days: Option<u32>,
     /// Whether `identify` and `alias` events merge visitors into known customers
     #[arg(long, value_name = "MODE", value_parser = ["on", "off", "paused"])]
     merge: Option<String>,
@@ -52,6 +58,8 @@ impl Settings {
             history_days,
             records_days,
             erase_days,
+            visitor_days,
+            silent_days,
             merge,
             merge_blocked_ids,
             by,
@@ -64,6 +72,8 @@ impl Settings {
             history_days,
             records_days,
             erase_days,
+            visitor_days,
+            silent_days,
             merge,
             merge_blocked_ids,
         };
@@ -81,8 +91,13 @@ impl Settings {
     }
 }
 
+fn days_or_off(text: &str) -> Result<u32, String> {
+    if text.eq_ignore_ascii_case("off") { Ok(0) } else { days(text).map_err(|expected| expected + ", or `off`") }
+}
+
 /// Uses the names and units of the flags and the configuration, which differ from those of the API.
 fn text(settings: &admin::Settings) -> String {
+    let days_or_off = |ms: i64| if ms == 0 { "off".to_owned() } else { (ms / DAY_MS).to_string() };
     let rows = [
         ("dedup_days", (settings.dedup_retention_ms / DAY_MS).to_string()),
         ("erase_days", (settings.erase_deadline_ms / DAY_MS).to_string()),
@@ -92,8 +107,10 @@ fn text(settings: &admin::Settings) -> String {
         ("merge_blocked_ids", settings.merge_blocked_ids.join(",")),
         ("records_days", (settings.records_retention_ms / DAY_MS).to_string()),
         ("shard_count", settings.shard_count.to_string()),
+        ("silent_days", days_or_off(settings.silent_retention_ms)),
         ("test_clock", settings.test_clock.to_string()),
         ("trigger_max_age_hours", (settings.trigger_max_age_ms / HOUR_MS).to_string()),
+        ("visitor_days", days_or_off(settings.visitor_retention_ms)),
     ];
     table(["SETTING", "VALUE"], rows.map(|(name, value)| [name.to_owned(), value]))
 }

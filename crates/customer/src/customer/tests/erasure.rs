@@ -84,6 +84,7 @@ fn erase() -> Command {
         kept: Kept::default(),
         addresses: Vec::new(),
         tokens: Vec::new(),
+        expiry: None,
     }))
 }
 

@@ -8,6 +8,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Send, SendState};
 
 use super::Round;
+use crate::devices;
 use crate::intent::Intent;
 use crate::life::end::end;
 use crate::life::transition::transition;
@@ -61,6 +62,9 @@ impl Round<'_, '_> {
                 for other in displaced {
                     self.displace(other, &send);
                 }
+                for further in devices::fan_out(&mut send, self.ledger, self.world) {
+                    self.queue.push(further, Some(message));
+                }
                 send.state = SendState::Released { at: self.world.at, epoch: self.world.epoch };
                 self.conclude(send, checks);
             }
@@ -84,7 +88,10 @@ impl Round<'_, '_> {
         let detail = format!("by {} (priority {})", winner.id, winner.kind.priority);
         let state = SendState::Deferred { wake: None, reason: Reason::new(ReasonCode::Outranked, detail) };
         if let Some(message) = self.world.message(&other) {
-            self.take_place(other, &message, state);
+            let to_other_devices: Vec<_> = self.ledger.to_other_devices(&other).filter(Send::holds_slot).collect();
+            for send in to_other_devices.into_iter().chain([other]) {
+                self.take_place(send, &message, state.clone());
+            }
             self.displaced = true;
         }
     }

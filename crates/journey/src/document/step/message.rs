@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use baton_governance::Devices;
 use baton_model::span::Span;
 use baton_model::text_id::{ChannelId, StepId, TemplateId, TopicId};
 use baton_rules::RuleDocument;
@@ -33,6 +34,10 @@ pub struct MessageDocument {
     /// How to choose among `channels`. Required if there is more than one.
     #[serde(default)]
     pub strategy: Option<StrategyDocument>,
+    /// Which of the customer's devices get the message on a push channel.
+    #[serde(default)]
+    #[schemars(extend("default" = Devices::default()))]
+    pub devices: Option<Devices>,
     /// The template to render.
     pub template: TemplateId,
     /// The values of the template's variables, by name. Every variable without a default needs one.

@@ -49,6 +49,7 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
             Some(StrategyDocument::Affinity) => Strategy::Affinity,
             Some(StrategyDocument::All) => Strategy::All,
         },
+        devices: document.devices.unwrap_or_default(),
         template: document.template.clone(),
         vars: vars?,
         role: document.role.clone(),
@@ -111,6 +112,11 @@ fn check_channels(
         if let Some(message) = role_fault(channel, document.role.as_deref()) {
             cx.fault(path, message);
         }
+    }
+    let may_be_push =
+        |(_, id): &(Path, ChannelId)| known.get(id).is_none_or(|channel| channel.kind == ChannelKind::Push);
+    if document.devices.is_some() && !channels.iter().any(may_be_push) {
+        cx.fault(&path.field("devices"), "`devices` can only be used with a channel of type `push`: remove it");
     }
 }
 

@@ -55,9 +55,9 @@ pub(super) async fn start(
 ) -> Result<StartedShards, StartError> {
     let config = &context.config;
     let arbiters = Arc::new(Arbiters::start(threads(config))?);
-    let (unkeyed, accounts) = (providers.unkeyed(), providers.accounts.clone());
+    let (capabilities, accounts) = (providers.capabilities(), providers.accounts.clone());
     let country = config.delivery.default_country.clone();
-    let keeper = Arc::new(SettingsKeeper::new(Arc::clone(system), unkeyed.clone(), country));
+    let keeper = Arc::new(SettingsKeeper::new(Arc::clone(system), capabilities, country));
     let settings = Arc::clone(&keeper.shared);
     definitions.update_before_loading(&keeper);
     context.background.spawn(Arc::clone(&keeper).run());
@@ -69,7 +69,6 @@ pub(super) async fn start(
     let providers = Arc::new(ProviderHealth {
         courier,
         accounts,
-        unkeyed,
         reputation: Reputation::default(),
         waiting: Arc::default(),
         rules: Arc::new(FailingRules::new(Arc::clone(definitions), context.clock(), Arc::clone(&metrics))),

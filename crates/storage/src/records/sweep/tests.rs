@@ -11,6 +11,7 @@ use baton_ports::record_store::{Keyspace, KeyspaceName, RecordStore};
 
 use super::*;
 use crate::engine::fjall::FjallStore;
+use crate::records::erasures::tombstone_write;
 use crate::records::tests::made_up::{Choices, MadeUp};
 use crate::records::{Adoption, adoption_write, head, profile, provider_id_write, stored_address_write};
 
@@ -38,6 +39,9 @@ fn only_erasures_that_were_complete_before_the_sweep_get_a_receipt() {
     let folder = tempfile::tempdir().unwrap();
     let (rows, at) = (shard(&folder), from_millis(9_000));
     let queue = |number| rows.write(&[receipts::waiting_write(&tombstone(number))]).unwrap();
+    // Number 1 is an expiry that has left no tombstone.
+    let stored: Vec<_> = (0..=2_500).filter(|number| *number != 1).map(|it| tombstone_write(&tombstone(it))).collect();
+    rows.write(&stored).unwrap();
     let removed_at = |number| receipts::removed_at(&*rows, &tombstone(number)).unwrap();
     (0..2_500).for_each(queue);
     run(Pass::Cover(ScrubId(1)), &*rows);
@@ -47,7 +51,7 @@ fn only_erasures_that_were_complete_before_the_sweep_get_a_receipt() {
     assert_eq!((report(&*rows).unwrap().covered, removed_at(0)), (Some(from_millis(0)), None));
 
     run(Pass::Confirm(ScrubId(2), at), &*rows);
-    assert_eq!([0, 2_499, 5, 2_500].map(removed_at), [Some(at), Some(at), None, None]);
+    assert_eq!([0, 2_499, 1, 5, 2_500].map(removed_at), [Some(at), Some(at), None, None, None]);
     let expected = ShardReport { waiting: Some(from_millis(5)), ..ShardReport::default() };
     assert_eq!(report(&*rows).unwrap(), expected);
 

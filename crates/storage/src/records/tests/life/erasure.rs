@@ -17,7 +17,7 @@ use crate::records::{
 const ROWS_AT_ONCE: usize = 20;
 
 fn tombstone() -> Tombstone {
-    Tombstone::make_up(&mut Choices::new(&[]))
+    Tombstone { expiry: None, ..Tombstone::make_up(&mut Choices::new(&[])) }
 }
 
 /// A customer with a history, an enrolment and a stored event, after the request and the decision of an erasure.

@@ -1,0 +1,95 @@
+//! A message to all devices is a send for each, and one message for caps and gaps.
+
+use crate::testing::check;
+
+fn check_with(policy: &str, text: &str) {
+    let policy = format!(r#"policy {{"id": "calm", "applies_to": "all", "checks": [{policy}]}}"#);
+    check(&format!("        {policy}\n        2024-03-01T09:00Z devices phone tablet\n{text}"));
+}
+
+fn cap(limit: u32) -> String {
+    format!(r#"{{"frequency_cap": {{"scope": "global", "limit": {limit}, "window": "rolling 24h"}}}}"#)
+}
+
+#[test]
+fn the_sends_take_one_place_under_a_cap_whichever_of_them_arrives() {
+    check_with(
+        &cap(2),
+        "
+        message promo channels=push devices=all
+        message second
+        message third on_capped=drop
+        2024-03-01T10:00Z ask promo
+          promo/push released +outbox
+          promo/push released +outbox
+        2024-03-01T10:00Z ask second
+          second/email released +outbox
+        2024-03-01T10:00Z settle promo refused
+          promo/push failed provider -outbox
+        2024-03-01T10:00Z settle promo accepted
+          promo/push accepted -outbox
+        2024-03-01T10:00Z ask third
+          third/email dropped frequency_cap
+        ",
+    );
+}
+
+#[test]
+fn they_yield_together_and_come_back_together() {
+    check_with(
+        &cap(1),
+        "
+        message promo channels=push devices=all priority=10
+        message high priority=90
+        2024-03-01T10:00Z ask promo
+          promo/push released +outbox
+          promo/push released +outbox
+        2024-03-01T10:30Z ask high
+          high/email released +outbox
+          promo/push deferred outranked next 2024-03-03T10:00 -outbox
+          promo/push deferred outranked next 2024-03-03T10:00 -outbox
+        2024-03-01T11:00Z cancel high
+          high/email cancelled exit_rule -outbox
+          promo/push released +outbox
+          promo/push released +outbox
+        2024-03-01T11:00Z permit promo
+          granted 1
+          promo/push permitted
+        2024-03-01T11:00Z ask high#2
+          high#2/email deferred frequency_cap next 2024-03-03T11:00
+        ",
+    );
+}
+
+#[test]
+fn a_gap_does_not_separate_them_and_a_removed_device_gets_nothing() {
+    check_with(
+        r#"{"min_gap": {"gap": "4h"}}"#,
+        "
+        message promo channels=push devices=all
+        2024-03-01T10:00Z ask promo
+          promo/push released +outbox
+          promo/push released +outbox
+        2024-03-01T10:01Z devices phone watch
+          promo/push cancelled unreachable -outbox
+        ",
+    );
+}
+
+#[test]
+fn the_next_channel_is_tried_only_when_no_device_can_get_the_message() {
+    check_with(
+        &cap(1),
+        "
+        message promo channels=push,email devices=all on_failed=alternate
+        2024-03-01T10:00Z ask promo
+          promo/push released +outbox
+          promo/push released +outbox
+        2024-03-01T10:00Z settle promo refused
+          promo/push failed provider -outbox
+        2024-03-01T10:00Z settle promo refused
+          promo/push failed provider -outbox
+          promo/email released +outbox
+        ",
+    );
+}

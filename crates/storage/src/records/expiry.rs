@@ -1,0 +1,51 @@
+//! The retention of silent customers: its settings, and the search for customers who have expired.
+//!
+//! Key of the settings: kind 0x5b, in the system group. Layout version 1.
+
+use baton_customer::Head;
+use baton_model::erasure::Retention;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::text_id::CustomerId;
+use baton_model::time::saturating_add;
+use baton_ports::record_store::Records;
+use baton_shard_protocol::entry::RowWrite;
+use jiff::{SignedDuration, Timestamp};
+
+use super::cluster::{one, write};
+use super::key::{self, Kind};
+use super::layout::{layout_struct, read_row};
+use super::{ReadError, backlog, head, load_customer_at_rest, merged_into};
+
+layout_struct!(Retention { visitor_days, silent_days });
+
+/// The cluster's settings.
+pub fn settings(records: &dyn Records) -> Result<Retention, ReadError> {
+    Ok(one(records, Kind::Retention, "retention settings")?.unwrap_or_default())
+}
+
+/// Their row.
+pub fn settings_write(settings: Retention) -> RowWrite {
+    write(key::prefix(Kind::Retention).into(), &settings)
+}
+
+/// If the customer has expired by `now`, the time since which they would have had to be active.
+pub fn cutoff_if_expired(
+    records: &dyn Records,
+    id: &CustomerId,
+    retention: Retention,
+    version: DefinitionsVersion,
+    now: Timestamp,
+) -> Result<Option<Timestamp>, ReadError> {
+    let Some(days) = retention.days_of(id) else { return Ok(None) };
+    let cutoff = saturating_add(now, SignedDuration::from_hours(-24 * i64::from(days)));
+    // Inputs after the stored head can only be later activity, so most customers need not be loaded.
+    let key = key::section(id, head::SECTION);
+    let stored = records.get(&key)?.map(|row| read_row::<Head>(head::VERSION, &row)).transpose();
+    let stored = stored.map_err(|cause| ReadError::row("customer", &key, cause))?;
+    if stored.is_some_and(|head| cutoff <= head.last_active()) || merged_into(records, id)?.is_some() {
+        return Ok(None);
+    }
+    let Some(customer) = load_customer_at_rest(records, id)? else { return Ok(None) };
+    let is_silent = customer.sections().head.last_active() < cutoff && !customer.is_exempt_from_expiry(version, now);
+    Ok((is_silent && backlog(records, id)?.is_empty()).then_some(cutoff))
+}
