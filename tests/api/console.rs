@@ -9,9 +9,10 @@ use tests::troubles::{ODD, Troubles};
 use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, identify, track};
 
 /// Each page but those of a message, with the acts that it has forms for.
-const PAGES: [(&str, &str); 16] = [
+const PAGES: [(&str, &str); 17] = [
     ("customers", ""),
-    ("customer?id=ada", "end pause erase"),
+    ("customer?id=ada", "end pause merge erase"),
+    ("merge?customer=ada&from=ben", "merge"),
     ("why?customer=ada&journey=refund", ""),
     ("export?id=ada", ""),
     ("messages?customer=ada", "retry drop"),
@@ -69,7 +70,8 @@ async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
         troubles.admin.does("message list --customer ada --journey receipt -o json").await.parse().unwrap();
     let message = format!("customer=ada&id={}", listed["messages"][0]["id"].as_str().unwrap());
     let (text, mail) = (format!("message?{message}"), format!("mail?{message}"));
-    let (support, acts) = ("pause resume end resend retry drop", "pause resume end resend retry drop approve reject");
+    let support = "pause resume merge end resend retry drop";
+    let acts = "pause resume merge end resend retry drop approve reject";
     let mut other_token = String::new();
     for (role, may, also) in [
         ("admin", acts, "hold release publish rest balance apply cancel erase"),
@@ -100,7 +102,7 @@ async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
         // The API decides: of an unknown customer it tells only those who may.
         for act in acts.split(' ') {
             let sends = async |token: &str| {
-                let form = format!("customer=nobody&id={}&reason=a&request=a&token={token}", "0".repeat(32));
+                let form = format!("customer=nobody&from=ada&id={}&reason=a&request=a&token={token}", "0".repeat(32));
                 session.asks(act, &["--data", &form]).await.status
             };
             assert_eq!(sends(&token).await, if may.contains(act) { 404 } else { 403 }, "{act} as {role}");
@@ -145,6 +147,57 @@ async fn the_erase_form_needs_a_reason_and_suppresses_addresses_on_request() {
     assert!(session.asks("customers?done=erase", &[]).await.body.contains("The customer was erased."));
     let dead = troubles.admin.does("message list --state dead -o json").await;
     assert!(dead.contains("\"ben\"") && !dead.contains("\"ada\""), "{dead}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_refusal() {
+    let troubles = Troubles::start(3).await;
+    let key = troubles.admin.does("key create support --role approver").await;
+    let mut session = Session::begin(&troubles, &key).await.unwrap();
+    // The name of the session's cookie depends on the host.
+    let host = format!("host: {}", troubles.cluster.node(1).http());
+    let mut page = String::new();
+    // Ada and Ben are on different shards, so a node that gets a forwarded call may have to call another.
+    for node in [3, 2, 1] {
+        session.console = troubles.console(node);
+        let preview = async || {
+            let reply = session.asks("merge?customer=ada&from=ben", &["--header", &host]).await;
+            (reply.status == 200).then_some(reply.body)
+        };
+        page = eventually("the preview is shown", preview).await;
+    }
+    // Ada keeps her address and gets Ben's note. Both are in the journey `review`.
+    for expected in ["cannot be undone", "ada@example.org", "pro bono", "a-month", "merged duplicate"] {
+        assert!(page.contains(expected), "{expected}: {page}");
+    }
+    assert!(!page.contains("ben@example.org"), "{page}");
+    let merge = async |fields: &str| {
+        session.asks("merge", &["--data", &format!("{fields}&token={}", field(&page, "token"))]).await
+    };
+    assert_eq!(merge("customer=ada&from=ben&reason=").await.status, 400);
+    let ben = async || troubles.admin.does("customer get ben -o json").await.parse::<Value>().unwrap();
+    assert_eq!(ben().await["customer_id"], "ben");
+
+    // Sending the form again is harmless, and a merge that is in progress leads elsewhere.
+    let is_merged = async || {
+        let reply = merge("customer=ada&from=ben&reason=ticket+1").await;
+        (reply.header("location") == Some("/console/customer?done=merge&id=ada")).then_some(())
+    };
+    eventually("the customers are merged", is_merged).await;
+    let merged = ben().await;
+    let recorded = json!([merged["customer_id"], merged["aliases"][0]["by"], merged["aliases"][0]["reason"]]);
+    assert_eq!(recorded, json!(["ada", "Eve (key support)", "ticket 1"]));
+
+    for (pair, expected) in [
+        ("customer=ada&from=ben", "already belong to this customer"),
+        ("customer=dan&from=ben", "already_merged"),
+        ("customer=ada&from=nobody", "does not exist"),
+    ] {
+        let body = session.asks(&format!("merge?{pair}"), &[]).await.body;
+        assert!(body.contains(expected) && !body.contains("name=\"reason\""), "{pair}: {body}");
+    }
+    let refused = merge("customer=dan&from=ben&reason=ticket+2").await;
+    assert!(refused.status == 400 && refused.body.contains("already_merged"), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

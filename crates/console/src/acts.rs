@@ -17,6 +17,7 @@ use crate::visitor::Visitor;
 pub(crate) enum Act {
     Pause,
     Resume,
+    Merge,
     Erase,
     EndJourney,
     Resend,
@@ -34,9 +35,10 @@ pub(crate) enum Act {
 }
 
 impl Act {
-    const ALL: [Self; 16] = [
+    const ALL: [Self; 17] = [
         Self::Pause,
         Self::Resume,
+        Self::Merge,
         Self::Erase,
         Self::EndJourney,
         Self::Resend,
@@ -76,6 +78,7 @@ impl Act {
         match self {
             Self::Pause => ("pause", "/baton.v1.CustomerService/Pause", "The customer is paused."),
             Self::Resume => ("resume", "/baton.v1.CustomerService/Resume", "The customer is no longer paused."),
+            Self::Merge => ("merge", "/baton.v1.CustomerService/Merge", "The customers were merged."),
             Self::Erase => ("erase", "/baton.v1.CustomerService/Erase", "The customer was erased."),
             Self::EndJourney => {
                 ("end", "/baton.v1.JourneyService/EndJourney", "The journey has ended for this customer.")
@@ -118,6 +121,7 @@ pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Addre
             api.customers().pause(pb::PauseCustomerRequest { workspace, customer_id, by, reason, until }).await?;
         }
         Act::Resume => drop(api.customers().resume(pb::ResumeCustomerRequest { workspace, customer_id, by }).await?),
+        Act::Merge => return Box::pin(merge(visitor, form)).await,
         Act::Erase => {
             let suppress = !form.get("suppress").is_empty();
             let request = pb::EraseCustomerRequest { workspace, customer_id, by, reason, suppress, dry_run: false };
@@ -163,6 +167,28 @@ pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Addre
         Act::ResumeBalancer => drop(api.cluster().resume_balancer(admin::ResumeBalancerRequest { by }).await?),
     }
     Ok(Shown::Elsewhere(back.with("done", act.name())))
+}
+
+/// A merge that is still in progress leads back to its preview, which says so.
+async fn merge(visitor: &Visitor, form: &Address) -> Result<Shown, Problem> {
+    let (id, from) = (form.get("customer"), form.get("from"));
+    let request = pb::MergeCustomersRequest {
+        workspace: 0,
+        customer_id: id.to_owned(),
+        from_customer_id: from.to_owned(),
+        by: visitor.name.clone(),
+        reason: form.owned("reason"),
+        dry_run: false,
+    };
+    let response = visitor.api.customers().merge(request).await?.into_inner();
+    match response.state.as_str() {
+        "merged" => Ok(Shown::Elsewhere(Address::customer(id).with("done", Act::Merge.name()))),
+        "in_progress" => Ok(Shown::Elsewhere(Address::of("merge").with("customer", id).with("from", from))),
+        _ => {
+            let message = format!("the merge was refused (`{}`): {}", response.reason, response.message);
+            Err(Problem::new(StatusCode::BAD_REQUEST, &message))
+        }
+    }
 }
 
 async fn decide(visitor: &Visitor, form: &Address, approves: bool) -> Result<(), Problem> {

@@ -45,6 +45,12 @@ impl Forwarder {
         self.port == Port::Public
     }
 
+    /// The forwarder for a new call that a handler makes to another shard. It forwards even if the handler's own call was forwarded.
+    #[must_use]
+    pub fn for_new_call(&self) -> Self {
+        Self { port: Port::Public, ..self.clone() }
+    }
+
     /// That route to a shard, or the next one if there is no leader and soon is one.
     pub async fn once_led(&self, route: Route, shard: ShardId, deadline: Deadline) -> Route {
         if !matches!(route, Route::NoLeader { .. }) {

@@ -359,9 +359,22 @@ async function aPrivacyOfficerErasesACustomer() {
   assert.equal((await page.goto(`${troubles}/customer?id=ben`)).status(), 404);
 }
 
+async function aSupportAgentMergesTwoCustomers() {
+  const page = await logIn("approver", "customer?id=ada");
+  await page.getByText("Merge…").click();
+  await page.getByLabel("ID of the other customer").fill("dan");
+  await press(page, "Preview");
+  await sees(page, "A merge cannot be undone.");
+  await look(page);
+  await page.getByLabel("Reason").fill("Ticket 2");
+  await press(page, "Merge");
+  await sees(page, "The customers were merged.");
+  await sees(page.locator("#standing"), "Ticket 2");
+}
+
 const STORIES = [
   aSupportAgentAsksWhy, aMarketerAsksWhetherItWorks, everyRoleSeesEveryPage, textsStayTexts, whatWaitsIsDecided,
-  twoAuthorsEditOneJourney, anOperatorMendsTheCluster, aPrivacyOfficerErasesACustomer,
+  twoAuthorsEditOneJourney, anOperatorMendsTheCluster, aPrivacyOfficerErasesACustomer, aSupportAgentMergesTwoCustomers,
 ];
 
 try {

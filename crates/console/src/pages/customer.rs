@@ -1,6 +1,7 @@
 //! One customer: their life, and beside it what holds now.
 
 mod life;
+pub(super) mod merge;
 mod side;
 
 use baton_wire::pb::v1 as pb;

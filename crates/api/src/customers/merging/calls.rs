@@ -25,7 +25,7 @@ impl CustomerService {
     pub(super) async fn call(&self, id: &CustomerId, call: &Call) -> Result<Reply, Failure> {
         let request = Request::new(pb::MergeCall { customer_id: id.to_string(), call: call.encode() });
         let (here, there) = (|request, _| self.answer_call(request), method!(PeerServiceClient::merge));
-        let reply = self.forwarder.ask_leader_of(id.clone(), request, here, there).await;
+        let reply = self.forwarder.for_new_call().ask_leader_of(id.clone(), request, here, there).await;
         let reply = reply.map_err(|status| PeerError::Answered(Box::new(status)))?;
         Ok(Reply::decode(&reply.get_ref().reply).map_err(AskError::internal)?)
     }

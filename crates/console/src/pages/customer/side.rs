@@ -4,6 +4,7 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
 use super::life::why;
+use super::merge;
 use crate::acts::Act;
 use crate::address::Address;
 use crate::parts::clock::Clock;
@@ -46,6 +47,7 @@ pub(super) fn show(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock, pub
             div #acts.acts data-region {
                 @if customer.pause.is_none() { (forms.with_reason(Act::Pause, &[("customer", id)], "Pause", &for_how_long)) }
                 a.button href=(Address::of("export").with("id", id)) { "Export" }
+                (merge::offer(forms, id))
                 (forms.with_reason(Act::Erase, &[("customer", id)], "Erase", &before_erasing))
             }
         }
@@ -117,7 +119,7 @@ fn caps(caps: &[pb::CapUse]) -> Markup {
     }
 }
 
-fn statements(customer: &pb::Customer, clock: &Clock) -> Markup {
+pub(super) fn statements(customer: &pb::Customer, clock: &Clock) -> Markup {
     let stated = customer.suppressed.iter().chain(&customer.consents).chain(&customer.subscriptions);
     html! {
         section.sheet {

@@ -1,0 +1,149 @@
+//! The preview of a merge, and the form that confirms it. Showing this page changes nothing.
+
+use baton_wire::pb::v1 as pb;
+use maud::{Markup, html};
+use serde_json::{Map, Value};
+use tonic::Code;
+
+use super::side::statements;
+use crate::acts::Act;
+use crate::address::Address;
+use crate::pages::why::decisions;
+use crate::pages::{Page, Section};
+use crate::parts::clock::Clock;
+use crate::parts::forms::Forms;
+use crate::parts::scan::who;
+use crate::parts::text::{fields, object, prose};
+use crate::problem::Problem;
+
+/// The traits that are listed as addresses.
+const ADDRESSES: [&str; 2] = ["email", "phone"];
+
+pub(in crate::pages) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
+    let (visitor, from) = (forms.visitor, forms.page.get("from").trim());
+    let customer = visitor.api.customer(forms.page.get("customer")).await?;
+    let (id, clock) = (customer.customer_id.as_str(), Clock::of(&customer));
+    let body = if visitor.may(Act::Merge.method()) {
+        let request = pb::MergeCustomersRequest {
+            workspace: 0,
+            customer_id: id.to_owned(),
+            from_customer_id: from.to_owned(),
+            by: visitor.name.clone(),
+            // The API requires a reason for a dry run too, but does not store it.
+            reason: "preview".to_owned(),
+            dry_run: true,
+        };
+        let response = visitor.api.customers().merge(request).await;
+        let shown = match response {
+            Ok(response) => outcome(forms, response.get_ref(), from, &clock),
+            Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
+                Problem::from(status).told()
+            }
+            Err(status) => return Err(status.into()),
+        };
+        html! { form.filters action=(Address::of("merge")) { (inputs(id, from)) } (shown) }
+    } else {
+        html! { p.note.now { "You need the approver or operator role to merge customers." } }
+    };
+    let about = html! { p.soft { "Into " (who(id, &customer.name)) " · times in " (customer.zone) } };
+    Ok(Page { about, ..Page::new(Section::Customers, "Merge customers", body) })
+}
+
+/// The button on a customer's page, which asks for the other id.
+pub(super) fn offer(forms: Forms<'_>, id: &str) -> Markup {
+    html! {
+        @if forms.visitor.may(Act::Merge.method()) {
+            details.ask {
+                summary.button { "Merge…" }
+                form.act action=(Address::of("merge")) {
+                    p.soft {
+                        "Merge another customer into this one. This cannot be undone, so you see a preview first."
+                    }
+                    (inputs(id, ""))
+                }
+            }
+        }
+    }
+}
+
+fn inputs(id: &str, from: &str) -> Markup {
+    html! {
+        input type="hidden" name="customer" value=(id);
+        label { "ID of the other customer" input name="from" value=(from) required; }
+        button { "Preview" }
+    }
+}
+
+fn outcome(forms: Forms<'_>, response: &pb::MergeCustomersResponse, from: &str, clock: &Clock) -> Markup {
+    match (response.state.as_str(), &response.customer) {
+        ("preview", Some(merged)) => html! {
+            p.lead {
+                "Nothing has changed yet. "
+                "This is the customer that would result, with any decisions that the merge would cause."
+            }
+            div.with-side {
+                div { (result(merged, clock)) (decisions(&merged.customer_id, &response.decisions, clock)) }
+                aside.sheet aria-label="Confirmation" { (confirmation(forms, &merged.customer_id, from)) }
+            }
+        },
+        ("merged", _) => html! { p.note.good { "Both IDs already belong to this customer." } },
+        ("in_progress", _) => html! { p.note.wait { "This merge has begun, and will complete by itself." } },
+        _ => html! {
+            p.note.bad role="alert" {
+                "These customers cannot be merged (" code { (response.reason) } "): " (prose(&response.message)) "."
+            }
+        },
+    }
+}
+
+/// The customer as the merge would leave them.
+fn result(merged: &pb::Customer, clock: &Clock) -> Markup {
+    let (addresses, traits): (Map<String, Value>, Map<String, Value>) =
+        object(merged.traits.as_ref(), &merged.traits_json)
+            .into_iter()
+            .partition(|(name, _)| ADDRESSES.contains(&name.as_str()));
+    html! {
+        section.sheet {
+            h2 { "Addresses" }
+            @if addresses.is_empty() { p.soft { "No email address or phone number." } }
+            (fields(&addresses))
+            @for device in &merged.devices {
+                p.onward.apart {
+                    span { "Push device " bdi { (device.r#type) } }
+                    span.soft { "last seen " (clock.full(device.seen_time)) }
+                }
+            }
+        }
+        section.sheet {
+            h2 { "Profile" }
+            @if traits.is_empty() { p.soft { "No other traits." } }
+            (fields(&traits))
+        }
+        (statements(merged, clock))
+        section.sheet {
+            h2 { "Journeys" }
+            @if merged.enrolments.is_empty() { p.soft { "Not in any journey." } }
+            @for one in &merged.enrolments {
+                div.item {
+                    p { b { bdi { (one.journey) } } " " code.soft { bdi { (one.key) } } }
+                    p.soft { "At step " bdi { (one.step) } }
+                }
+            }
+        }
+    }
+}
+
+fn confirmation(forms: Forms<'_>, id: &str, from: &str) -> Markup {
+    let reversed = Address::of("merge").with("customer", from).with("from", id);
+    let reason = html! {
+        div.stacked { label { "Reason" input name="reason" required maxlength="250"; } button.primary { "Merge" } }
+    };
+    html! {
+        p.note.wait {
+            b { "A merge cannot be undone." } " The data of " (who(from, "")) " moves to " (who(id, ""))
+            ", and both IDs then lead to that customer. Make sure that they are the same person."
+        }
+        (forms.of(Act::Merge, &[("customer", id), ("from", from)], &reason))
+        p.onward { a href=(reversed) { "Preview the merge in the other direction" } }
+    }
+}
