@@ -188,6 +188,12 @@ async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_ref
     let recorded = json!([merged["customer_id"], merged["aliases"][0]["by"], merged["aliases"][0]["reason"]]);
     assert_eq!(recorded, json!(["ada", "Eve (key support)", "ticket 1"]));
 
+    for node in [3, 2, 1] {
+        let url = format!("{}/export?id=ada", troubles.console(node));
+        let export = async || Some(session.caller.curl(&url, &["--cookie", &session.cookie, "--header", &host]).await);
+        let export = eventually("Ada is exported", async || export().await.filter(|reply| reply.status == 200)).await;
+        assert_eq!(export.json()["alias_timeline"][0]["alias"], "ben", "at node {node}");
+    }
     for (pair, expected) in [
         ("customer=ada&from=ben", "already belong to this customer"),
         ("customer=dan&from=ben", "already_merged"),

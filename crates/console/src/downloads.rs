@@ -13,8 +13,9 @@ use crate::visitor::Visitor;
 const MAIL_POLICY: &str =
     "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'self'";
 
-/// The most pages in an export: enough for all messages and 10,000 timeline entries. One that lacks older entries says `truncated`.
-const PAGES_MAX: usize = 160;
+/// The most pages in an export: enough for all messages, and 10,000 timeline entries of a customer and up to 1,000 aliases. An export
+/// that lacks entries says `truncated`.
+const PAGES_MAX: usize = 200;
 
 pub(crate) async fn mail(visitor: &Visitor, address: &Address) -> Result<Response, Problem> {
     let request = pb::GetMessageContentRequest {

@@ -1,6 +1,7 @@
-//! Exports all that is stored about a customer: their state, then pages of messages, of the timeline, and of stored events.
+//! Exports all that is stored about a customer: their state, then pages of messages, of the timeline, of stored events, and of the
+//! timelines that their aliases had before they were merged.
 
-use baton_customer::{Customer, RenderInputs};
+use baton_customer::{Claim, Customer, RenderInputs};
 use baton_model::ids::{SendId, ShardId};
 use baton_model::profile::Profile;
 use baton_model::text_id::CustomerId;
@@ -24,6 +25,9 @@ use crate::{inboxes, suppressions};
 const MESSAGES_AT_ONCE: usize = 25;
 const EVENTS_AT_ONCE: u16 = 100;
 
+/// The most aliases that one page reads. Each needs a call to the leader of its shard, so further aliases wait for the next page.
+const ALIASES_AT_ONCE: usize = 25;
+
 /// What a page begins with.
 #[derive(Clone, Copy)]
 enum Place {
@@ -34,6 +38,8 @@ enum Place {
     Timeline(u64),
     /// The stored events from this number on.
     Stored(u64),
+    /// The timelines of the aliases from this position on, and in the first of them the inputs below this number.
+    Aliases(usize, u64),
 }
 
 type Page = (pb::ExportCustomerResponse, Option<Place>);
@@ -64,12 +70,18 @@ impl CustomerService {
                         Some(next.map_or(Place::Stored(0), Place::Timeline)),
                     )
                 }
-                Place::Stored(first) => stored_events(records, &id, first)?,
+                Place::Stored(first) => stored_events(records, &known, first)?,
+                // They are on other shards.
+                Place::Aliases(..) => Page::default(),
             };
-            Ok(Some((page, known.sections().profile.clone(), has_customer(records, &id)?)))
+            let (profile, aliases) = (known.sections().profile.clone(), known.sections().identity.aliases.clone());
+            Ok(Some((page, profile, aliases, has_customer(records, &id)?)))
         };
-        let ((mut page, next), profile, is_known) =
+        let ((mut page, mut next), profile, aliases, is_known) =
             self.customers.read(&customer, read).await?.ok_or_else(|| no_customer(&customer))?;
+        if let Place::Aliases(first, before) = place {
+            (page.alias_timeline, next) = Box::pin(self.alias_timelines(&aliases, first, before)).await?;
+        }
         if matches!(place, Place::State) {
             let request = pb::GetCustomerRequest { overview: true, ..Default::default() };
             if is_known {
@@ -81,6 +93,29 @@ impl CustomerService {
         }
         page.next_page_token = next.map(|next| page::token(&list, &next.text())).unwrap_or_default();
         Ok(page)
+    }
+
+    /// A customer only gains aliases, at the end of the list, so a position stays valid between pages.
+    async fn alias_timelines(
+        &self,
+        aliases: &[Claim],
+        first: usize,
+        mut before: u64,
+    ) -> Result<(Vec<pb::TimelineEntry>, Option<Place>), Failure> {
+        let mut entries = Vec::new();
+        for (position, alias) in aliases.iter().enumerate().skip(first) {
+            let room = usize::from(EVENTS_AT_ONCE).saturating_sub(entries.len());
+            if room == 0 || position - first == ALIASES_AT_ONCE {
+                return Ok((entries, Some(Place::Aliases(position, before))));
+            }
+            let (found, oldest) = self.alias_timeline(&alias.secondary, before, room).await?;
+            entries.extend(found);
+            if let Some(oldest) = oldest {
+                return Ok((entries, Some(Place::Aliases(position, oldest))));
+            }
+            before = u64::MAX;
+        }
+        Ok((entries, None))
     }
 
     async fn suppressions_of(&self, profile: &Profile) -> Result<Vec<pb::Suppression>, ClusterError> {
@@ -104,6 +139,7 @@ impl Place {
             Self::Messages(first) => format!("messages {first}"),
             Self::Timeline(before) => format!("timeline {before}"),
             Self::Stored(first) => format!("stored {first}"),
+            Self::Aliases(first, before) => format!("aliases {first} {before}"),
         }
     }
 
@@ -112,6 +148,10 @@ impl Place {
             ("messages", first) => first.parse().ok().map(Self::Messages),
             ("timeline", before) => before.parse().ok().map(Self::Timeline),
             ("stored", first) => first.parse().ok().map(Self::Stored),
+            ("aliases", numbers) => {
+                let (first, before) = numbers.split_once(' ')?;
+                Some(Self::Aliases(first.parse().ok()?, before.parse().ok()?))
+            }
             _ => None,
         }
     }
@@ -181,7 +221,8 @@ fn messages(
     Ok((pb::ExportCustomerResponse { messages, message_values, ..Default::default() }, Some(next)))
 }
 
-fn stored_events(records: &dyn Records, customer: &CustomerId, first: u64) -> Result<Page, ReadError> {
+fn stored_events(records: &dyn Records, known: &Customer, first: u64) -> Result<Page, ReadError> {
+    let customer = known.id();
     let numbers = backlog(records, customer)?;
     let first = first.max(numbers.start);
     let end = first.saturating_add(EVENTS_AT_ONCE.into());
@@ -189,7 +230,8 @@ fn stored_events(records: &dyn Records, customer: &CustomerId, first: u64) -> Re
     let events = events
         .map(|stored| CustomerEvent { customer: customer.clone(), event: stored.event.stamped(stored.received_at) });
     let page = pb::ExportCustomerResponse { stored_events: events.map(Into::into).collect(), ..Default::default() };
-    Ok((page, (end < numbers.end).then_some(Place::Stored(end))))
+    let aliases = (!known.sections().identity.aliases.is_empty()).then_some(Place::Aliases(0, u64::MAX));
+    Ok((page, if end < numbers.end { Some(Place::Stored(end)) } else { aliases }))
 }
 
 fn stored_values(id: String, values: &Fields) -> pb::StoredValues {

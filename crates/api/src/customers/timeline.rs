@@ -8,13 +8,16 @@ use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_ports::record_store::Records;
-use baton_rpc::page;
+use baton_rpc::forward::PeerError;
 use baton_rpc::status::Failure;
+use baton_rpc::{method, page};
 use baton_storage::records::{ReadError, decision_records, has_customer, inputs};
 use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::summary;
 use baton_wire::{decision, fields, instant, stored_event};
 use baton_worker::customers::{Aged, no_customer};
+use tonic::Request;
 
 use super::{CustomerService, level, staleness};
 
@@ -24,7 +27,7 @@ impl CustomerService {
         request: pb::TimelineRequest,
         customer: CustomerId,
     ) -> Result<pb::TimelineResponse, Failure> {
-        let (limit, list, id) = (page::size(request.page_size)?, format!("timeline {customer}"), customer.clone());
+        let (limit, list, id) = (page::size(request.page_size)?, list_of(&customer), customer.clone());
         let before = page::number(&list, &request.page_token)?;
         let read = move |records: &dyn Records| read_timeline(records, &id, before.unwrap_or(u64::MAX), limit);
         let Aged { answer: (entries, next), staleness: age } = if request.before_merge {
@@ -37,6 +40,31 @@ impl CustomerService {
         }
         let next_page_token = next.map(|next| page::token(&list, &next.to_string())).unwrap_or_default();
         Ok(pb::TimelineResponse { entries, next_page_token, staleness: age.map(staleness) })
+    }
+
+    /// Like [`read_timeline`], but for the own timeline of an alias, whose shard may have another leader. It marks the entries.
+    pub(super) async fn alias_timeline(
+        &self,
+        alias: &CustomerId,
+        before: u64,
+        limit: usize,
+    ) -> Result<(Vec<pb::TimelineEntry>, Option<u64>), Failure> {
+        let request = Request::new(pb::TimelineRequest {
+            customer_id: alias.to_string(),
+            page_size: i32::try_from(limit).unwrap_or_default(),
+            // With a token, a timeline whose entries have all expired is empty instead of not found.
+            page_token: page::token(&list_of(alias), &before.to_string()),
+            before_merge: true,
+            ..Default::default()
+        });
+        let (here, there) = (|request, id| self.timeline_here(request, id), method!(CustomerServiceClient::timeline));
+        let reply = self.forwarder.for_new_call().ask_leader_of(alias.clone(), request, here, there).await;
+        let pb::TimelineResponse { mut entries, next_page_token, .. } =
+            reply.map_err(|status| PeerError::Answered(Box::new(status)))?.into_inner();
+        for entry in &mut entries {
+            entry.alias = alias.to_string();
+        }
+        Ok((entries, page::number(&list_of(alias), &next_page_token)?))
     }
 }
 
@@ -65,6 +93,11 @@ pub(super) fn read_timeline(
         }
     }
     Ok((entries, more.then_some(oldest)))
+}
+
+/// What the page tokens of a timeline are valid for.
+fn list_of(customer: &CustomerId) -> String {
+    format!("timeline {customer}")
 }
 
 fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {

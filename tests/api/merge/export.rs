@@ -1,0 +1,54 @@
+//! The export of a merged customer has the decisions that were made for their aliases.
+
+use serde_json::{Value, json};
+use tests::curl::curl;
+
+use super::{VISITOR, aliases, sign_in, start};
+use crate::erasure::{Stage, did, known};
+use crate::harness::track;
+
+async fn export(stage: &Stage, name: &str) -> Value {
+    let file = stage.file(name);
+    stage.does(&format!("customer export ada {file}")).await;
+    std::fs::read_to_string(&file).unwrap().parse().unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_has_the_timeline_of_every_alias_until_it_expires() {
+    let stage = start().await;
+    // A page has 100 entries and 25 aliases at most. Here the entries end the first page, and the aliases the second.
+    let visits = (0..110).map(|number| track("anonymous:a", &format!("visit-{number}"), "Visited", &json!({})));
+    stage.ingest(visits.chain([known("ada"), known("old"), did("old", "Joined"), did(VISITOR, "Browsed")])).await;
+    stage.ingest([sign_in("ada", "a")]).await;
+    for (customer, prefix) in [("ada", "b"), ("old", "v")] {
+        stage.ingest((0..15).map(|number| sign_in(customer, &format!("{prefix}{number}")))).await;
+    }
+    stage.does("customer merge old ada --reason test").await;
+    stage.settle().await;
+
+    let (ids, mut expected) = (aliases(&stage, "ada").await, Vec::new());
+    assert_eq!(ids.len(), 32);
+    for id in ids {
+        let timeline = stage.json(&format!("customer timeline {id} --before-merge --limit 0")).await;
+        for mut entry in timeline["entries"].as_array().unwrap().iter().cloned() {
+            entry["alias"] = json!(id);
+            expected.push(entry);
+        }
+    }
+    let whole = export(&stage, "ada.json").await;
+    assert_eq!(whole["alias_timeline"], json!(expected));
+    for (alias, journey) in [(VISITOR, "cart"), ("old", "welcome")] {
+        let has_entered = |entry: &Value| {
+            let mut records = entry["records"].as_array().into_iter().flatten();
+            entry["alias"] == alias && records.any(|one| one["verdict"] == "entered" && one["journey"] == journey)
+        };
+        assert!(expected.iter().any(has_entered), "{alias}");
+    }
+    assert_eq!(whole["timeline"], stage.json("customer timeline ada --limit 0").await["entries"]);
+    let download = curl(&[&format!("http://{}/console/export?id=old", stage.node.http())], b"").await.json();
+    assert_eq!((&download["alias_timeline"], &download["truncated"]), (&whole["alias_timeline"], &json!(false)));
+
+    stage.advance("2026-08-01T00:00:00Z").await;
+    let later = export(&stage, "later.json").await;
+    assert!(!later["alias_timeline"].to_string().contains("Browsed"), "{later}");
+}
