@@ -11,6 +11,8 @@
 //! of late, twice or never; entries are refused or end unheard) and a calm one, in which all that was begun must come to its
 //! end. The world does one small thing at a time, and the invariants are checked after each. All of it follows from the
 //! seed.
+//!
+//! The module `merges` simulates merges and erasures, which involve two shards.
 
 mod cases;
 mod client;
@@ -20,6 +22,8 @@ mod fault;
 mod forgetful;
 mod invariants;
 mod judge;
+#[cfg(test)]
+mod merges;
 mod network;
 mod node;
 mod raft;

@@ -48,7 +48,12 @@ steps:
 
 /// The documents as they are published, one version after the other.
 pub(super) fn libraries() -> Vec<Arc<Library>> {
-    let parsed = baton_journey::parse(&Source::new("simulation.yaml", DOCUMENTS)).expect("the documents parse");
+    publish(DOCUMENTS)
+}
+
+/// Publishes documents twice, and returns the library after each time.
+pub(super) fn publish(documents: &str) -> Vec<Arc<Library>> {
+    let parsed = baton_journey::parse(&Source::new("simulation.yaml", documents)).expect("the documents parse");
     let retention = "400d".parse().expect("it is a duration");
     let mut library = Library::new();
     let mut publish = |number| {

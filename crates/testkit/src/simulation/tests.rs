@@ -11,7 +11,7 @@ const CASES_MIN: usize = 10;
 #[test]
 fn the_invariants_hold_after_every_step_and_all_ends_well() {
     let mut total = Summary::default();
-    let seeds = seeds();
+    let seeds = seeds_or(SEEDS);
     for seed in seeds.clone() {
         let run = simulate(seed, None).unwrap_or_else(|found| {
             panic!(
@@ -45,10 +45,11 @@ fn each_broken_rule_is_found() {
     assert_eq!(unnoticed.collect::<Vec<_>>(), []);
 }
 
-fn seeds() -> std::ops::Range<u64> {
+/// The seeds in `BATON_SEEDS`, if it is set.
+pub(super) fn seeds_or(usual: std::ops::Range<u64>) -> std::ops::Range<u64> {
     let chosen = std::env::var("BATON_SEEDS").ok();
     let range = chosen.as_deref().and_then(|text| text.split_once(".."));
-    range.map_or(SEEDS, |(from, to)| from.parse().unwrap()..to.parse().unwrap())
+    range.map_or(usual, |(from, to)| from.parse().unwrap()..to.parse().unwrap())
 }
 
 /// Without the rule about votes after a restart, or without a lease, a leader reads what is no longer true.

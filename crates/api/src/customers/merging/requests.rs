@@ -1,4 +1,6 @@
 //! Carries out the requests of the shards that this node leads, and reports how merges end.
+//!
+//! `testkit/src/simulation/merges/driver.rs` repeats these steps, and those of `calls.rs` and `erasing.rs`. Change it along with them.
 
 use std::sync::Arc;
 

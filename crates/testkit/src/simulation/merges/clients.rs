@@ -1,0 +1,162 @@
+//! What clients and operators do. Each repeats a call until it has a final answer.
+
+use baton_customer::{Answer, Command, IngestAnswer, MergeCause, MergeStep};
+use baton_model::event::{Event, EventKind};
+use baton_model::identity::{ANONYMOUS_ID, with_origin};
+use baton_model::reason::ReasonCode;
+use baton_model::text_id::{CustomerId, EventName, Owner};
+use baton_model::value::{Packed, Value};
+use baton_storage::records::merged_into;
+
+use super::jobs::RETRY;
+use super::node::{Failed, Node};
+use crate::simulation::documents::{message, sign_up};
+
+/// Each sign-up leads to two messages, under a frequency cap.
+pub(super) const DOCUMENTS: &str = "kind: Channel
+id: app
+type: webhook
+---
+kind: Topic
+id: news
+default: subscribed
+---
+kind: Purpose
+id: offers
+legal_basis: consent
+---
+kind: Template
+id: note
+subject: Hello
+text: Hello
+---
+kind: Policy
+id: cap
+applies_to: all
+checks:
+  - frequency_cap: {scope: global, limit: 2, window: rolling 3s}
+---
+kind: Journey
+id: greetings
+category: marketing
+purpose: offers
+topic: news
+entry: {event: Signed Up, key: event.properties.key}
+reentry: {max_concurrent: 50}
+steps:
+  - {id: now, message: {channel: app, template: note}}
+  - {id: wait, delay: {for: PT1S}}
+  - {id: later, message: {channel: app, template: note}}
+";
+
+/// The limit of that cap, and its window in milliseconds.
+pub(super) const CAP: (usize, i64) = (2, 3_000);
+
+/// An event of this size fills a piece, so the merge needs another one.
+const LARGE_BYTES: usize = 256 * 1024;
+
+/// One call, with the ids that it names.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Act {
+    /// Grants consent, and starts the journey.
+    SignUp(&'static str),
+    /// Sends a large event that starts no journey.
+    Upload(&'static str),
+    /// Merges the first id, a visitor, into the second by an event.
+    Identify(&'static str, &'static str),
+    /// An operator merges the first id into the second.
+    Merge(&'static str, &'static str),
+    Erase(&'static str),
+}
+
+impl Node {
+    pub async fn act(self, number: usize, act: Act) {
+        let (Act::SignUp(id) | Act::Upload(id) | Act::Identify(_, id) | Act::Merge(_, id) | Act::Erase(id)) = act;
+        let named = CustomerId::new(id).unwrap();
+        let mut id = named.clone();
+        loop {
+            match self.remote(|node| node.answer(number, act, named.clone(), id.clone())).await {
+                Ok(Some(primary)) => id = primary,
+                Ok(None) => break,
+                Err(Failed) => {
+                    id = named.clone();
+                    self.sleep(RETRY).await;
+                }
+            }
+        }
+        if let Act::Erase(_) = act {
+            self.world().judge.erasure_acknowledged(&named);
+        }
+    }
+
+    /// Answers a call at the customer `id`, or returns the primary to whom that customer refers it.
+    async fn answer(
+        self,
+        number: usize,
+        act: Act,
+        named: CustomerId,
+        id: CustomerId,
+    ) -> Result<Option<CustomerId>, Failed> {
+        let field = |name: &str, value: &str| Packed::default().with(name, Value::from(value));
+        let name = |name| EventName::new(name).unwrap();
+        let event = sign_up(&message(0, number));
+        let event = match act {
+            Act::SignUp(_) => {
+                let properties = field("purpose", "offers").with("status", Value::from("granted"));
+                let consent = Event { name: name("Consent Changed"), properties, ..sign_up(&message(1, number)) };
+                if let Some(primary) = self.ingest(consent, &named, &id).await? {
+                    return Ok(Some(primary));
+                }
+                event
+            }
+            Act::Upload(_) => {
+                Event { name: name("Uploaded"), properties: field("file", &"x".repeat(LARGE_BYTES)), ..event }
+            }
+            Act::Identify(visitor, _) => {
+                let context = field(ANONYMOUS_ID, visitor);
+                Event { kind: EventKind::Identify, name: name("identify"), context, ..event }
+            }
+            Act::Merge(secondary, _) => return self.merge_here(CustomerId::new(secondary).unwrap(), &id).await,
+            Act::Erase(_) => return self.erase_here(id).await,
+        };
+        self.ingest(event, &named, &id).await
+    }
+
+    async fn ingest(
+        &self,
+        mut event: Event,
+        named: &CustomerId,
+        id: &CustomerId,
+    ) -> Result<Option<CustomerId>, Failed> {
+        if id != named {
+            event.context = with_origin(&event.context, named);
+        }
+        match self.command(id, Command::Ingest(Box::new(event.clone()))).await? {
+            Answer::Ingest(IngestAnswer::Rejected(rejection)) if rejection.reason == ReasonCode::Merged => {
+                return Ok(Some(CustomerId::new(&rejection.detail).unwrap()));
+            }
+            Answer::Ingest(IngestAnswer::Rejected(rejection)) if rejection.reason == ReasonCode::Erased => {}
+            Answer::Ingest(answer @ (IngestAnswer::Accepted | IngestAnswer::Duplicate)) => {
+                if id != named && answer == IngestAnswer::Duplicate {
+                    self.note("an event under an alias is a duplicate");
+                }
+                self.world().judge.acknowledged.insert(event.message_id, (named.clone(), event.name));
+            }
+            other => panic!("an event was answered {other:?}"),
+        }
+        Ok(None)
+    }
+
+    /// The product also previews the merge, but the result of that may be outdated by the time of the claim.
+    async fn merge_here(&self, secondary: CustomerId, primary: &CustomerId) -> Result<Option<CustomerId>, Failed> {
+        if let Some((into, is_confirmed)) = self.read(primary, |rows| merged_into(rows, primary)).await {
+            return if is_confirmed { Ok(Some(into)) } else { Err(Failed) };
+        }
+        if secondary == *primary {
+            return Ok(None);
+        }
+        let cause = MergeCause::Operator { by: Owner::new("operator").unwrap(), reason: String::new() };
+        let answer = self.decide(primary, MergeStep::Claim { secondary, cause }).await?;
+        Ok(if let Answer::Moved(into) = answer { Some(into) } else { None })
+    }
+}

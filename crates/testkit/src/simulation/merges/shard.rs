@@ -1,0 +1,135 @@
+//! A shard: its committed rows, and a leader whose decisions are ahead of those rows.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
+
+use baton_customer::{Answer, Command, Customer, Decision, Environment, Input, MergeStep};
+use baton_model::erasure::ErasureId;
+use baton_model::ids::{Epoch, Slot};
+use baton_model::text_id::CustomerId;
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::{self, erasures};
+
+use super::jobs::JobId;
+use crate::simulation::rows::MemoryRows;
+
+/// A shard. Only its rows outlive a leader.
+#[derive(Default)]
+pub(super) struct Shard {
+    pub rows: MemoryRows,
+    pub leader: Leader,
+}
+
+/// The memory of a leader.
+#[derive(Default)]
+pub(super) struct Leader {
+    pub epoch: u64,
+    /// The batches that are not committed yet, in order.
+    pub proposed: VecDeque<Batch>,
+    /// The customers whose erasure is in progress.
+    pub erasing: BTreeSet<CustomerId>,
+    pub running: BTreeSet<JobId>,
+    customers: BTreeMap<CustomerId, Customer>,
+}
+
+/// The rows of at most one decision, so that a leader can be killed between any two decisions.
+pub(super) struct Batch {
+    pub customer: CustomerId,
+    pub writes: Vec<RowWrite>,
+    pub decision: Option<Decision>,
+    pub step: Option<Step>,
+    /// Whether the leader saw the batch committed. If it did not, the batch may be committed all the same.
+    pub is_confirmed: Rc<OnceCell<bool>>,
+}
+
+/// What a batch does for a merge or an erasure.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Step {
+    Claim,
+    Refuse,
+    Seal,
+    AbsorbPiece,
+    AbsorbState,
+    Confirm,
+    DeleteRequest,
+    RecordErasure,
+    Erase,
+    DeleteHistory,
+    EndErasure,
+}
+
+impl Shard {
+    /// Replaces the leader. The batches that it has proposed are lost.
+    pub fn elect(&mut self) {
+        for batch in self.leader.proposed.drain(..) {
+            batch.is_confirmed.get_or_init(|| false);
+        }
+        let erasing = erasures::pending(&self.rows).unwrap().into_keys().collect();
+        self.leader = Leader { epoch: self.epoch().0, erasing, ..Leader::default() };
+    }
+
+    pub fn epoch(&self) -> Epoch {
+        Epoch(self.leader.epoch + 1)
+    }
+
+    /// The customer as the leader's newest decision has left them.
+    pub fn customer(&mut self, id: &CustomerId) -> &mut Customer {
+        let load = || {
+            let erased =
+                || Some(Customer::erased(id.clone(), erasures::tombstone(&self.rows, erasure_id(id)).unwrap()?));
+            let known = records::load_customer_at_rest(&self.rows, id).unwrap();
+            known.or_else(erased).unwrap_or_else(|| Customer::new(id.clone()))
+        };
+        self.leader.customers.entry(id.clone()).or_insert_with(load)
+    }
+
+    /// Has a customer decide. Returns the answer, and the batch that must be committed first.
+    pub fn decide(&mut self, id: &CustomerId, command: Command, environment: &Environment<'_>) -> (Answer, Batch) {
+        let is_confirm = matches!(&command, Command::Merge(step) if **step == MergeStep::Confirm);
+        let mut decision = self.customer(id).apply(command.clone(), environment);
+        if decision.answer == Answer::EventsNeeded {
+            let inputs = self.customer(id).events_on_disk();
+            let events = records::load_events(&self.rows, id, inputs).unwrap();
+            self.customer(id).take_events(events).unwrap();
+            decision = self.customer(id).apply(command, environment);
+        }
+        let writes = records::decision_writes(self.customer(id), &decision, environment.settings.format);
+        let step = if is_confirm { Some(Step::Confirm) } else { Step::of(&decision) }.filter(|_| !writes.is_empty());
+        (decision.answer.clone(), Batch { decision: Some(decision), ..Batch::of_rows(id, writes, step) })
+    }
+}
+
+impl Batch {
+    pub fn of_rows(customer: &CustomerId, writes: Vec<RowWrite>, step: Option<Step>) -> Self {
+        Self { customer: customer.clone(), writes, decision: None, step, is_confirmed: Rc::default() }
+    }
+}
+
+impl Step {
+    fn of(decision: &Decision) -> Option<Self> {
+        let merge = decision.history.iter().find_map(|row| match &row.input {
+            Input::Merge(step) => Some(match &**step {
+                MergeStep::Claim { .. } => Self::Claim,
+                MergeStep::Refuse { .. } => Self::Refuse,
+                MergeStep::Seal { .. } => Self::Seal,
+                MergeStep::Absorb(piece) if piece.state.is_none() => Self::AbsorbPiece,
+                MergeStep::Absorb(_) => Self::AbsorbState,
+                MergeStep::Confirm => Self::Confirm,
+            }),
+            _ => None,
+        });
+        merge.or(matches!(decision.answer, Answer::Erased(_)).then_some(Self::Erase))
+    }
+}
+
+/// The shard of an id: its last digit is even or odd.
+pub(super) fn shard_of(id: &CustomerId) -> usize {
+    usize::from(id.as_str().bytes().last().unwrap() % 2)
+}
+
+/// Stands in for the keyed hash of an id.
+pub(super) fn erasure_id(id: &CustomerId) -> ErasureId {
+    let hash = id.as_str().bytes().fold(0, |hash: u128, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
+    ErasureId { slot: Slot(0), hash }
+}

@@ -1,0 +1,132 @@
+//! The invariants hold when a leader is lost at any step and in random storms, and each check finds a rule that is broken on purpose.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::clients::Act::{self, Erase, Identify, Merge, SignUp, Upload};
+use super::fault::Fault;
+use super::world::{Loss, Trouble};
+use super::{Plan, simulate};
+use crate::seeded::Seeded;
+use crate::simulation::tests::seeds_or;
+
+/// The last digit of an id decides its shard.
+const USERS: [&str; 4] = ["user-0", "user-1", "user-2", "user-3"];
+const VISITORS: [&str; 2] = ["anonymous:v0", "anonymous:v1"];
+
+/// `BATON_SEEDS` runs others, as `from..to`.
+const SEEDS: std::ops::Range<u64> = 0..100;
+
+/// Each of these occurs in at least three of those seeds. The first three are the reasons of refused merges.
+const CASES: [&str; 10] = [
+    "already_merged",
+    "busy",
+    "erased",
+    "a deposed leader finishes a request",
+    "a primary becomes an alias",
+    "a primary is erased during a merge",
+    "a secondary is erased during a merge",
+    "a seal overtakes an erasure",
+    "an erasure spares another customer's alias",
+    "an event under an alias is a duplicate",
+];
+
+#[test]
+fn merges_and_erasures_survive_the_loss_of_a_leader_at_every_step() {
+    let ([ada, ben, ..], [_, visitor]) = (USERS, VISITORS);
+    let scripts = [
+        // A visitor with a running journey and two pieces of history signs in. Then another user claims the visitor.
+        vec![
+            (0, SignUp(visitor)),
+            (200, Upload(visitor)),
+            (300, Identify(visitor, ada)),
+            (320, SignUp(visitor)),
+            (900, Identify(visitor, ben)),
+        ],
+        // An operator merges two users, and erases both by the alias.
+        vec![(0, SignUp(ada)), (0, SignUp(ben)), (300, Merge(ben, ada)), (800, Erase(ben))],
+        // The primary is erased while it is absorbing the visitor.
+        vec![(0, SignUp(visitor)), (200, Upload(visitor)), (300, Identify(visitor, ada)), (308, Erase(ada))],
+    ];
+    let (mut covered, mut cases) = (BTreeSet::new(), BTreeSet::new());
+    for acts in scripts {
+        let run = |trouble| {
+            let plan = Plan { seed: 0, acts: acts.clone(), trouble, fault: None };
+            simulate(&plan).unwrap_or_else(|found| panic!("{acts:?} with {trouble:?}: {found}"))
+        };
+        let undisturbed = run(Trouble::None);
+        cases.extend(undisturbed.cases);
+        for (index, step) in undisturbed.steps.into_iter().enumerate() {
+            for loss in Loss::all() {
+                assert_eq!(run(Trouble::AtStep(index, loss)).steps[index], step, "runs are not repeatable");
+            }
+            covered.insert(step);
+        }
+    }
+    assert_eq!(covered.len(), 11, "a kind of step is missing from {covered:?}");
+    assert!(cases.contains("a secondary is erased during a merge"), "{cases:?}");
+}
+
+#[test]
+fn concurrent_merges_and_erasures_keep_the_invariants_in_a_storm() {
+    let (seeds, mut cases) = (seeds_or(SEEDS), BTreeMap::<&str, usize>::new());
+    for seed in seeds.clone() {
+        let summary = simulate(&storm(seed, None)).unwrap_or_else(|found| {
+            panic!(
+                "{found}\nrepeat it: BATON_SEEDS={seed}..{} cargo test -p baton-testkit simulation::merges",
+                seed + 1
+            )
+        });
+        for case in summary.cases {
+            *cases.entry(case).or_default() += 1;
+        }
+    }
+    let is_frequent = |case: &&str| cases.get(case).is_some_and(|times| *times >= 3);
+    assert!(seeds != SEEDS || CASES.iter().all(is_frequent), "a case was hardly tried: {cases:#?}");
+}
+
+#[test]
+fn each_check_finds_a_broken_rule() {
+    let faults = [
+        (Fault::ForgetsRequests, "never finishes"),
+        (Fault::AbsorbsWithoutSeal, "is live twice"),
+        (Fault::AbsorbsWithoutSeal, "is sent twice"),
+        (Fault::ForcesSeals, "is in a cycle"),
+        (Fault::GivesUpClaims, "neither lists nor claims"),
+        (Fault::GivesUpClaims, "is incomplete"),
+        (Fault::ConfirmsEarly, "is decided twice"),
+        (Fault::SkipsPieces, "has 0 copies"),
+        (Fault::DropsEnrolments, "is live in no customer"),
+        (Fault::DropsEnrolments, "were delivered"),
+        (Fault::DropsSends, "exceeds the cap"),
+        (Fault::ErasesOnlyNamedId, "gets a permit"),
+        (Fault::SparesOpenClaims, "outlives the erasure"),
+        (Fault::ErasesOthersAliases, "is erased without its primary"),
+        (Fault::ErasesNewAliases, "is erased without its primary"),
+        (Fault::LeavesRecords, "still has a row"),
+    ];
+    let is_missed = |fault: &_| SEEDS.clone().all(|seed| simulate(&storm(seed, Some(*fault))).is_ok());
+    assert_eq!(faults.into_iter().filter(is_missed).collect::<Vec<_>>(), []);
+}
+
+/// Bursts of calls that conflict with each other.
+fn storm(seed: u64, fault: Option<(Fault, &'static str)>) -> Plan {
+    let (mut seeded, mut acts) = (Seeded::new(!seed), Vec::new());
+    for burst in 0..5 {
+        let (first, visitor) = (seeded.below(USERS.len()), seeded.one(&VISITORS));
+        let [a, b, c] = [0, 1, 2].map(|offset| USERS[(first + offset) % USERS.len()]);
+        let mut calls: Vec<Act> = match seeded.below(6) {
+            0 => vec![SignUp(visitor), Identify(visitor, a), Identify(visitor, b)],
+            1 => vec![SignUp(a), Merge(a, b), Merge(b, a)],
+            2 => vec![SignUp(a), Identify(visitor, a), Merge(a, b), Merge(b, c)],
+            3 => vec![SignUp(a), Upload(a), Merge(a, c)],
+            4 => vec![Identify(visitor, a), Identify(visitor, b), Erase(b)],
+            _ => vec![SignUp(visitor), Identify(visitor, a)],
+        };
+        calls.push(SignUp(seeded.one(&[a, b, visitor])));
+        if seeded.once_in(4) {
+            calls.push(Erase(seeded.one(&[a, b, visitor])));
+        }
+        acts.extend(calls.into_iter().map(|act| (burst * 1_000 + i64::try_from(seeded.below(60)).unwrap(), act)));
+    }
+    Plan { seed, acts, trouble: Trouble::Storm, fault }
+}
