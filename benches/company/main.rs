@@ -1,5 +1,7 @@
 //! What a node spends when a company has many documents, long histories and frequent publishes, relative to a small company.
+//! The subcommand `merges` measures what merged customers cost.
 
+mod merges;
 mod node;
 mod workload;
 
@@ -36,8 +38,11 @@ const RATIOS: [(&str, &str); 5] = [
 ];
 
 /// Prints five ratios, each the median of the rounds.
-#[derive(Debug, Clone, Copy, Parser)]
+#[derive(Debug, Clone, Parser)]
+#[command(args_conflicts_with_subcommands = true)]
 struct Options {
+    #[command(subcommand)]
+    other: Option<Other>,
     /// How often everything is measured
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
@@ -54,8 +59,13 @@ struct Options {
     #[arg(long, default_value_t = 1_000)]
     edits: u32,
     /// Given by `cargo bench`
-    #[arg(long, hide = true)]
+    #[arg(long, hide = true, global = true)]
     bench: bool,
+}
+
+#[derive(Debug, Clone, clap::Subcommand)]
+enum Other {
+    Merges(merges::Merges),
 }
 
 /// The cost in the large case, and in the small one.
@@ -65,6 +75,9 @@ type Pair = (f64, f64);
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    if let Some(Other::Merges(merges)) = &options.other {
+        return merges.run(&binary).await;
+    }
     let mut measured: [Vec<Pair>; 5] = Default::default();
     for _ in 0..options.rounds {
         let (many, none) = (warm(&binary, JOURNEYS, options.active).await?, warm(&binary, 0, options.active).await?);

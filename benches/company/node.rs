@@ -34,16 +34,23 @@ pub struct Node {
 impl Node {
     /// Starts a node with these documents and so many customers.
     pub async fn start(binary: &Path, documents: &str, customers: u64) -> anyhow::Result<Self> {
+        let node = Self::start_with(binary, documents, "").await?;
+        node.ingest((0..customers).flat_map(workload::introduction)).await?;
+        Ok(node)
+    }
+
+    /// Starts a node with these documents, further `settings` in TOML, and no customers.
+    pub async fn start_with(binary: &Path, documents: &str, settings: &str) -> anyhow::Result<Self> {
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
         let sent = directory.path().join("sent");
         let mut config = Config { folder: Some(directory.path().join("cluster")), ..Config::new(binary, 1) };
         let provider = format!("{{type = 'file', path = '{}', per_second = 1000000}}", sent.display());
         config.every_node.settings =
-            format!("delivery.providers.out = {provider}\ndelivery.channels.email.providers = ['out']").parse()?;
+            format!("delivery.providers.out = {provider}\ndelivery.channels.email.providers = ['out']\n{settings}")
+                .parse()?;
         let cluster = LocalCluster::start(config).await?;
         let node = Self { caller: Caller::to(cluster.node(1).endpoint()), cluster, sent, _directory: directory };
         node.apply(documents).await?;
-        node.ingest((0..customers).flat_map(workload::introduction)).await?;
         Ok(node)
     }
 
@@ -106,7 +113,15 @@ impl Node {
         Ok(reported(self.process()?, "status", "VmRSS")? / 1024.0)
     }
 
-    async fn ingest(&self, mut events: impl Iterator<Item = pb::Event>) -> anyhow::Result<()> {
+    /// The value of one of its metrics that has no labels.
+    pub async fn metric(&self, name: &str) -> anyhow::Result<f64> {
+        let (_, metrics) = self.caller.get(self.cluster.node(1).http(), "/metrics").await;
+        let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok());
+        value.with_context(|| format!("the node does not report `{name}`"))
+    }
+
+    /// Sends events, and fails unless all are accepted.
+    pub async fn ingest(&self, mut events: impl Iterator<Item = pb::Event>) -> anyhow::Result<()> {
         let client = self.caller.client();
         loop {
             let chunk: Vec<_> = events.by_ref().take(CHUNK).collect();
