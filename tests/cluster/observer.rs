@@ -1,8 +1,10 @@
 //! A campaign under faults, judged from outside: only by what the providers received and what the API answered.
+//! Meanwhile, recipients opt out, are erased, and [sign in](merges).
 //!
 //! A feature that adds a way to opt out adds a [`Route`](opt_outs::Route). One that adds a promise adds a check to [`verdict`].
 
 mod campaign;
+mod merges;
 mod opt_outs;
 mod providers;
 mod verdict;
@@ -33,12 +35,18 @@ async fn no_message_is_lost_or_doubled_and_every_opt_out_holds() {
         campaign.launch().await;
         disturb(&mut arena).await
     };
-    let (opt_outs, faults) = tokio::join!(opt_outs::run(&campaign, &providers), launch_and_disturb);
+    let (opt_outs, merges, faults) =
+        tokio::join!(opt_outs::run(&campaign, &providers), merges::run(&campaign, &providers), launch_and_disturb);
     let mut violations = opt_outs::untried(&opt_outs);
+    violations.extend(faults.undisturbed("merges", merges.iter().map(|merge| &merge.lasted)));
+    let erasures = opt_outs.iter().filter(|opt_out| opt_out.route.erases());
+    violations.extend(faults.undisturbed("erasures", erasures.map(|erasure| &erasure.lasted)));
     for medium in Medium::ALL {
         let account = campaign.account(medium).await;
         violations.extend(verdict::judge(medium, &providers.arrivals(medium), &account, &opt_outs, &faults));
     }
+    violations.extend(merges::judge(&merges, &campaign, &providers).await);
+    violations.extend(opt_outs::revived(&opt_outs, &campaign).await);
     assert!(violations.is_empty(), "{violations:#?}");
     arena.finish().await;
 }
@@ -50,9 +58,14 @@ async fn disturb(arena: &mut Arena) -> Faults {
         sleep(FAULT / 2).await;
         arena.everybody_agrees().await.busiest().0
     };
+    let last = async || {
+        let began = Instant::now();
+        sleep(FAULT).await;
+        began..Instant::now()
+    };
     let node = busiest(arena).await;
     arena.cluster.node_mut(node).kill().await.unwrap();
-    sleep(FAULT).await;
+    let kill = last().await;
     arena.cluster.node_mut(node).start().unwrap();
 
     let node = busiest(arena).await;
@@ -64,14 +77,14 @@ async fn disturb(arena: &mut Arena) -> Faults {
 
     let node = busiest(arena).await;
     arena.cluster.links().isolate(node).await;
-    sleep(FAULT).await;
+    let partition = last().await;
     arena.cluster.links().heal().unwrap();
 
     let node = busiest(arena).await;
     arena.cluster.node_mut(node).restart().await.unwrap();
     arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
     // An orderly restart is not a crash: it may leave nothing unknown.
-    Faults { crashes: 3, pause }
+    Faults { crashes: vec![kill, pause.clone(), partition], pause }
 }
 
 #[tokio::test(flavor = "multi_thread")]

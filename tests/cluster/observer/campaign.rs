@@ -12,7 +12,8 @@ use tests::events::{identify, track};
 use tests::waiting::eventually;
 use tokio::time::{sleep, timeout};
 
-use super::opt_outs;
+use super::merges;
+use super::opt_outs::{self, Route};
 use super::providers::Providers;
 use crate::arena::Arena;
 
@@ -21,6 +22,9 @@ pub(super) const RECIPIENTS: usize = 900;
 
 /// The text of the campaign.
 pub(super) const SALE: &str = "Sale";
+
+/// By then a campaign that has not reached a recipient never will.
+pub(super) const CAMPAIGN_MAX: Duration = Duration::from_mins(2);
 
 /// How long the campaign may take after the last fault.
 const DRAIN_MAX: Duration = Duration::from_mins(2);
@@ -41,6 +45,22 @@ const DOCUMENTS: &str = "
 {kind: Journey, id: sms, category: service, topic: offers, entry: {event: Sale}, steps: [{id: send, message: {channel: sms, template: sale}}]}
 ---
 {kind: Journey, id: email, category: service, topic: offers, entry: {event: Sale}, steps: [{id: send, message: {channel: email, template: sale}}]}
+---
+{kind: Channel, id: app, type: webhook}
+---
+{kind: Purpose, id: ads, legal_basis: consent}
+---
+{kind: Policy, id: few, checks: [{frequency_cap: {scope: {channel: app}, limit: 3, window: rolling 7d}}]}
+---
+kind: Journey
+id: offer
+category: marketing
+topic: offers
+purpose: ads
+policies: [few]
+entry: {event: Offer, key: event.properties.offer}
+reentry: {max_concurrent: 4}
+steps: [{id: send, message: {channel: app, template: sale, on_capped: drop}}]
 ";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -99,13 +119,14 @@ impl Campaign {
         let operator = Caller::to(arena.cluster.endpoints().join(","));
         let logs = arena.cluster.nodes().iter().map(|node| node.log().to_owned()).collect();
         let campaign = Self { client: operator.client(), operator, logs };
-        campaign.ingest((0..recipients).map(|recipient| introduce(&customer(recipient), recipient)).collect()).await;
+        campaign.ingest((0..recipients).map(|recipient| introduce(&first_id(recipient), recipient)).collect()).await;
         campaign
     }
 
     /// The same for all recipients. Those who will opt out through a mail get one.
     pub(super) async fn prepare(arena: &Arena, providers: &Providers) -> Self {
         let campaign = Self::prepare_for(arena, RECIPIENTS).await;
+        campaign.operator.does("cluster settings --merge on").await;
         let readers: Vec<_> =
             opt_outs::plan().filter_map(|(recipient, route)| Some((recipient, route.reader(recipient)?))).collect();
         let welcome = |(recipient, reader): &(usize, String)| {
@@ -118,7 +139,7 @@ impl Campaign {
 
     /// Recipients enter in the order of their numbers, so their messages go out in about that order.
     pub(super) async fn launch(&self) {
-        let events: Vec<_> = (0..RECIPIENTS).map(|it| track(&customer(it), "sale", "Sale", &json!({}))).collect();
+        let events: Vec<_> = (0..RECIPIENTS).map(|it| track(&first_id(it), "sale", "Sale", &json!({}))).collect();
         for batch in events.chunks(50) {
             self.ingest(batch.to_vec()).await;
         }
@@ -151,7 +172,6 @@ impl Campaign {
         loop {
             let page = self.client.ask(request.clone(), async |node, request| node.messages().list(request).await);
             let page = page.await.ok()?;
-            let recipient = |customer: &str| customer.trim_start_matches("recipient-").parse().unwrap();
             states.extend(page.messages.into_iter().map(|it| (recipient(&it.customer_id), it.state)));
             request.page_token = page.next_page_token;
             if request.page_token.is_empty() {
@@ -160,7 +180,7 @@ impl Campaign {
         }
     }
 
-    async fn ingest(&self, events: Vec<pb::Event>) {
+    pub(super) async fn ingest(&self, events: Vec<pb::Event>) {
         let answers = self.client.ingest(events).await;
         assert!(answers.iter().all(is_taken), "{answers:?}");
     }
@@ -172,6 +192,22 @@ pub(super) fn is_taken(answer: &Answer) -> bool {
 
 pub(super) fn customer(recipient: usize) -> String {
     format!("recipient-{recipient}")
+}
+
+pub(super) fn visitor(recipient: usize) -> String {
+    format!("anonymous:browser-{recipient}")
+}
+
+/// The inverse of [`customer`] and [`visitor`].
+pub(super) fn recipient(id: &str) -> usize {
+    id.rsplit_once('-').unwrap().1.parse().unwrap()
+}
+
+/// The id that has the recipient's addresses, and enters the campaign.
+pub(super) fn first_id(recipient: usize) -> String {
+    let signs_in = merges::plan().any(|it| it == recipient)
+        || opt_outs::plan().any(|it| it == (recipient, Route::ErasureDuringMerge));
+    if signs_in { visitor(recipient) } else { customer(recipient) }
 }
 
 fn introduce(customer: &str, recipient: usize) -> pb::Event {

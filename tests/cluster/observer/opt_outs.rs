@@ -1,8 +1,11 @@
-//! Recipients who opt out shortly before their messages are due, each by another route.
+//! Recipients who opt out or are erased shortly before their messages are due, each by another route.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use baton_client::Answer;
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
 use ring::hmac;
@@ -11,7 +14,8 @@ use tests::curl::{curl, public_address};
 use tests::events::track;
 use tokio::time::{Instant, sleep};
 
-use super::campaign::{Campaign, Medium, RECIPIENTS, customer, is_taken};
+use super::campaign::{Campaign, Medium, RECIPIENTS, customer, first_id, is_taken};
+use super::merges::sign_in;
 use super::providers::{PER_SECOND, PUBLIC_URL, Providers, TWILIO_TOKEN};
 
 /// How often a recipient tries before giving up.
@@ -19,9 +23,6 @@ const TRIES: usize = 8;
 
 /// A recipient opts out when the campaign is so many recipients before them: a few seconds.
 const HEAD_START: usize = 3 * PER_SECOND;
-
-/// By then a campaign that has not come so far never will.
-const CAMPAIGN_MAX: Duration = Duration::from_mins(2);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Route {
@@ -37,6 +38,9 @@ pub(super) enum Route {
     ComplaintOfTwin,
     /// Another customer with the same address unsubscribes.
     OneClickOfTwin,
+    Erasure,
+    /// The messages belong to a visitor, who signs in. The customer is erased at once, whether or not the merge is complete.
+    ErasureDuringMerge,
 }
 
 /// An opt-out that Baton has acknowledged.
@@ -44,11 +48,12 @@ pub(super) enum Route {
 pub(super) struct OptOut {
     pub(super) recipient: usize,
     pub(super) route: Route,
-    pub(super) acknowledged_at: Instant,
+    /// From the first attempt until the acknowledgement.
+    pub(super) lasted: Range<Instant>,
 }
 
 impl Route {
-    const ALL: [Self; 10] = [
+    const OPT_OUTS: [Self; 10] = [
         Self::StopReply,
         Self::OptOutCommand,
         Self::SuppressionAdd,
@@ -61,13 +66,23 @@ impl Route {
         Self::OneClickOfTwin,
     ];
 
+    const ERASURES: [Self; 2] = [Self::Erasure, Self::ErasureDuringMerge];
+
+    pub(super) fn erases(self) -> bool {
+        Self::ERASURES.contains(&self)
+    }
+
     pub(super) fn covers(self, medium: Medium) -> bool {
         match self {
             Self::StopReply | Self::OptOutCommand | Self::SuppressionAdd => medium == Medium::Sms,
             Self::SuppressionImport | Self::Bounce | Self::ComplaintOfTwin | Self::OneClickOfTwin => {
                 medium == Medium::Email
             }
-            Self::SubscriptionEvent | Self::OneClick | Self::PreferencePage => true,
+            Self::SubscriptionEvent
+            | Self::OneClick
+            | Self::PreferencePage
+            | Self::Erasure
+            | Self::ErasureDuringMerge => true,
         }
     }
 
@@ -117,25 +132,30 @@ impl Route {
                 let outcome = if self == Self::Bounce { "bounced" } else { "complained" };
                 command(format!("message report {reader} {} {outcome}", listed.messages[0].id)).await
             }
+            Self::Erasure => erase(campaign, recipient).await,
+            Self::ErasureDuringMerge => {
+                // The sign-in is rejected if an earlier attempt has erased the customer.
+                let answers = campaign.client.ingest(vec![sign_in(recipient)]).await;
+                answers.iter().all(|it| is_taken(it) || is_erased(it)) && erase(campaign, recipient).await
+            }
         }
     }
 }
 
 /// The recipients who opt out, and how. The first ones get their messages too soon for that.
 pub(super) fn plan() -> impl Iterator<Item = (usize, Route)> {
-    (100..RECIPIENTS).step_by(10).zip(Route::ALL.into_iter().cycle())
+    let erasures = (123..RECIPIENTS).step_by(10).zip(Route::ERASURES.into_iter().cycle());
+    (100..RECIPIENTS).step_by(10).zip(Route::OPT_OUTS.into_iter().cycle()).chain(erasures)
 }
 
 /// Carries out the plan. An opt-out that fails is repeated at the next node.
 pub(super) async fn run(campaign: &Campaign, providers: &Providers) -> Vec<OptOut> {
-    let began = Instant::now();
     let opt_out = async |(recipient, route): (usize, Route)| {
-        while providers.front() + HEAD_START < recipient && began.elapsed() < CAMPAIGN_MAX {
-            sleep(Duration::from_millis(100)).await;
-        }
+        providers.reaches(recipient - HEAD_START).await;
+        let began = Instant::now();
         for attempt in recipient..recipient + TRIES {
             if route.take(recipient, campaign, providers, attempt % campaign.logs.len()).await {
-                return Some(OptOut { recipient, route, acknowledged_at: Instant::now() });
+                return Some(OptOut { recipient, route, lasted: began..Instant::now() });
             }
             sleep(Duration::from_secs(1)).await;
         }
@@ -146,8 +166,28 @@ pub(super) async fn run(campaign: &Campaign, providers: &Providers) -> Vec<OptOu
 
 /// Describes the routes that never worked, and so prove nothing.
 pub(super) fn untried(opt_outs: &[OptOut]) -> Vec<String> {
-    let untried = Route::ALL.into_iter().filter(|route| opt_outs.iter().all(|it| it.route != *route));
+    let routes = Route::OPT_OUTS.into_iter().chain(Route::ERASURES);
+    let untried = routes.filter(|route| opt_outs.iter().all(|it| it.route != *route));
     untried.map(|route| format!("no opt-out by {route:?} was acknowledged")).collect()
+}
+
+/// Describes the ids of erased people that accept an event again.
+pub(super) async fn revived(opt_outs: &[OptOut], campaign: &Campaign) -> Vec<String> {
+    let erased = opt_outs.iter().filter(|it| it.route.erases());
+    let ids: BTreeSet<String> = erased.flat_map(|it| [customer(it.recipient), first_id(it.recipient)]).collect();
+    let answers = campaign.client.ingest(ids.iter().map(|id| track(id, "back", "Viewed", &json!({}))).collect()).await;
+    let revived = ids.iter().zip(answers).filter(|(_, answer)| !is_erased(answer));
+    revived.map(|(id, answer)| format!("{id} was erased, but its event got {answer:?}")).collect()
+}
+
+async fn erase(campaign: &Campaign, recipient: usize) -> bool {
+    let (by, reason) = ("ada".to_owned(), "a request".to_owned());
+    let request = pb::EraseCustomerRequest { customer_id: customer(recipient), by, reason, ..Default::default() };
+    campaign.client.ask(request, async |node, request| node.customers().erase(request).await).await.is_ok()
+}
+
+fn is_erased(answer: &Answer) -> bool {
+    matches!(answer, Answer::Rejected(rejected) if rejected.reason == "erased")
 }
 
 /// The signature header and the form of Twilio's webhook.

@@ -1,4 +1,5 @@
 //! A slow, rate-limited SMS provider without idempotency keys, and a mail server. Both note when each message arrives.
+//! A webhook receiver takes the offers that are subject to a frequency cap.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -6,14 +7,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use baton_local_cluster::Config;
-use baton_providers::sink::{MailSink, Receipts};
-use serde_json::json;
+use baton_providers::sink::{HttpSink, MailSink, Receipts};
+use serde_json::{Value, json};
 use tests::stand_in::{Asked, StandIn, Told};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use toml::Table;
 
-use super::campaign::{Medium, SALE};
+use super::campaign::{self, CAMPAIGN_MAX, Medium, SALE};
+use crate::arena::{add_channel, sink};
 
 pub(super) const PUBLIC_URL: &str = "https://news.shop.example";
 pub(super) const TWILIO_TOKEN: &str = "twilio-secret";
@@ -44,6 +46,7 @@ struct Log {
 pub(super) struct Providers {
     sms: StandIn,
     mail: MailSink,
+    app: HttpSink,
     log: Arc<Mutex<Log>>,
     _watcher: JoinSet<()>,
 }
@@ -60,7 +63,7 @@ impl Providers {
         let mail = MailSink::start(SocketAddr::from(([127, 0, 0, 1], 0))).await.unwrap();
         let mut watcher = JoinSet::new();
         watcher.spawn(watch_mail(mail.receipts().clone(), Arc::clone(&log)));
-        Self { sms: sms.await, mail, log, _watcher: watcher }
+        Self { sms: sms.await, mail, app: sink().await, log, _watcher: watcher }
     }
 
     pub(super) fn configure(&self, config: &mut Config) {
@@ -78,15 +81,28 @@ impl Providers {
         // So many recipients complain that the channel would pause.
         settings["delivery"].as_table_mut().unwrap().insert("complaints_percent_max".to_owned(), 100.0.into());
         settings["delivery"]["providers"].as_table_mut().unwrap().extend(more);
+        add_channel(config, "app", &self.app);
     }
 
     pub(super) fn arrivals(&self, medium: Medium) -> Vec<Arrival> {
         self.log.lock().unwrap().arrivals.get(&medium).cloned().unwrap_or_default()
     }
 
-    /// The highest recipient who has got a message.
-    pub(super) fn front(&self) -> usize {
-        self.log.lock().unwrap().arrivals.values().flatten().map(|arrival| arrival.recipient).max().unwrap_or(0)
+    /// Waits until that recipient or a later one has got a message.
+    pub(super) async fn reaches(&self, recipient: usize) {
+        let began = Instant::now();
+        let has_reached = || self.log.lock().unwrap().arrivals.values().flatten().any(|it| it.recipient >= recipient);
+        while !has_reached() && began.elapsed() < CAMPAIGN_MAX {
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    /// The number of offers that a recipient has got under any id. A webhook may get one message twice, so this counts message ids.
+    pub(super) fn offers(&self, recipient: usize) -> usize {
+        let receipts = self.app.receipts();
+        let body = |send| serde_json::from_slice::<Value>(&receipts.get(send).unwrap().body.unwrap()).unwrap();
+        let bodies = receipts.send_ids().into_iter().map(body);
+        bodies.filter(|body| campaign::recipient(body["data"]["customer_id"].as_str().unwrap()) == recipient).count()
     }
 
     pub(super) fn links(&self) -> BTreeMap<usize, String> {
