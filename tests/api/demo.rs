@@ -2,14 +2,18 @@
 
 use std::process::{Command, Stdio};
 
+use baton_client::Client;
+use baton_wire::pb::v1 as pb;
 use serde_json::Value;
+use tests::caller::Caller;
+use tests::life::Life;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use crate::harness::baton;
 use crate::personal_data::{EVERYTHING, assert_nobody_in};
 
 /// What the ids of the demo's customers, their addresses and the ids of their orders have in them.
-const PERSONAL: [&str; 3] = ["cdnow-", "@shop.example", "order-0"];
+const PERSONAL: [&str; 5] = ["cdnow-", "browser-0", "cart-0", "@shop.example", "order-0"];
 
 fn demo(log: &str) -> Value {
     let output =
@@ -50,6 +54,8 @@ fn the_demo_decides_the_same_on_every_run() {
         assert!(count(&first, field) > 0, "{field}: {}", first[field]);
     }
     assert_eq!(count(&first, "wake_source_violations"), 0);
+    assert_eq!(count(&first, "visitors_signed_in"), 2);
+    assert_eq!(count(&first, "enrolments_continued"), count(&first["journeys"], "cart-recovery"));
     for told in ["p50", "p99", "max"] {
         assert!(first["timer_lateness_ms"][told].is_number(), "timer_lateness_ms.{told}");
     }
@@ -107,9 +113,26 @@ async fn a_verbose_report_ends_with_the_addresses_of_the_kept_cluster() {
     assert!(report.contains("digest") && report.contains("Timeline of cdnow-"), "{report}");
 
     let mut stats = tokio::process::Command::new(baton());
-    stats.args(["journey", "stats", "--by", "version", "-o", "json"]).env("BATON_ENDPOINT", endpoint);
+    stats.args(["journey", "stats", "--by", "version", "-o", "json"]).env("BATON_ENDPOINT", &endpoint);
     let stats: Value = serde_json::from_slice(&stats.output().await.unwrap().stdout).unwrap();
     let sent: u64 = stats["rows"].as_array().unwrap().iter().filter_map(|row| row["sent"].as_u64()).sum();
     assert!(report.contains(&format!("Baton sent {sent} messages")), "{stats}\n{report}");
+    assert!(report.contains("Visitors  1 signed in, and 1 cart enrolment continued under the user id"), "{report}");
+    the_cart_enrolment_of_a_visitor_continues(&Caller::to(endpoint).client()).await;
     running.kill().await.unwrap();
+}
+
+/// The third customer enters `cart-recovery` as a visitor. The same enrolment reminds them and ends under their user id.
+async fn the_cart_enrolment_of_a_visitor_continues(client: &Client) {
+    let ask = async |request| {
+        let request = pb::TimelineRequest { before_merge: true, ..request };
+        client.ask(request, async |node, request| node.customers().timeline(request).await).await.unwrap()
+    };
+    let (visitor, user) = (Life::read("anonymous:browser-00021", ask).await, Life::read("cdnow-00021", ask).await);
+    let [entry] = visitor.records().collect::<Vec<_>>()[..] else { panic!("{visitor:?}") };
+    assert_eq!((entry.verdict.as_str(), entry.journey.as_str()), ("entered", "cart-recovery"));
+    let later: Vec<_> = user.records().filter(|record| record.journey == "cart-recovery").collect();
+    assert!(later.iter().all(|record| record.enrolment == entry.enrolment), "{later:?}");
+    assert!(later.iter().any(|record| record.step == "reminder" && record.fate == "accepted"), "{later:?}");
+    assert!(later.iter().any(|record| record.verdict == "exited" && record.goal), "{later:?}");
 }

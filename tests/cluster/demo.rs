@@ -27,6 +27,7 @@ fn demo(more: &[&str]) -> Value {
 fn three_nodes_decide_what_one_decides_also_when_a_leader_is_killed() {
     let one = demo(&[]);
     assert!(one["decisions_digest"].is_string() && one["repeat_changed_nothing"] == true, "{one}");
+    assert_eq!(one["enrolments_continued"], 1);
     let three = demo(&["--nodes", "3", "--kill-leader-at", "50%"]);
     assert_eq!(one, three);
 }

@@ -63,6 +63,8 @@ pub(crate) async fn run(plan: &Plan) -> anyhow::Result<Answer> {
     let shoppers = customers::shoppers(&orders, plan.customers_max.unwrap_or(usize::MAX));
     orders.retain(|order| shoppers.contains_key(&order.customer));
     let Some(start) = orders.iter().map(|order| order.date).min() else { bail!("there are no orders to replay") };
+    // Visitors fill their carts a day before they order.
+    let start = start.yesterday()?;
     tell(&format!("Starting a temporary cluster with {}", counted(plan.nodes, "node")));
     let stage = Stage::start(start, plan.nodes).await?;
     let report = play(&stage, &orders, &shoppers, plan).await;

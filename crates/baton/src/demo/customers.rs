@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::identity::VISITOR_PREFIX;
+
 use super::orders::Order;
 
 /// One customer in so many never grants consent, and must get nothing.
@@ -9,6 +11,12 @@ const NEVER_CONSENTS_EACH: usize = 20;
 
 /// One customer in so many has told no time zone; theirs is assumed.
 const NO_ZONE_EACH: usize = 15;
+
+/// One customer in so many fills a cart as a visitor and signs in, before their first order.
+const VISITOR_EACH: usize = 10;
+
+/// The place of the first such customer. It is early, so that a demo with few customers has one.
+const FIRST_VISITOR: usize = 3;
 
 /// Where customers live, more of them where more of them were.
 const ZONES: [&str; 8] = [
@@ -36,6 +44,8 @@ pub(crate) struct Shopper {
     pub zone: Option<&'static str>,
     /// Whether they ever grant consent.
     pub consents: bool,
+    /// The id under which they browse before they sign in, if they do.
+    pub visitor: Option<String>,
 }
 
 /// The first customers of the purchases, at most `count_max`.
@@ -58,6 +68,7 @@ fn shopper(index: usize, number: &str) -> Shopper {
         email: format!("customer-{number}@shop.example"),
         zone: (!place.is_multiple_of(NO_ZONE_EACH)).then_some(ZONES[index % ZONES.len()]),
         consents: !place.is_multiple_of(NEVER_CONSENTS_EACH),
+        visitor: (place % VISITOR_EACH == FIRST_VISITOR).then(|| format!("{VISITOR_PREFIX}browser-{number}")),
     }
 }
 

@@ -59,10 +59,35 @@ pub(super) fn introduction(shopper: &Shopper, at: Timestamp) -> Vec<pb::Event> {
     vec![identify, consent]
 }
 
+/// The cart that a visitor fills, and buys with their first order.
+pub(super) fn cart(order: &Order, visitor: &str, at: Timestamp) -> pb::Event {
+    pb::Event {
+        customer_id: visitor.to_owned(),
+        message_id: cart_id(order),
+        r#type: pb::EventType::Track.into(),
+        name: "Cart Updated".to_owned(),
+        timestamp: at.to_string(),
+        properties: object(&json!({"cart_id": cart_id(order), "value": order.total})),
+        ..pb::Event::default()
+    }
+}
+
+/// The introduction of a customer who was a visitor until now.
+pub(super) fn sign_in(shopper: &Shopper, visitor: &str, at: Timestamp) -> Vec<pb::Event> {
+    let mut events = introduction(shopper, at);
+    visitor.clone_into(&mut events[0].anonymous_id);
+    // The merge runs in the background. The `identify` that starts it comes last, so that no event can race with it.
+    events.rotate_left(1);
+    events
+}
+
 /// A purchase.
 pub(super) fn order(order: &Order, shopper: &Shopper) -> pb::Event {
     let id = format!("order-{}-{}", order.customer, order.number);
-    let properties = json!({"order_id": id, "quantity": order.quantity, "total": order.total});
+    let mut properties = json!({"order_id": id, "quantity": order.quantity, "total": order.total});
+    if order.number == 1 && shopper.visitor.is_some() {
+        properties["cart_id"] = json!(cart_id(order));
+    }
     pb::Event {
         customer_id: shopper.id.clone(),
         message_id: id,
@@ -72,6 +97,10 @@ pub(super) fn order(order: &Order, shopper: &Shopper) -> pb::Event {
         properties: object(&properties),
         ..pb::Event::default()
     }
+}
+
+fn cart_id(order: &Order) -> String {
+    format!("cart-{}", order.customer)
 }
 
 fn object(value: &Value) -> Option<Struct> {
@@ -106,8 +135,13 @@ mod tests {
 
     #[test]
     fn who_does_not_consent_says_nothing_of_it() {
-        let shopper =
-            |consents| Shopper { id: "a".to_owned(), email: "a@shop.example".to_owned(), zone: None, consents };
+        let shopper = |consents| Shopper {
+            id: "a".to_owned(),
+            email: "a@shop.example".to_owned(),
+            zone: None,
+            consents,
+            visitor: None,
+        };
         let names = |consents| -> Vec<String> {
             introduction(&shopper(consents), Timestamp::UNIX_EPOCH).into_iter().map(|event| event.message_id).collect()
         };

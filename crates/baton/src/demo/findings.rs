@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use baton_model::identity::{CUSTOMER_MERGED, VISITOR_PREFIX};
 use baton_wire::pb::v1 as pb;
 use baton_wire::{comparable, instant};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -23,8 +24,12 @@ const STORY_ENTRIES_MAX: usize = 40;
 /// Everything that is counted.
 #[derive(Default)]
 pub(super) struct Findings {
-    /// Events in the customers' histories.
+    /// Events in the customers' histories, except those that Baton added for merges.
     pub events: u64,
+    /// Visitors who were merged into a customer.
+    pub visitors_signed_in: u64,
+    /// Enrolments that began under a visitor's id, and had a further decision under the customer's.
+    pub enrolments_continued: usize,
     /// Enrolments by journey and outcome; `running` has none yet.
     pub enrolments: BTreeMap<(String, String), u64>,
     /// Entries that were refused, by reason.
@@ -62,14 +67,13 @@ impl Findings {
     pub async fn read(stage: &Stage, shoppers: &Shoppers) -> anyhow::Result<Self> {
         let mut shoppers: Vec<&Shopper> = shoppers.values().collect();
         shoppers.sort_by(|a, b| a.id.cmp(&b.id));
-        let read = |shopper| async move { Ok::<_, anyhow::Error>((shopper, life(stage, shopper).await?)) };
-        let mut lives = stream::iter(shoppers.into_iter().map(read)).buffered(READS_AT_ONCE);
+        let mut lives = stream::iter(shoppers.into_iter().map(|shopper| lives(stage, shopper))).buffered(READS_AT_ONCE);
         let mut findings = Self::default();
         let mut digest = Xxh3::new();
-        while let Some((shopper, life)) = lives.try_next().await? {
+        while let Some((shopper, as_visitor, life)) = lives.try_next().await? {
             digest.update(shopper.id.as_bytes());
             digest.update(&[0]);
-            findings.take(shopper, &life, &mut digest);
+            findings.take(shopper, &as_visitor, &life, &mut digest);
         }
         findings.digest = format!("{:032x}", digest.digest128());
         findings.timer_lateness_ms.sort_unstable();
@@ -79,11 +83,21 @@ impl Findings {
         Ok(findings)
     }
 
-    /// Takes one customer's life, oldest first.
-    fn take(&mut self, shopper: &Shopper, life: &[pb::TimelineEntry], digest: &mut Xxh3) {
+    /// Takes one customer's timelines as a visitor and under their own id, oldest first.
+    fn take(
+        &mut self,
+        shopper: &Shopper,
+        as_visitor: &[pb::TimelineEntry],
+        life: &[pb::TimelineEntry],
+        digest: &mut Xxh3,
+    ) {
+        // The merge has copied the visitor's events, but not the decisions.
+        for event in life.iter().filter_map(|entry| entry.event.as_ref()) {
+            *(if event.name == CUSTOMER_MERGED { &mut self.visitors_signed_in } else { &mut self.events }) += 1;
+        }
+        self.enrolments_continued += enrolments(as_visitor).intersection(&enrolments(life)).count();
         let mut own = Life::default();
-        for entry in life {
-            self.events += u64::from(entry.event.is_some());
+        for entry in as_visitor.iter().chain(life) {
             self.timer_lateness_ms.extend(lateness_ms(entry));
             for record in &entry.records {
                 if let Some(bytes) = comparable::bytes(record) {
@@ -191,10 +205,29 @@ fn lateness_ms(entry: &pb::TimelineEntry) -> Option<i64> {
     Some((fired.as_millisecond() - due.as_millisecond()).max(0))
 }
 
-/// Everything that happened to a customer, oldest first.
-pub(super) async fn life(stage: &Stage, shopper: &Shopper) -> anyhow::Result<Vec<pb::TimelineEntry>> {
-    let mut request =
-        pb::TimelineRequest { customer_id: shopper.id.clone(), page_size: PAGE_SIZE, ..pb::TimelineRequest::default() };
+/// The ids of the enrolments that have a decision in this timeline.
+fn enrolments(timeline: &[pb::TimelineEntry]) -> BTreeSet<&str> {
+    let records = timeline.iter().flat_map(|entry| &entry.records);
+    records.map(|record| record.enrolment.as_str()).filter(|id| !id.is_empty()).collect()
+}
+
+/// A customer with their timelines as a visitor and under their own id.
+async fn lives<'a>(
+    stage: &Stage,
+    shopper: &'a Shopper,
+) -> anyhow::Result<(&'a Shopper, Vec<pb::TimelineEntry>, Vec<pb::TimelineEntry>)> {
+    let as_visitor = if let Some(visitor) = &shopper.visitor { life(stage, visitor).await? } else { Vec::new() };
+    Ok((shopper, as_visitor, life(stage, &shopper.id).await?))
+}
+
+/// Everything that happened to a customer, or to a visitor before their merge, oldest first.
+pub(super) async fn life(stage: &Stage, id: &str) -> anyhow::Result<Vec<pb::TimelineEntry>> {
+    let mut request = pb::TimelineRequest {
+        customer_id: id.to_owned(),
+        page_size: PAGE_SIZE,
+        before_merge: id.starts_with(VISITOR_PREFIX),
+        ..pb::TimelineRequest::default()
+    };
     let mut entries = Vec::new();
     loop {
         let client = stage.connection.client();

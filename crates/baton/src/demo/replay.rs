@@ -19,6 +19,12 @@ use super::stage::Stage;
 /// that events go in batches and many customers wake in each step.
 const HAND_OVER_EACH: SignedDuration = SignedDuration::from_hours(6);
 
+/// A visitor fills their cart this long before the delivery of their first order.
+const CART_BEFORE: SignedDuration = SignedDuration::from_hours(24);
+
+/// They sign in this long after filling it, while `cart-recovery` is still waiting to remind them.
+const SIGN_IN_AFTER: SignedDuration = SignedDuration::from_mins(30);
+
 /// Customer time goes on this long after the last order.
 const AFTERWARDS: SignedDuration = SignedDuration::from_hours(24);
 
@@ -54,8 +60,8 @@ pub(super) struct Replayed {
     pub elapsed: Duration,
 }
 
-/// Sends every purchase at its time, each customer introduced by the first. After that many hundredths of the way, if any, the
-/// node that leads the most is killed while time is stepped.
+/// Sends every purchase at its time, and introduces each customer before their first. After that many hundredths of the way, if any,
+/// the node that leads the most is killed while time is stepped.
 pub(super) async fn replay(
     stage: &Stage,
     orders: &[Order],
@@ -79,12 +85,18 @@ pub(super) async fn replay(
         bar.set_message(at.strftime("%F").to_string());
         let sent = Instant::now();
         replayed.events += events.len();
+        let sign_ins = events.iter().filter(|event| !event.anonymous_id.is_empty());
+        let signing_in: Vec<String> = sign_ins.map(|event| event.customer_id.clone()).collect();
         for outcome in stage.connection.client().ingest(events).await {
             if !matches!(outcome, Answer::Accepted(_)) {
                 bail!("an event was not accepted: {outcome:?}");
             }
         }
         replayed.ingest += sent.elapsed();
+        // Otherwise a killed node could delay a merge until customer time has moved on, and change the decisions.
+        for customer in signing_in {
+            stage.wait_for_merge(customer).await?;
+        }
         last = Some(at);
         bar.inc(1);
     }
@@ -110,11 +122,18 @@ fn batches(orders: &[Order], shoppers: &Shoppers) -> BTreeMap<Timestamp, Vec<pb:
     let mut batches: BTreeMap<Timestamp, Vec<pb::Event>> = BTreeMap::new();
     for (at, order) in timed {
         let shopper = &shoppers[&order.customer];
-        let batch = batches.entry(next_delivery(at)).or_default();
-        if order.number == 1 {
-            batch.extend(events::introduction(shopper, at));
+        let delivery = next_delivery(at);
+        let mut deliver = |when, events: Vec<pb::Event>| batches.entry(when).or_default().extend(events);
+        match (order.number, &shopper.visitor) {
+            (1, None) => deliver(delivery, events::introduction(shopper, at)),
+            (1, Some(visitor)) => {
+                let filled = delivery - CART_BEFORE;
+                deliver(filled, vec![events::cart(order, visitor, filled)]);
+                deliver(filled + SIGN_IN_AFTER, events::sign_in(shopper, visitor, filled + SIGN_IN_AFTER));
+            }
+            _ => {}
         }
-        batch.push(events::order(order, shopper));
+        deliver(delivery, vec![events::order(order, shopper)]);
     }
     batches
 }

@@ -18,7 +18,11 @@ use super::story::Story;
 pub(super) struct Report {
     /// Messages, conversions, revenue and lift of each journey.
     results: Results,
-    /// Events in the customers' histories.
+    /// Visitors who were merged into a customer.
+    visitors_signed_in: u64,
+    /// Enrolments that began under a visitor's id and continued under the customer's.
+    enrolments_continued: usize,
+    /// Events in the customers' histories, except those that Baton added for merges.
     events_accepted: u64,
     /// Events that were sent, the repeats at the end not counted.
     events_sent: usize,
@@ -94,6 +98,8 @@ impl Report {
         let ingest = replayed.ingest.as_secs_f64();
         Self {
             results,
+            visitors_signed_in: findings.visitors_signed_in,
+            enrolments_continued: findings.enrolments_continued,
             events_accepted: findings.events,
             events_sent: replayed.events,
             duplicates_refused,
@@ -210,6 +216,8 @@ mod tests {
         let value = serde_json::to_value(report(&Findings::default())).unwrap();
         for field in [
             "results",
+            "visitors_signed_in",
+            "enrolments_continued",
             "events_accepted",
             "duplicates_refused",
             "enrolments",

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use baton_config::{
     ChannelConfig, ClockConfig, ClusterConfig, Config, DeliveryConfig, NodeConfig, ProviderConfig, ProviderKind,
     SmtpSecurity, TelemetryConfig,
@@ -19,6 +20,7 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use tempfile::TempDir;
+use tokio::time::{Instant, sleep};
 
 use super::documents;
 use crate::nodes::{Nodes, throwaway_folder};
@@ -34,6 +36,10 @@ const WEBHOOK_SECRET: &str = "whsec_YmF0b24gZGVtbywgbm90IGEgc2VjcmV0IGF0IGFsbA==
 
 /// The channels of the example journeys that the demo can serve.
 const CHANNELS: [&str; 2] = ["app", "email"];
+
+/// A merge takes milliseconds. The demo fails if one takes longer than this.
+const MERGE_MAX: Duration = Duration::from_mins(1);
+const MERGE_CHECK_EVERY: Duration = Duration::from_millis(5);
 
 /// On this machine, on a free port.
 const ANY_PORT: ([u8; 4], u16) = ([127, 0, 0, 1], 0);
@@ -102,6 +108,20 @@ impl Stage {
         let advanced = client.ask_for_long(request, async |node, request| node.cluster().advance_clock(request).await);
         advanced.await.map_err(baton_ctl::Failure::from)?;
         Ok(())
+    }
+
+    /// Waits until the customer has no merge in progress.
+    pub async fn wait_for_merge(&self, customer_id: String) -> anyhow::Result<()> {
+        let request = pb::GetCustomerRequest { customer_id, ..pb::GetCustomerRequest::default() };
+        let (client, began) = (self.connection.client(), Instant::now());
+        loop {
+            let customer = client.ask(request.clone(), async |node, request| node.customers().get(request).await);
+            if customer.await.map_err(baton_ctl::Failure::from)?.aliases.iter().all(|alias| !alias.in_progress) {
+                return Ok(());
+            }
+            ensure!(began.elapsed() < MERGE_MAX, "a merge did not complete within {MERGE_MAX:?}");
+            sleep(MERGE_CHECK_EVERY).await;
+        }
     }
 
     /// Kills the node that leads the most, as a crash would, and starts it again. Returns its number.

@@ -8,7 +8,6 @@ use baton_wire::pb::v1::explain_request::Subject;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::customers::Shopper;
 use super::findings::{Example, Findings, life};
 use super::stage::Stage;
 
@@ -31,8 +30,7 @@ pub(super) struct Story {
 /// Tells the life of the customer that was found; `None` if no customer got one message and was spared another.
 pub(super) async fn tell(stage: &Stage, findings: &Findings) -> anyhow::Result<Option<Story>> {
     let Some(Example { customer, sent, not_sent }) = findings.example.clone() else { return Ok(None) };
-    let shopper = Shopper { id: customer.clone(), email: String::new(), zone: None, consents: true };
-    let timeline = life(stage, &shopper).await?;
+    let timeline = life(stage, &customer).await?;
     let sent = explain(stage, &customer, sent).await?;
     let not_sent = explain(stage, &customer, not_sent).await?;
     let text = format!(

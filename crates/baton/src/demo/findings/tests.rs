@@ -18,10 +18,10 @@ fn record(verdict: &str, fate: &str, reason: &str, send: &str) -> pb::DecisionRe
 }
 
 fn found(consents: bool, records: Vec<pb::DecisionRecord>) -> Findings {
-    let shopper = Shopper { id: "c".to_owned(), email: String::new(), zone: None, consents };
+    let shopper = Shopper { id: "c".to_owned(), email: String::new(), zone: None, consents, visitor: None };
     let entry = pb::TimelineEntry { records, ..pb::TimelineEntry::default() };
     let mut findings = Findings::default();
-    findings.take(&shopper, &[entry], &mut Xxh3::new());
+    findings.take(&shopper, &[], &[entry], &mut Xxh3::new());
     findings
 }
 

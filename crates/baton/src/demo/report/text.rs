@@ -67,9 +67,14 @@ impl Report {
         lines.join("\n")
     }
 
-    /// What happened to the messages, and whether the checks passed.
+    /// What happened to the visitors and the messages, and whether the checks passed.
     fn delivery(&self) -> String {
         let mut lines = vec![
+            format!(
+                "Visitors  {} signed in, and {} continued under the user id",
+                number(self.visitors_signed_in),
+                counted(number(self.enrolments_continued), "cart enrolment"),
+            ),
             format!("Sent      {}", most_frequent(&self.messages)),
             format!("Deferred  {}", most_frequent(&self.held)),
             format!("Not sent  {}", most_frequent(&self.dropped)),

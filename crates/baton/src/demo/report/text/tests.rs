@@ -33,7 +33,12 @@ fn report() -> Report {
         experiment("", ["held_out", "entered"], "unclear", Some(0.005)),
         experiment("which-offer", ["letter", "voucher"], "too_early", None),
     ];
-    let journeys = vec![journey("post-purchase", &[]), journey("welcome", &[]), journey("win-back", &experiments)];
+    let journeys = vec![
+        journey("cart-recovery", &[]),
+        journey("post-purchase", &[]),
+        journey("welcome", &[]),
+        journey("win-back", &experiments),
+    ];
     let results = Results { orders: 69_659, customers: 23_570, journeys };
     let reasons = ["consent", "frequency_cap", "guard_false", "quiet_hours", "suppression_list"];
     let reasons: BTreeMap<String, u64> = reasons.map(str::to_owned).into_iter().zip(10_001..).collect();
@@ -62,7 +67,7 @@ fn the_summary_fits_on_one_screen_and_starts_with_the_results() {
 #[test]
 fn a_lift_comes_with_its_margin_and_a_caveat() {
     let report = report();
-    let [_, welcome, win_back] = &report.results.journeys[..] else { panic!("{:?}", report.results) };
+    let [_, _, welcome, win_back] = &report.results.journeys[..] else { panic!("{:?}", report.results) };
     assert_eq!(row(welcome), ["welcome", "48,000", "66,000", "18,480 (39%)", "$654,321", "no hold-out"]);
     assert_eq!(row(win_back)[5], "+0.5 ± 10.3 points (unclear)");
     let text = report.text(false, None);
