@@ -131,9 +131,15 @@ impl ShardHandle {
     }
 
     /// Erases a customer, and answers when all their rows are deleted. If an erasure of theirs is in progress, it waits for that one.
-    pub async fn erase(&self, customer: CustomerId, tombstone: Tombstone) -> Result<(), CommandError> {
+    /// It is refused if the id is an alias of another customer than `alias_of`.
+    pub async fn erase(
+        &self,
+        customer: CustomerId,
+        alias_of: Option<CustomerId>,
+        tombstone: Tombstone,
+    ) -> Result<(), CommandError> {
         let (done, erased) = oneshot::channel();
-        self.submit(Erase { customer, tombstone, done }).map_err(CommandError::Retry)?;
+        self.submit(Erase { customer, alias_of, tombstone, done }).map_err(CommandError::Retry)?;
         erased.await.map_err(|_| CommandError::Unknown)?.map_err(CommandError::Retry)
     }
 

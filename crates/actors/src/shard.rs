@@ -197,6 +197,7 @@ impl ShardActor {
             // An alias could not apply the events that are stored for it.
             return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
         }
+        let reply = if is_seal { self.while_sealing(id, reply) } else { reply };
         if let Some(at) = self.catch_up_time() {
             return match command {
                 Command::Wake | Command::Permit { .. } => reply(self, ctx, Fate::Retry(RetryReason::ShardBusy)),

@@ -186,10 +186,19 @@ impl LocalCustomers {
         }
     }
 
-    /// Erases a customer, and returns when all their rows are deleted.
-    pub async fn erase(&self, customer: CustomerId, tombstone: Tombstone) -> Result<(), AskError> {
+    /// Erases a customer, and returns when all their rows are deleted. `alias_of` is whose alias the caller has found the id to be.
+    pub async fn erase(
+        &self,
+        customer: CustomerId,
+        alias_of: Option<CustomerId>,
+        tombstone: Tombstone,
+    ) -> Result<(), AskError> {
         let shard = self.shard_of(&customer);
-        self.served(shard)?.handle.erase(customer, tombstone).await.map_err(|error| not_carried_out(shard, error))
+        self.served(shard)?
+            .handle
+            .erase(customer, alias_of, tombstone)
+            .await
+            .map_err(|error| not_carried_out(shard, error))
     }
 
     /// Has a command carried out that answers nothing else.

@@ -1,6 +1,6 @@
 //! Erases customers, in three steps. The next leader repeats them from the second, which is harmless.
 //!
-//! 1. A row records the request. A restore writes such rows too.
+//! 1. A row records the request, unless a merge has made the id an alias since the caller read it. A restore writes such rows too.
 //! 2. The customer decides. That batch writes the tombstone, and deletes the sections, timers, outbox and index rows.
 //! 3. The history is deleted in further batches. The last one also deletes the row of the request.
 //!
@@ -19,7 +19,7 @@ use baton_model::erasure::Tombstone;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
 use baton_ports::replica::read_rows;
-use baton_storage::records::erasures;
+use baton_storage::records::{erasures, merged_into};
 use tokio::sync::oneshot;
 
 use crate::shard::ShardActor;
@@ -35,6 +35,8 @@ const ROWS_AT_ONCE: usize = 1_000;
 #[rtype(result = "()")]
 pub(crate) struct Erase {
     pub(crate) customer: CustomerId,
+    /// The customer whose alias the caller has found the id to be.
+    pub(crate) alias_of: Option<CustomerId>,
     pub(crate) tombstone: Tombstone,
     pub(crate) done: Done,
 }
@@ -50,6 +52,8 @@ pub(super) struct Erasures {
     /// Those that start again with the next housekeeping tick.
     failed: Vec<CustomerId>,
     running: usize,
+    /// The ids whose seal is being decided, once for each command. The rows do not tell yet whether they are aliases.
+    sealing: Vec<CustomerId>,
 }
 
 struct Pending {
@@ -82,7 +86,7 @@ impl Erasures {
 impl Handler<Erase> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, Erase { customer, tombstone, done }: Erase, ctx: &mut Context<Self>) {
+    fn handle(&mut self, Erase { customer, alias_of, tombstone, done }: Erase, ctx: &mut Context<Self>) {
         let Some(context) = self.deciding() else {
             // The caller may have given up. So also below.
             let _ = done.send(Err(RetryReason::NoLeader));
@@ -91,7 +95,7 @@ impl Handler<Erase> for ShardActor {
         // An expiry may be declined, so it must neither stand in for a requested erasure nor discard stored events.
         let is_expiring = self.erasures.by_id.get(&customer).is_some_and(|pending| pending.tombstone.expiry.is_some());
         let has_events = self.is_catching_up() || self.backlogs.in_the_way(&customer).is_some();
-        if is_expiring || (tombstone.expiry.is_some() && has_events) {
+        if is_expiring || (tombstone.expiry.is_some() && has_events) || self.erasures.sealing.contains(&customer) {
             let _ = done.send(Err(RetryReason::CustomerBusy));
             return;
         }
@@ -103,17 +107,47 @@ impl Handler<Erase> for ShardActor {
             let _ = done.send(Err(RetryReason::ShardBusy));
             return;
         }
-        // The decision follows this row in the log, so it need not wait for it.
-        self.push_rows(vec![erasures::pending_write(&customer, &tombstone)], Box::new(|_, _, _| {}));
-        self.backlogs.discard(&customer);
         self.erasures.by_id.insert(customer.clone(), Pending { tombstone, callers: vec![done] });
-        self.erasures.ready.push_back(customer);
-        self.start_erasures(&context, ctx);
-        self.propose_batches(&context, ctx);
+        let id = customer.clone();
+        let read = read_rows(Arc::clone(&self.ports.replica), move |rows| merged_into(rows, &id));
+        ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
+            let is_unchanged = |now: Option<(CustomerId, bool)>| now.is_none_or(|(into, _)| Some(into) == alias_of);
+            if !actor.leads_with(&context) {
+                return;
+            }
+            if read.is_ok_and(|read| read.is_ok_and(is_unchanged)) && !actor.transfers.is_in_progress() {
+                return actor.record_erasure(&context, customer, ctx);
+            }
+            for caller in actor.erasures.by_id.remove(&customer).into_iter().flat_map(|pending| pending.callers) {
+                let _ = caller.send(Err(RetryReason::CustomerBusy));
+            }
+        }));
     }
 }
 
 impl ShardActor {
+    /// Holds back erasures of the id until the reply to its seal is called.
+    pub(super) fn while_sealing(&mut self, id: &CustomerId, reply: Reply) -> Reply {
+        let id = id.clone();
+        self.erasures.sealing.push(id.clone());
+        Box::new(move |actor, ctx, fate| {
+            if let Some(place) = actor.erasures.sealing.iter().position(|sealing| *sealing == id) {
+                actor.erasures.sealing.swap_remove(place);
+            }
+            reply(actor, ctx, fate);
+        })
+    }
+
+    fn record_erasure(&mut self, context: &Rc<ShardContext>, customer: CustomerId, ctx: &mut Context<Self>) {
+        let Some(pending) = self.erasures.by_id.get(&customer) else { return };
+        // The decision follows this row in the log, so it need not wait for it.
+        self.push_rows(vec![erasures::pending_write(&customer, &pending.tombstone)], Box::new(|_, _, _| {}));
+        self.backlogs.discard(&customer);
+        self.erasures.ready.push_back(customer);
+        self.start_erasures(context, ctx);
+        self.propose_batches(context, ctx);
+    }
+
     /// Has the customers decide whose erasure is next.
     pub(super) fn start_erasures(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         while self.erasures.running < RUNNING_MAX

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use baton_customer::Command;
+use baton_customer::{Claim, Command, MergeCause, MergeStep};
 use baton_model::erasure::{Expiry, Kept, Tombstone};
+use baton_model::history::InputNumber;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -75,7 +76,7 @@ fn tombstone(customer: &str) -> Tombstone {
 
 #[track_caller]
 fn erase(world: &World) {
-    assert_eq!(world.wait(world.shard.erase(id(FINN), tombstone(FINN))), Ok(()));
+    assert_eq!(world.wait(world.shard.erase(id(FINN), None, tombstone(FINN))), Ok(()));
 }
 
 /// Requests the erasure, and applies nothing until `meanwhile` has ended. The shard receives the request first.
@@ -86,7 +87,7 @@ fn erase_during(world: &World, meanwhile: impl Future<Output = ()>) -> Result<()
         meanwhile.await;
         world.replica.release();
     };
-    world.wait(join(world.shard.erase(id(FINN), tombstone(FINN)), then_release)).0
+    world.wait(join(world.shard.erase(id(FINN), None, tombstone(FINN)), then_release)).0
 }
 
 #[track_caller]
@@ -215,15 +216,36 @@ fn an_expiry_spares_a_customer_who_has_become_active_since_the_scan() {
     // An erasure that somebody requests meanwhile must not count as done.
     world.replica.hold();
     let requested = async {
-        let refused = world.shard.erase(id(FINN), tombstone(FINN)).await;
+        let refused = world.shard.erase(id(FINN), None, tombstone(FINN)).await;
         world.replica.release();
         refused
     };
-    let expiring = world.shard.erase(id(FINN), Tombstone { expiry, ..tombstone(FINN) });
+    let expiring = world.shard.erase(id(FINN), None, Tombstone { expiry, ..tombstone(FINN) });
     assert_eq!(world.wait(join(expiring, requested)), (Ok(()), Err(CommandError::Retry(RetryReason::CustomerBusy))));
     let after = stored_kinds(&world, FINN);
     assert!(after.contains(&0x10) && !after.contains(&PENDING_KIND), "{before:?} became {after:?}");
     accept(&world, vec![named(FINN, "m2", "Seen")]);
+}
+
+#[test]
+fn an_erasure_is_refused_for_an_id_that_has_become_an_alias() {
+    let world = World::with(config(), DOCUMENTS);
+    accept(&world, vec![named(FINN, "m1", "Seen")]);
+    let (at, cause) = (START.parse().unwrap(), MergeCause::Event { is_live: true });
+    let claim = Claim { secondary: id(FINN), number: InputNumber(1), at, cause };
+    let seal = Command::Merge(Box::new(MergeStep::Seal { into: id("gwen"), claim, is_forced: false }));
+    let erase = |alias_of| world.shard.erase(id(FINN), alias_of, tombstone(FINN));
+    let refused = Err(CommandError::Retry(RetryReason::CustomerBusy));
+
+    world.replica.hold();
+    let meanwhile = async {
+        let answer = erase(None).await;
+        world.replica.release();
+        answer
+    };
+    assert_eq!(world.wait(join(world.shard.command(id(FINN), seal), meanwhile)).1, refused);
+    assert_eq!(world.wait(erase(None)), refused);
+    assert_eq!(world.wait(erase(Some(id("gwen")))), Ok(()));
 }
 
 /// The erased customer was the only one, and has left the statistics and the segment exactly once.

@@ -64,7 +64,7 @@ impl CustomerService {
         // This refers an alias to its primary, whose erasure covers all ids of the person.
         self.customers.read(&customer, |_| Ok(())).await?;
         let is_preview = request.dry_run;
-        let response = self.erase_id(request, &customer, &Kept::default(), None).await?;
+        let response = self.erase_id(request, &customer, None, &Kept::default(), None).await?;
         if !is_preview && !self.wait_for_requests(&customer, None).await? {
             return Err(ClusterError::unavailable(
                 "the customer is erased, but their other ids are still being erased",
@@ -75,7 +75,12 @@ impl CustomerService {
     }
 
     /// Erases another id of a person who has that tombstone. It gets their opt-outs too.
-    pub(super) async fn erase_alias(&self, alias: CustomerId, primary: &Tombstone) -> Result<(), Failure> {
+    pub(super) async fn erase_alias(
+        &self,
+        alias: CustomerId,
+        alias_of: Option<CustomerId>,
+        primary: &Tombstone,
+    ) -> Result<(), Failure> {
         let id = self.erasure_view()?.hasher.erasure_id(&alias);
         let known = self.customers.shard_with(&alias)?.read(move |records| erasures::tombstone(records, id)).await?;
         // After a restore, the id may have been erased and allowed again already.
@@ -86,7 +91,7 @@ impl CustomerService {
         let request = pb::EraseCustomerRequest { by, reason, suppress, ..Default::default() };
         // If this request is repeated, the id may have returned as another customer.
         let cutoff = primary.expiry.map(|_| primary.erased_at);
-        self.erase_id(request, &alias, &primary.kept, cutoff).await.map(drop)
+        self.erase_id(request, &alias, alias_of, &primary.kept, cutoff).await.map(drop)
     }
 
     /// With a `cutoff`, this is an expiry: it spares a customer who was active since then, and the id is allowed at once.
@@ -94,6 +99,7 @@ impl CustomerService {
         &self,
         request: pb::EraseCustomerRequest,
         customer: &CustomerId,
+        alias_of: Option<CustomerId>,
         inherited: &Kept,
         cutoff: Option<Timestamp>,
     ) -> Result<pb::EraseCustomerResponse, Failure> {
@@ -136,7 +142,7 @@ impl CustomerService {
         self.list.erase(vec![for_list]).await.map_err(ClusterError::from)?;
         // Repeating a complete erasure would write the id to the log again, and so need another scrub.
         if complete.as_ref() != Some(&tombstone) {
-            self.customers.erase(customer.clone(), tombstone.clone()).await?;
+            self.customers.erase(customer.clone(), alias_of.clone(), tombstone.clone()).await?;
         }
         if expiry.is_some() {
             return Ok(found.response);
@@ -144,7 +150,7 @@ impl CustomerService {
         let mut erasure = self.erasure_of(customer).await?;
         if request.suppress && erasure.suppress_time.is_none() {
             // This call has only waited for another one.
-            self.customers.erase(customer.clone(), tombstone).await?;
+            self.customers.erase(customer.clone(), alias_of, tombstone).await?;
             erasure = self.erasure_of(customer).await?;
         }
         Ok(pb::EraseCustomerResponse { erasure: Some(erasure), ..found.response })

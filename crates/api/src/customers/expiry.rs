@@ -111,6 +111,6 @@ impl CustomerService {
         let days = retention.days_of(customer).unwrap_or_default();
         let reason = format!("no activity for {days} {}", if days == 1 { "day" } else { "days" });
         let request = pb::EraseCustomerRequest { by: REQUESTER.to_owned(), reason, ..Default::default() };
-        self.erase_id(request, customer, &Kept::default(), Some(cutoff)).await.map(drop)
+        self.erase_id(request, customer, None, &Kept::default(), Some(cutoff)).await.map(drop)
     }
 }

@@ -6,17 +6,18 @@ use baton_model::decision::Cause;
 use baton_model::history::StoredEvent;
 use baton_model::identity::{origin, with_origin};
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::send::Category;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 
-use super::{MergeStep, Piece, claim, enrolments, profile};
+use super::{MergeStep, Piece, claim, enrolments, profile, seal};
 use crate::commands::ingest;
 use crate::phases::{fire, pass, running, segments};
 use crate::profile::addresses::address;
 use crate::steps::emit;
 use crate::stimulus::Stimulus;
 use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Claim, Handover, Input, Membership, MergeCause};
+use crate::{Answer, Claim, Handover, Input, Membership, MergeCause, OutboxChange};
 
 pub(super) fn run(turn: &mut Turn<'_>, piece: Piece) -> Result<Answer, GivenUp> {
     let Piece { secondary, is_first, events, state, .. } = piece;
@@ -99,7 +100,11 @@ fn absorb_sends(turn: &mut Turn<'_>, state: &Handover) {
             ledger.note_address(&channel.id, address);
         }
     }
-    Arc::make_mut(&mut turn.state.ledger).absorb(&ledger);
+    // The caps have not counted the secondary's messages for the primary's released ones.
+    let own = Arc::make_mut(&mut turn.state.ledger);
+    let released = seal::defer_released(own, turn.at, |send| send.kind.category == Category::Marketing);
+    turn.output.outbox.extend(released.into_iter().map(OutboxChange::Withdraw));
+    own.absorb(&ledger);
 }
 
 /// The person has entered the secondary's segments already, so that does not start a journey again.

@@ -57,10 +57,7 @@ pub(super) fn run(turn: &mut Turn<'_>, into: CustomerId, claim: Claim, is_forced
 /// What the primary gets. Released sends must pass its checks again.
 pub(crate) fn handover(state: &State, at: Timestamp) -> Handover {
     let mut ledger = Ledger::clone(&state.ledger);
-    for send in state.ledger.pending().filter(|send| matches!(send.state, SendState::Released { .. })) {
-        let state = SendState::Deferred { wake: Some(at), reason: Reason::new(ReasonCode::Merged, "") };
-        ledger.put(Send { state, ..send.clone() });
-    }
+    defer_released(&mut ledger, at, |_| true);
     Handover {
         version: state.head.version,
         profile: Profile::clone(&state.profile),
@@ -69,6 +66,17 @@ pub(crate) fn handover(state: &State, at: Timestamp) -> Handover {
         ledger,
         aliases: state.identity.aliases.clone(),
     }
+}
+
+/// Makes the selected released sends pass their checks again, and returns their ids.
+pub(super) fn defer_released(ledger: &mut Ledger, at: Timestamp, which: impl Fn(&Send) -> bool) -> Vec<SendId> {
+    let released = ledger.pending().filter(|send| matches!(send.state, SendState::Released { .. }) && which(send));
+    let released: Vec<Send> = released.cloned().collect();
+    for send in &released {
+        let state = SendState::Deferred { wake: Some(at), reason: Reason::new(ReasonCode::Merged, "") };
+        ledger.put(Send { state, ..send.clone() });
+    }
+    released.iter().map(|send| send.id).collect()
 }
 
 /// Answers a command for a sealed customer.

@@ -42,7 +42,7 @@ impl CustomerService {
             Call::Forget { tombstone, unless_not_of } => {
                 let primary = self.primary_of(&id).await?;
                 if unless_not_of.is_none() || primary.is_none() || primary == unless_not_of {
-                    self.erase_alias(id, &tombstone).await?;
+                    self.erase_alias(id, primary, &tombstone).await?;
                 }
                 Reply::Done
             }

@@ -145,6 +145,7 @@ impl Node {
             kept: Kept::default(),
             addresses: Vec::new(),
             tokens: Vec::new(),
+            expiry: None,
         });
         tombstone.kept.add(inherited);
         let is_complete = !is_pending && known.as_ref() == Some(&tombstone);

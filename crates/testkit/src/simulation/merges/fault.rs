@@ -25,7 +25,7 @@ pub(super) enum Fault {
     SparesOpenClaims,
     /// An erasure covers the id of an open claim even if it has become another customer's alias.
     ErasesOthersAliases,
-    /// An id is erased although it was sealed after the caller had checked whose it is. The product does this too.
+    /// An id is erased although it was sealed after the caller had checked whose it is.
     ErasesNewAliases,
     /// An erasure ends before it has deleted all decision records.
     LeavesRecords,

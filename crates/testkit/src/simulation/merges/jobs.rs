@@ -67,7 +67,6 @@ impl Node {
     /// Records an erasure, and returns when its last row is gone.
     ///
     /// `into` is the customer whose alias the caller has found the id to be. If the id was sealed since, the caller must check again.
-    /// **The product lacks this check**, and so behaves like [`Fault::ErasesNewAliases`].
     pub async fn erase_at_shard(
         &self,
         id: &CustomerId,

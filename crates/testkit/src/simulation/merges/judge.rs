@@ -3,10 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
-use baton_customer::{
-    Answer, Claim, Customer, Decision, HistoryRow, Identity, Input, MergeStep, OutboxChange, PermitAnswer, Permitted,
-    Piece,
-};
+use baton_customer::{Answer, Customer, Decision, HistoryRow, Identity, Input, PermitAnswer, Permitted};
 use baton_model::decision::Verdict;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::text_id::{CustomerId, EventName, MessageId, StepId};
@@ -42,8 +39,6 @@ pub(super) struct Judge {
     decided: BTreeSet<MessageId>,
     /// The enrolments that have not exited, each with the customer who entered.
     enrolments: BTreeMap<EnrolmentId, CustomerId>,
-    /// For each send, the aliases that its customer had when the cap let it pass.
-    released: BTreeMap<SendId, Vec<CustomerId>>,
     /// The first permit for each step of each event's journey.
     permits: BTreeMap<(String, StepId), Permit>,
 }
@@ -60,7 +55,6 @@ impl Judge {
         self.trace.extend(batch.step.map(|step| format!("{now} ms: {step:?} at {id}")));
         let Some(decision) = batch.decision.as_ref().filter(|_| !batch.writes.is_empty()) else { return };
         self.note_cases(id, batch.step);
-        self.note_releases(id, decision);
         match load_customer_at_rest(rows, id).unwrap() {
             Some(customer) => self.customers.insert(id.clone(), customer),
             None => self.customers.remove(id),
@@ -149,10 +143,10 @@ impl Judge {
             }
             return;
         }
-        // A send that the primary had released before a merge keeps its place under the cap.
-        let ((limit, window), aliases) = (CAP, &self.released[&send]);
+        let (limit, window) = CAP;
+        let is_alias = |other: &CustomerId| self.identity(id).is_some_and(|identity| identity.has_alias(other));
         let recent = self.permits.values().filter(|other| millis - other.millis < window);
-        if recent.filter(|other| other.customer == *id || aliases.contains(&other.customer)).count() >= limit {
+        if recent.filter(|other| other.customer == *id || is_alias(&other.customer)).count() >= limit {
             self.violations.push(format!("message {message:?} of {id} exceeds the cap"));
         }
         self.permits.insert(message, Permit { send, customer: id.clone(), millis });
@@ -223,25 +217,6 @@ impl Judge {
             }
         }
         found
-    }
-
-    /// Notes whose sends the cap had to count. The timers that were due before a merge fire first, in the same decision.
-    fn note_releases(&mut self, id: &CustomerId, decision: &Decision) {
-        let ids = |aliases: &[Claim]| aliases.iter().map(|alias| alias.secondary.clone()).collect::<Vec<_>>();
-        let before = self.identity(id).map_or_else(Vec::new, |identity| ids(&identity.aliases));
-        let merge = decision.history.iter().find_map(|row| {
-            let Input::Merge(step) = &row.input else { return None };
-            let MergeStep::Absorb(Piece { secondary, state: Some(state), .. }) = &**step else { return None };
-            Some((row.number, [before.clone(), ids(&state.aliases), vec![secondary.clone()]].concat()))
-        });
-        for record in &decision.records {
-            if let Verdict::Send { send, .. } = record.verdict
-                && decision.outbox.contains(&OutboxChange::Release(send))
-            {
-                let after = merge.as_ref().filter(|(number, _)| *number <= record.input);
-                self.released.insert(send, after.map_or(&before, |(_, aliases)| aliases).clone());
-            }
-        }
     }
 
     /// Notes what is difficult about a step, from the customer as they were before it.
