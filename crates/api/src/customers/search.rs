@@ -100,7 +100,8 @@ impl CustomerService {
                     count += sends.len().max(1);
                     hits.push((customer.id().clone(), found, sends));
                 }
-                (page.searched, page.after) = (page.searched + 1, Some(customer.id().clone()));
+                page.searched += u64::from(!customer.is_alias());
+                page.after = Some(customer.id().clone());
                 let is_enough = count >= search.limit || clock.machine_now().since(began) >= SCAN_MAX;
                 if is_enough { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             };
