@@ -124,6 +124,7 @@ fn scrubs_and_receipts_are_written_and_read_as_ever() {
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let store = Engine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
     let shard = store.open(&KeyspaceName::new("shard").unwrap()).unwrap();
+    shard.write(&[erasures::tombstone_write(&tombstone)]).unwrap();
     for pass in [Pass::Cover(id), Pass::Confirm(id, at(7))] {
         shard.write(&rows).unwrap();
         rows.extend(pass.page(&*shard, None).unwrap().writes);

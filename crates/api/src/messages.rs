@@ -57,7 +57,13 @@ impl pb::message_service_server::MessageService for MessageService {
         if request.get_ref().customer_id.is_empty() {
             return answer(self.list_of_all(request)).await;
         }
-        let here = |request, _| self.list_here(request);
+        let here = |request: pb::ListMessagesRequest, customer| async move {
+            if !request.page_token.is_empty() {
+                // The token names the primary, so an alias must be referred to it first.
+                self.customers.read(&customer, |_| Ok(())).await?;
+            }
+            self.list_here(request).await
+        };
         self.forwarder.ask_owner(request, here, method!(MessageServiceClient::list)).await
     }
 

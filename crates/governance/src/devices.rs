@@ -15,16 +15,25 @@ use crate::message::Devices;
 use crate::world::World;
 
 /// The token and the device that the next attempt of a send goes to. `None` unless it is a push message that has one.
+///
+/// If a send's own device was removed and no other device can get the message, it goes to the latest device.
 pub fn device_of<'w>(send: &Send, ledger: &Ledger, world: &World<'w>) -> Option<(&'w str, &'w Device)> {
-    match bound_token(send, ledger, world) {
-        Some(bound) => registered(send, world).into_iter().find(|(token, _)| AddressHash::of(token) == bound),
-        None => reachable(send, world).first().copied(),
-    }
+    let latest = || reachable(send, world).first().copied();
+    let Some(bound) = send.went_to.filter(|_| goes_to_all(send, ledger, world)) else { return latest() };
+    let own = registered(send, world).into_iter().find(|(token, _)| AddressHash::of(token) == bound);
+    own.or_else(|| latest().filter(|_| !ledger.to_other_devices(send).any(|other| other.may_arrive())))
 }
 
-/// The token of the one device that a send is for, if it is part of a message to all devices.
-pub(crate) fn bound_token(send: &Send, ledger: &Ledger, world: &World<'_>) -> Option<AddressHash> {
-    send.went_to.filter(|_| goes_to_all(send, ledger, world))
+/// Whether a send is for a device that was removed, while the message still goes to others.
+pub(crate) fn has_lost_device(send: &Send, ledger: &Ledger, world: &World<'_>) -> bool {
+    send.went_to.is_some() && goes_to_all(send, ledger, world) && device_of(send, ledger, world).is_none()
+}
+
+/// What a send notes as the destination of its next attempt. A message to the customer's current address notes none.
+pub(crate) fn destination(send: &Send, ledger: &Ledger, world: &World<'_>) -> Option<AddressHash> {
+    let (token, _) = device_of(send, ledger, world)?;
+    let is_older = world.profile.newest_device().is_some_and(|(latest, _)| latest != token);
+    (is_older || goes_to_all(send, ledger, world)).then(|| AddressHash::of(token))
 }
 
 /// Binds a message to all devices to the latest one, and returns a send for each of the others.

@@ -356,12 +356,6 @@ impl Metrics {
         self.provider_waiting_sends.get_or_create(&label).set(saturating(state.waiting));
     }
 
-    /// Raises the count of the calls that a provider has refused to `total`.
-    pub fn set_refused_calls(&self, provider: &str, total: u64) {
-        let counter = self.provider_refused_calls.get_or_create(&ProviderLabel { provider: provider.to_owned() });
-        counter.inc_by(total.saturating_sub(counter.get()));
-    }
-
     /// Drops what is told of a shard, once it is not on this node any more.
     pub fn forget(&self, shard: ShardId) {
         let shard = ShardLabel::of(shard);

@@ -44,7 +44,7 @@ async fn an_export_has_the_timeline_of_every_alias_until_it_expires() {
         };
         assert!(expected.iter().any(has_entered), "{alias}");
     }
-    assert_eq!(whole["timeline"], stage.json("customer timeline ada --limit 0").await["entries"]);
+    assert_eq!(whole["timeline"], stage.json("customer timeline old --limit 0").await["entries"]);
     let download = curl(&[&format!("http://{}/console/export?id=old", stage.node.http())], b"").await.json();
     assert_eq!((&download["alias_timeline"], &download["truncated"]), (&whole["alias_timeline"], &json!(false)));
 

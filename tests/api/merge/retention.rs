@@ -64,7 +64,7 @@ async fn only_the_customers_own_activity_counts_and_opt_outs_outlast_an_expiry()
     // The reminders go out on the fifth day, and only Ben clicks.
     stage.advance("2026-03-08T09:00:00Z").await;
     let messages = stage.json("message list --customer ben").await;
-    stage.does(&format!("message report ben {} clicked", text(&messages["messages"][0]["message_id"]))).await;
+    stage.does(&format!("message report ben {} clicked", text(&messages["messages"][0]["id"]))).await;
     stage.node.stop().await;
     stage.node.start_again().await;
 

@@ -44,6 +44,8 @@ struct Found {
     profile: Profile,
     /// Whether there is a customer, and not only stored events.
     has_customer: bool,
+    /// The customer's last activity.
+    last_active: Option<Timestamp>,
     /// Whether an erasure is in progress.
     is_pending: bool,
     /// The addresses and push tokens, beginning with those in the profile.
@@ -115,6 +117,10 @@ impl CustomerService {
             .await?;
         if request.dry_run {
             return Ok(pb::EraseCustomerResponse { erasure: self.find_erasure(customer).await?, ..found.response });
+        }
+        // The customer decides this too, but by then the suppression list has been changed.
+        if cutoff.is_some() && cutoff <= found.last_active {
+            return Ok(found.response);
         }
         let (now, addresses) = (to_millis(self.clock.now()), self.hashed_addresses(&found).await?);
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
@@ -250,6 +256,7 @@ impl Found {
         let mut found = Self { tombstone, is_pending, ..Self::default() };
         if let Some(known) = load_customer_at_rest(records, customer)? {
             let sections = known.sections();
+            found.last_active = Some(sections.head.last_active());
             found.response.enrolments = sections.enrolments.live.len() as u64;
             found.response.pending_messages = sections.ledger.pending().len() as u64;
             let profile = sections.identity.handover().map_or(sections.profile, |state| &state.profile);

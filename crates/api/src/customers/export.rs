@@ -50,6 +50,10 @@ impl CustomerService {
         request: pb::ExportCustomerRequest,
         customer: CustomerId,
     ) -> Result<pb::ExportCustomerResponse, Failure> {
+        if !request.page_token.is_empty() {
+            // The token names the primary, so an alias must be referred to it first.
+            self.customers.read(&customer, |_| Ok(())).await?;
+        }
         let (list, shard, id) = (format!("export {customer}"), self.customers.shard_of(&customer), customer.clone());
         let place = page::place(&list, &request.page_token)?.map(|text| Place::parse(&text).ok_or_else(page::invalid));
         let (place, all) =

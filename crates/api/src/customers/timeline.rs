@@ -28,6 +28,10 @@ impl CustomerService {
         customer: CustomerId,
     ) -> Result<pb::TimelineResponse, Failure> {
         let (limit, list, id) = (page::size(request.page_size)?, list_of(&customer), customer.clone());
+        if !request.page_token.is_empty() && !request.before_merge {
+            // The token names the primary, so an alias must be referred to it first.
+            self.customers.read_at(level(request.stale), &customer, |_| Ok(())).await?;
+        }
         let before = page::number(&list, &request.page_token)?;
         let read = move |records: &dyn Records| read_timeline(records, &id, before.unwrap_or(u64::MAX), limit);
         let Aged { answer: (entries, next), staleness: age } = if request.before_merge {

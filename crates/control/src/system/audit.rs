@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use baton_model::access::Role;
 use baton_model::audit::{AuditRecord, Change};
+use baton_model::erasure::Retention;
+use baton_model::identity::MergeSettings;
 use baton_model::ids::NodeId;
 use baton_model::profile::Pause;
 use baton_placement::balancer::Balancer;
@@ -114,11 +116,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
     let mut words: BTreeMap<String, String> = nodes.chain(shards).chain(operations).collect();
     words.extend(places);
     words.extend(cluster.iter().flat_map(settings));
-    words.insert("merge".to_owned(), merge.mode.to_string());
-    words.insert("merge_blocked_ids".to_owned(), merge.blocked_ids.join(", "));
-    words.insert("visitor_days".to_owned(), retention.visitor_days.to_string());
-    words.insert("silent_days".to_owned(), retention.silent_days.to_string());
-    words.insert("erase_days".to_owned(), scrubs.erase_days.to_string());
+    words.extend(identity_settings(merge, *retention, scrubs.erase_days));
     words.extend(scrubs.last.iter().map(|scrub| ("last scrub".to_owned(), format!("started at {}", scrub.started_at))));
     words.extend(balancer_in_words(balancer));
     words.extend(link_key.iter().map(|key| ("link signing key".to_owned(), link_key::fingerprint(key))));
@@ -145,6 +143,18 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         (format!("kill switch for {}", switch.scope), format!("turned on by {by}{until}{}", because(reason)))
     }));
     words
+}
+
+/// The settings for merging and erasing customers.
+fn identity_settings(merge: &MergeSettings, retention: Retention, erase_days: u32) -> [(String, String); 5] {
+    [
+        ("merge", merge.mode.to_string()),
+        ("merge_blocked_ids", merge.blocked_ids.join(", ")),
+        ("visitor_days", retention.visitor_days.to_string()),
+        ("silent_days", retention.silent_days.to_string()),
+        ("erase_days", erase_days.to_string()),
+    ]
+    .map(|(name, value)| (name.to_owned(), value))
 }
 
 /// What is equal on every node, under the names that it has in the configuration.

@@ -188,9 +188,10 @@ fn sum(text: &str) -> String {
 /// The settings that decisions depend on.
 fn of_decisions(settings: &admin::Settings) -> Map<String, Value> {
     let Value::Object(mut all) = json::from_pb(settings) else { return Map::new() };
-    all.retain(|name, _| {
-        !["shard_count", "test_clock", "erase_deadline_ms", "merge_blocked_ids"].contains(&name.as_str())
-    });
+    let of_erasures = ["erase_deadline_ms", "visitor_retention_ms", "silent_retention_ms"];
+    for name in ["shard_count", "test_clock", "merge_blocked_ids"].into_iter().chain(of_erasures) {
+        all.remove(name);
+    }
     // Earlier releases do not have this setting.
     all.retain(|name, value| name != "merge" || value != "off");
     all

@@ -135,8 +135,7 @@ impl Customer {
         }
         // Without its first input a customer does not exist. One who was already erased has no rows to remove.
         let history_removed = if self.is_erased() { 0..0 } else { 1..2 };
-        let id = self.id.clone();
-        *self = if tombstone.is_needed() { Self::erased(id, tombstone.clone()) } else { Self::new(id) };
+        *self = Self::erased(self.id.clone(), tombstone.clone());
         // These records are counted in the statistics, and not stored.
         let exited = |enrolment: &Enrolment| DecisionRecord {
             number: 0,

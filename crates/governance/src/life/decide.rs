@@ -96,7 +96,10 @@ impl Round<'_, '_> {
             return;
         };
         let counts = |category: &Category| *category >= message.category;
-        let pending = self.ledger.pending().map(|send| send.kind.category);
+        // A message to several devices counts once.
+        let is_first =
+            |send: &&Send| self.ledger.to_other_devices(send).all(|other| other.is_final() || send.id < other.id);
+        let pending = self.ledger.pending().filter(is_first).map(|send| send.kind.category);
         let waiting = pending.chain(self.new_sends.iter().copied()).filter(counts).count();
         let channels = match message.strategy {
             Strategy::All => message.channels.iter().collect(),

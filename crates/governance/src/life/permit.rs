@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use baton_model::address::AddressHash;
 use baton_model::decision::{Check, SendFate};
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -17,7 +16,7 @@ use super::end::end;
 use super::transition::{transition, transition_as};
 use super::{alternate, expiry};
 use crate::decided::Decided;
-use crate::devices::{bound_token, device_of};
+use crate::devices;
 use crate::ledger::Ledger;
 use crate::pipeline::{Refusal, Row, Subject, first_refusal};
 use crate::world::World;
@@ -157,11 +156,7 @@ fn grant(
     if expiry::is_paused(&before) {
         send.defer_base = world.at;
     }
-    if bound_token(&send, ledger, world).is_none() {
-        // The latest device is the customer's address on the channel, which a send does not repeat.
-        let is_older = |token: &&str| world.profile.newest_device().is_some_and(|(latest, _)| latest != *token);
-        send.went_to = device_of(&send, ledger, world).map(|(token, _)| token).filter(is_older).map(AddressHash::of);
-    }
+    send.went_to = devices::destination(&send, ledger, world);
     let none = Attempts { since: world.at, epoch: world.epoch, permitted: 0, failed: 0, hold: None };
     let attempts = attempts.unwrap_or(none);
     let number = attempts.permitted.saturating_add(1);

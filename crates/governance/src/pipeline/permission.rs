@@ -6,7 +6,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Category;
 
 use super::{Refusal, Subject, passed, refused};
-use crate::devices::{bound_token, device_of};
+use crate::devices::has_lost_device;
 use crate::message::OnRefusal;
 
 /// Refuses an erased customer, a channel on the suppression list, a removed device, a purpose without consent, a topic without subscription.
@@ -51,8 +51,8 @@ fn suppression_list(subject: &Subject<'_>) -> Answer {
 
 /// A send that is for one device ends when the customer no longer has that device.
 fn removed_device(&Subject { send, ledger, world, .. }: &Subject<'_>) -> Option<Answer> {
-    let is_removed = bound_token(send, ledger, world).is_some() && device_of(send, ledger, world).is_none();
-    is_removed.then(|| ("device", ReasonCode::Unreachable, Err("the device was removed".to_owned())))
+    has_lost_device(send, ledger, world)
+        .then(|| ("device", ReasonCode::Unreachable, Err("the device was removed".to_owned())))
 }
 
 /// What was never said about a purpose is a no.

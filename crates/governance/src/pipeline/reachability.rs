@@ -50,8 +50,12 @@ fn affinity(channel: &ChannelId, ledger: &Ledger) -> f64 {
     let taken = ledger.sends().iter().filter(|send| send.kind.channel == *channel && send.counted_at().is_some());
     let (mut sent, mut reacted) = (2_u32, 1_u32);
     for send in taken {
-        sent += 1;
-        reacted += u32::from(send.engagement.get().reacted().is_some());
+        // A message to several devices counts once.
+        let others: Vec<_> = ledger.to_other_devices(&send).filter(|other| other.counted_at().is_some()).collect();
+        if others.iter().all(|other| send.id < other.id) {
+            sent += 1;
+            reacted += u32::from(others.iter().chain([&send]).any(|one| one.engagement.get().reacted().is_some()));
+        }
     }
     f64::from(reacted) / f64::from(sent)
 }

@@ -313,7 +313,7 @@ impl Stage {
             since: self.at,
             until: until.first().map(|until| instant(until)),
         };
-        let ticket = TicketId::new("T1").unwrap();
+        let (ticket, device) = (TicketId::new("T1").unwrap(), Device { kind: "ios".to_owned(), seen_at: self.at });
         match (fact, words) {
             ("trait", [name, value]) => drop(self.profile.traits.insert((*name).into(), Value::from(*value))),
             ("event", [name]) => {
@@ -332,7 +332,6 @@ impl Stage {
                 }));
             }
             ("devices", tokens) => {
-                let device = Device { kind: "ios".to_owned(), seen_at: self.at };
                 self.profile.devices = tokens.iter().map(|token| ((*token).to_owned(), device.clone())).collect();
             }
             ("untrait", [name]) => drop(self.profile.traits.remove(*name)),

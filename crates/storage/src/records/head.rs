@@ -15,14 +15,14 @@ impl Layout for Head {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { at, version, first_input, next_input, first_record, next_record, silent_since } = *self;
         ((at, version), ((first_input, next_input), (first_record, next_record))).put(out);
-        if let Some(since) = silent_since {
-            since.put(out);
+        if silent_since.is_some() {
+            silent_since.put(out);
         }
     }
 
     fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
         let ((at, version), ((first_input, next_input), (first_record, next_record))) = Layout::take(input)?;
-        let silent_since = if input.rest().is_empty() { None } else { Some(Layout::take(input)?) };
+        let silent_since = if input.rest().first() == Some(&1) { Layout::take(input)? } else { None };
         Ok(Self { at, version, first_input, next_input, first_record, next_record, silent_since })
     }
 }

@@ -6,6 +6,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
+use super::Metrics;
 use super::labels::ProviderLabel;
 
 /// How a provider does.
@@ -77,5 +78,13 @@ impl RecipeMetrics {
         );
         let help = "Whether a channel is paused because of bounces or complaints: 1 or 0";
         registry.register("channel_paused", help, self.channels_paused.clone());
+    }
+}
+
+impl Metrics {
+    /// Raises the count of the calls that a provider has refused to `total`.
+    pub fn set_refused_calls(&self, provider: &str, total: u64) {
+        let counter = self.provider_refused_calls.get_or_create(&ProviderLabel { provider: provider.to_owned() });
+        counter.inc_by(total.saturating_sub(counter.get()));
     }
 }

@@ -112,7 +112,12 @@ fn text(settings: &admin::Settings) -> String {
         ("trigger_max_age_hours", (settings.trigger_max_age_ms / HOUR_MS).to_string()),
         ("visitor_days", days_or_off(settings.visitor_retention_ms)),
     ];
-    table(["SETTING", "VALUE"], rows.map(|(name, value)| [name.to_owned(), value]))
+    let table = table(["SETTING", "VALUE"], rows.map(|(name, value)| [name.to_owned(), value]));
+    if settings.visitor_retention_ms > 0 && settings.merge == "off" {
+        return table
+            + "\nwarning: visitor_days has no effect while merge is off: use `--merge on` or `--merge paused`";
+    }
+    table
 }
 
 /// Says how to get past a refused value. All refusals have the same reason, so only the message tells them apart.

@@ -93,3 +93,20 @@ fn the_next_channel_is_tried_only_when_no_device_can_get_the_message() {
         ",
     );
 }
+
+#[test]
+fn a_message_whose_devices_were_all_replaced_goes_to_the_new_one() {
+    check_with(
+        &cap(1),
+        "
+        message promo channels=push devices=all
+        2024-03-01T10:00Z devices phone
+        2024-03-01T10:00Z ask promo
+          promo/push released +outbox
+        2024-03-01T10:01Z devices watch
+        2024-03-01T10:01Z permit promo
+          granted 1
+          promo/push permitted
+        ",
+    );
+}
