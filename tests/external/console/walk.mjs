@@ -49,6 +49,16 @@ async function find(page, query) {
   await Promise.all([page.waitForEvent("load"), page.keyboard.press("Enter")]);
 }
 
+// A search pauses once it has 50 rows, unless the response that brings them is its last. The page ignores a click while it is searching.
+async function searchToTheEnd(page) {
+  const continues = () => {
+    const next = document.querySelector("[rel=next]");
+    next?.click();
+    return next !== null;
+  };
+  while (await page.evaluate(continues)) await page.waitForTimeout(100);
+}
+
 // The page in light and wide, and in dark on a phone: axe finds nothing serious, and nothing sticks out.
 async function look(page, picture) {
   await page.waitForLoadState();
@@ -82,6 +92,8 @@ async function aSupportAgentAsksWhy() {
   await follow(page, "Messages");
   await page.getByLabel("State").selectOption("expired");
   await press(page, "Show");
+  await page.waitForURL(/state=expired/);
+  await searchToTheEnd(page);
   await sees(page, "Search complete: 120 customers checked.");
   await look(page);
   await follow(page, "cdnow-00018");
