@@ -33,7 +33,7 @@ impl Before {
     /// The same with the state that the decision absorbs, if any. What happened to that was counted under the other id.
     fn with_absorbed(&self, decision: &Decision) -> Option<Self> {
         let theirs = decision.history.iter().find_map(|row| match &row.input {
-            Input::Merge(step) if decision.sections.contains(SectionSet::IDENTITY) => step.absorbed_state(),
+            Input::Merge(step) => step.absorbed_state(),
             _ => None,
         })?;
         let mut both = self.clone();
@@ -73,7 +73,8 @@ impl Customer {
             messages::erased(&mut facts, decision.at, &before.ledger, &before.enrolments.experiments.assignments);
             self.change_gauges(&mut facts, before, SectionSet::ALL);
         } else if !decision.sections.is_empty() {
-            let with_absorbed = before.with_absorbed(decision);
+            let has_merged = decision.sections.contains(SectionSet::IDENTITY);
+            let with_absorbed = if has_merged { before.with_absorbed(decision) } else { None };
             let counted = with_absorbed.as_ref().unwrap_or(before);
             enrolments::recorded(&mut facts, &decision.records, &counted.enrolments, &self.state.enrolments);
             enrolments::experiments(&mut facts, &counted.enrolments, &self.state.enrolments);
