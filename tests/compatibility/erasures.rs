@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_customer::{HistoryRow, Input};
+use baton_customer::{Customer, Head, HistoryRow, Input, SectionSet, Stored, StoredSections};
 use baton_model::access::{Key, KeyHash, Keyring, Role};
 use baton_model::erasure::{ErasureId, Expiry, HashedAddress, Kept, OptOut, Tombstone};
 use baton_model::format::Format;
@@ -20,7 +20,7 @@ use jiff::Timestamp;
 
 use crate::everything::everything;
 use crate::golden::golden;
-use crate::{added, not_asked, row, stored, text};
+use crate::{added, not_asked, row, rows, stored, text};
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
@@ -136,4 +136,20 @@ fn scrubs_and_receipts_are_written_and_read_as_ever() {
     assert_eq!((&scrubs::scrubs(read.as_ref()).unwrap(), sweep::swept(read.as_ref()).unwrap()), (&all[3], id));
     assert_eq!(receipts::removed_at(read.as_ref(), &tombstone).unwrap(), Some(at(7)));
     assert_eq!(NodeReport::decode(&report.encode()), Ok(report));
+}
+
+#[test]
+fn the_time_of_the_last_activity_is_written_and_read_as_ever() {
+    let (known, mut decision) = everything(Format::NEWEST);
+    let head = Head { silent_since: Some(at(7)), ..*known.sections().head };
+    let sections = StoredSections { head, ..StoredSections::default() };
+    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    (decision.sections, decision.history) = (SectionSet::PROFILE, Vec::new());
+    let (written, known_rows) = (records::decision_writes(&customer, &decision, Format::NEWEST), rows(Format::NEWEST));
+    let written: Vec<_> = written.iter().filter(|row| !known_rows.contains(row)).map(text).collect();
+    assert_eq!(written, golden("last-activity-1.txt", &written));
+
+    let directory = tempfile::tempdir().unwrap();
+    let loaded = records::load_customer(stored(&directory, "last-activity-1.txt").as_ref(), known.id());
+    assert_eq!(loaded.unwrap().unwrap().sections().head.last_active(), at(7));
 }

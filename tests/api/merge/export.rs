@@ -1,5 +1,6 @@
 //! The export of a merged customer has the decisions that were made for their aliases.
 
+use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::curl::curl;
 
@@ -51,4 +52,19 @@ async fn an_export_has_the_timeline_of_every_alias_until_it_expires() {
     stage.advance("2026-08-01T00:00:00Z").await;
     let later = export(&stage, "later.json").await;
     assert!(!later["alias_timeline"].to_string().contains("Browsed"), "{later}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn messages_can_be_listed_page_by_page_under_an_alias() {
+    let stage = start().await;
+    stage.ingest([known("ada"), did(VISITOR, "Looked"), did("ada", "Joined"), did("ada", "Added")]).await;
+    stage.ingest([sign_in("ada", "v7")]).await;
+    stage.advance("2026-03-03T09:00:00Z").await;
+
+    let mut request = pb::ListMessagesRequest { customer_id: VISITOR.to_owned(), page_size: 1, ..Default::default() };
+    let first = stage.node.connection().messages().list(request.clone()).await.unwrap().into_inner();
+    assert!(!first.next_page_token.is_empty(), "{first:?}");
+    request.page_token = first.next_page_token;
+    let second = stage.node.connection().messages().list(request).await.unwrap().into_inner();
+    assert_ne!(first.messages[0].id, second.messages[0].id);
 }

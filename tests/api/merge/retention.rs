@@ -6,7 +6,7 @@ use tests::forensics::files_with;
 use tests::waiting::eventually;
 
 use super::{VISITOR, aliases, check, sign_in, start};
-use crate::erasure::{Stage, did, known, subscription, text};
+use crate::erasure::{MONDAY, Stage, did, known, subscription, text};
 use crate::harness::track;
 
 async fn until_gone(stage: &Stage, ids: &[&str]) {
@@ -90,4 +90,11 @@ async fn only_the_customers_own_activity_counts_and_opt_outs_outlast_an_expiry()
     stage.advance("2026-05-01T09:00:00Z").await;
     assert!(stage.exists("ada").await);
     check(&stage).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_retention_of_visitors_warns_while_merging_is_off() {
+    let stage = Stage::configured(1, MONDAY, "").await;
+    assert!(stage.does("cluster settings --visitor-days 30").await.contains("warning: visitor_days has no effect"));
+    assert!(!stage.does("cluster settings --merge on").await.contains("warning"));
 }

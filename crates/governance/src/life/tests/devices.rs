@@ -1,6 +1,7 @@
 //! A message to all devices is a send for each, and one message for caps and gaps.
 
-use crate::testing::check;
+use crate::Ledger;
+use crate::testing::{Stage, check};
 
 fn check_with(policy: &str, text: &str) {
     let policy = format!(r#"policy {{"id": "calm", "applies_to": "all", "checks": [{policy}]}}"#);
@@ -109,4 +110,40 @@ fn a_message_whose_devices_were_all_replaced_goes_to_the_new_one() {
           promo/push permitted
         ",
     );
+}
+
+#[test]
+fn an_ignored_message_lowers_the_affinity_of_push_once() {
+    check_with(
+        &cap(9),
+        "
+        message promo channels=push devices=all
+        message letter
+        message either channels=push,email strategy=affinity
+        2024-03-01T10:00Z ask promo
+          promo/push released +outbox
+          promo/push released +outbox
+        2024-03-01T10:00Z ask letter
+          letter/email released +outbox
+        2024-03-01T10:00Z settle promo accepted
+          promo/push accepted -outbox
+        2024-03-01T10:00Z settle promo accepted
+          promo/push accepted -outbox
+        2024-03-01T10:00Z settle letter accepted
+          letter/email accepted -outbox
+        2024-03-01T11:00Z ask either
+          either/push released +outbox
+        ",
+    );
+}
+
+#[test]
+fn they_count_once_towards_the_limit_on_pending_messages() {
+    let mut stage = Stage::default();
+    stage.play("message promo channels=push devices=all");
+    stage.play("2024-03-01T09:00Z devices phone tablet");
+    for visit in 1..=Ledger::PENDING_MAX {
+        assert_eq!(stage.play(&format!("2024-03-01T10:00Z ask promo#{visit}")).len(), 2, "message {visit}");
+    }
+    assert_eq!(stage.play("2024-03-01T10:00Z ask promo#101"), ["promo#101 no_send pending_sends"]);
 }
