@@ -14,9 +14,10 @@ entry: {event: Order Completed}
 reentry: {policy: after_exit, on_duplicate_key: update}
 # One customer in ten never enters, so that Baton can measure the journey's lift against this hold-out.
 holdout: {share: 0.1}
-# Only an order after a break of 60 days is a conversion.
+# Only an order after a break of 60 days is a conversion. Both experiments observe each customer for a year.
 goal:
   event: Order Completed
+  within: 365d
   where: {did: {event: Order Completed, times: {exactly: 1}, within: 60d}}
   value: event.properties.total
 policies: [few-offers]

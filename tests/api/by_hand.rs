@@ -198,6 +198,7 @@ async fn the_readme_and_the_tutorials_deliver_their_messages() {
         ("docs/guides/transactional-message.md", 1),
         ("docs/guides/newsletter.md", 1),
         ("docs/guides/ab-test.md", 2),
+        ("docs/guides/measures.md", 0),
     ];
     for (path, delivered) in pages {
         let hands = Hands::start_for(path).await;

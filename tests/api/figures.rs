@@ -34,13 +34,13 @@ steps:
   - {id: rest, delay: {for: 30d}}
 ";
 
-struct Shop {
-    cluster: LocalCluster,
-    caller: Caller,
+pub(crate) struct Shop {
+    pub(crate) cluster: LocalCluster,
+    pub(crate) caller: Caller,
 }
 
 impl Shop {
-    async fn open(nodes: usize, documents: &str) -> Self {
+    pub(crate) async fn open(nodes: usize, documents: &str) -> Self {
         let mut config = Config { shard_count: 3, elections: Some(Elections::CALM), ..Config::new(baton(), nodes) };
         config.every_node.settings = SETTINGS.parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();
@@ -49,32 +49,39 @@ impl Shop {
         Self { cluster, caller }
     }
 
-    async fn sees(&self, events: impl IntoIterator<Item = pb::Event>) {
+    pub(crate) async fn sees(&self, events: impl IntoIterator<Item = pb::Event>) {
         let answers = self.caller.client().ingest(events.into_iter().collect()).await;
         assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "{answers:?}");
     }
 
-    async fn at(&self, instant: &str) {
+    pub(crate) async fn at(&self, instant: &str) {
         self.caller.does(&format!("cluster advance-clock {instant}")).await;
     }
 
-    async fn stats(&self, words: &str) -> Value {
-        self.caller.does(&format!("journey stats {words} -o json")).await.parse().unwrap()
+    pub(crate) async fn stats(&self, words: &str) -> Value {
+        self.json(&format!("journey stats {words}")).await
+    }
+
+    pub(crate) async fn json(&self, words: &str) -> Value {
+        self.caller.does(&format!("{words} -o json")).await.parse().unwrap()
     }
 
     /// The message of each customer who has one.
-    async fn messages(&self) -> Vec<pb::Message> {
-        let listed: Value =
-            self.caller.does("message list --journey offer --limit 1000 -o json").await.parse().unwrap();
+    pub(crate) async fn messages(&self) -> Vec<pb::Message> {
+        let listed = self.json("message list --journey offer --limit 0").await;
         let text = |message: &Value, name: &str| message[name].as_str().unwrap().to_owned();
-        let message =
-            |one| pb::Message { id: text(one, "id"), customer_id: text(one, "customer_id"), ..Default::default() };
+        let message = |one| pb::Message {
+            id: text(one, "id"),
+            customer_id: text(one, "customer_id"),
+            step: text(one, "step"),
+            ..Default::default()
+        };
         listed["messages"].as_array().unwrap().iter().map(message).collect()
     }
 }
 
 /// Those fields of each row; null where it has none.
-fn columns(rows: &Value, names: &[&str]) -> Value {
+pub(crate) fn columns(rows: &Value, names: &[&str]) -> Value {
     rows.as_array().unwrap().iter().map(|row| names.iter().map(|name| row[name].clone()).collect::<Value>()).collect()
 }
 
@@ -180,7 +187,9 @@ async fn only_who_would_enter_is_held_out_and_an_experiment_outlasts_other_chang
     assert_eq!(holdout("offer").await, json!([1, [[2, 1, null], [0, 0, "too_early"]]]));
     assert_eq!(holdout("offer --at-version 1").await, json!([1, [[1, 1, null], [0, 0, "too_early"]]]));
     shop.caller.applies(OFFER).await;
-    assert_eq!(holdout("offer").await, json!([3, [[0, 0, null], [0, 0, "too_early"]]]));
+    assert_eq!(holdout("offer").await, json!([1, [[2, 1, null], [0, 0, "too_early"]]]), "another share");
+    shop.caller.applies(&OFFER.replace("share: 0.5", "share: 0.5, seed: again")).await;
+    assert_eq!(holdout("offer").await, json!([4, [[0, 0, null], [0, 0, "too_early"]]]), "another seed");
     for (words, said) in [
         ("ofer --by step", "did you mean `offer`?"),
         ("--at-version 1", "journey: is required when a version"),

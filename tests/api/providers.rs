@@ -14,5 +14,6 @@ mod stage;
 mod suite;
 mod suppression;
 mod suppression_files;
+mod surveys;
 mod tracking;
 mod webhook;

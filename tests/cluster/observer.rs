@@ -18,7 +18,7 @@ use tests::events::track;
 use tests::waiting::eventually;
 use tokio::time::{Instant, sleep};
 
-use self::campaign::{Campaign, Medium};
+use self::campaign::{BUDGETED, Campaign, Medium};
 use self::providers::Providers;
 use self::verdict::Faults;
 use crate::arena::{Arena, READY_MAX};
@@ -47,8 +47,23 @@ async fn no_message_is_lost_or_doubled_and_every_opt_out_holds() {
     }
     violations.extend(merges::judge(&merges, &campaign, &providers).await);
     violations.extend(opt_outs::revived(&opt_outs, &campaign).await);
+    violations.extend(judge_budget(&campaign, &providers).await);
     assert!(violations.is_empty(), "{violations:#?}");
     arena.finish().await;
+}
+
+/// The provider gets no more than the budget pays for, and the faults leave little of it unspent.
+async fn judge_budget(campaign: &Campaign, providers: &Providers) -> Option<String> {
+    let has_ended = async || {
+        let stats: Value = campaign.operator.tries("journey stats paid --by step -o json").await.ok()?.parse().unwrap();
+        let rows = stats["rows"].as_array()?;
+        rows.iter().all(|row| row["underway"] == 0 && (row["step"] != "spread" || row["waiting"] == 0)).then_some(())
+    };
+    eventually("every message is sent or refused by the budget", has_ended).await;
+    let requests = providers.paid_requests();
+    println!("{requests} requests were made from a budget for {BUDGETED}");
+    (!(BUDGETED * 4 / 5..=BUDGETED).contains(&requests))
+        .then(|| format!("{requests} requests from a budget for {BUDGETED}"))
 }
 
 /// Kills, pauses, partitions and restarts the node that leads the most shards.

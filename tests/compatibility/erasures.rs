@@ -144,7 +144,7 @@ fn the_time_of_the_last_activity_is_written_and_read_as_ever() {
     let head = Head { silent_since: Some(at(7)), ..*known.sections().head };
     let sections = StoredSections { head, ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
-    (decision.sections, decision.history) = (SectionSet::PROFILE, Vec::new());
+    (decision.sections, decision.history) = (SectionSet::HEAD, Vec::new());
     let (written, known_rows) = (records::decision_writes(&customer, &decision, Format::NEWEST), rows(Format::NEWEST));
     let written: Vec<_> = written.iter().filter(|row| !known_rows.contains(row)).map(text).collect();
     assert_eq!(written, golden("last-activity-1.txt", &written));

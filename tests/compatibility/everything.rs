@@ -156,7 +156,14 @@ fn enrolments() -> Enrolments {
         Waiting::Finishing { reason: "done".to_owned(), goal: true },
     ];
     let key = RunKey { journey: id("cart"), key: Some(id("cart-1")) };
-    let goal = OpenGoal { enrolment: ENROLMENT, journey: id("cart"), version: VERSION, key: None, until: at(21) };
+    let goal = OpenGoal {
+        enrolment: ENROLMENT,
+        journey: id("cart"),
+        version: VERSION,
+        key: None,
+        until: at(21),
+        context: None,
+    };
     Enrolments {
         live: (1..).zip(waits).map(|(number, waiting)| enrolment(number, waiting)).collect(),
         runs: SmallMap::from_iter([(key, Runs { last: Run(2), last_entry: at(20) })]).into(),
@@ -168,6 +175,7 @@ fn enrolments() -> Enrolments {
         served: BTreeMap::new(),
         is_behind: false,
         experiments: baton_customer::Experiments::default(),
+        analytics: baton_customer::Analytics::default(),
     }
 }
 
@@ -405,6 +413,7 @@ pub fn everything(format: Format) -> (Customer, Decision) {
         SectionSet::FAILURES,
     ];
     let decision = Decision {
+        counted: Vec::new(),
         at: at(52),
         answer: Answer::Done,
         sections: all.into_iter().fold(SectionSet::HEAD, SectionSet::with),

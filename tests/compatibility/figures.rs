@@ -1,13 +1,13 @@
 //! Figures, the index of attention, and where a customer is in experiments.
 
 use baton_customer::{
-    Assignment, Customer, Enrolments, Experiments, SectionSet, Stored, StoredSections, Trial, TrialGoal,
+    Assignment, Customer, Enrolments, Experiments, SectionSet, Side, Stored, StoredSections, Trial, Watch,
 };
 use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::send::MessageStatus;
 use baton_ports::record_store::Records;
-use baton_stats::{Amount, By, Calendar, Fact, Figure, Grain, JournalEntry, Measure, Query, Subject, Variant};
+use baton_stats::{Amount, By, Calendar, Fact, Figure, Grain, JournalEntry, Measure, Query, Scope, Subject, Variant};
 use baton_storage::records::{self, Counting, Figures};
 use jiff::tz::TimeZone;
 
@@ -45,11 +45,15 @@ fn entry(calendar: &Calendar) -> JournalEntry {
     let mut entry = JournalEntry::default();
     entry.extend(measures.into_iter().zip(-3..).map(|(measure, count): (_, i64)| Fact {
         subject: Subject {
-            journey: "cart".parse().ok().filter(|_| measure != Measure::Customers),
+            scope: if measure == Measure::Customers {
+                Scope::Customers
+            } else {
+                Scope::Journey("cart".parse().unwrap())
+            },
             version: DefinitionsVersion(300),
         },
         at: (!measure.is_gauge()).then_some(calendar.now),
-        figure: Figure { variant: (count % 2 == 0).then(variant), step: "a".parse().ok(), measure },
+        figure: Figure { variant: (count % 2 == 0).then(variant), step: "a".parse().ok(), ..Figure::of(measure) },
         amount: Amount { count, value: 19.9, last: "ana".parse().ok() },
     }));
     entry
@@ -69,48 +73,49 @@ fn figures_are_written_and_read_as_ever() {
     let journal = stored(&folders[0], "journal-1.txt");
     assert_eq!(records::counting(journal.as_ref()).unwrap(), Some(Counting::Everybody));
     let written: Vec<_> = records::fold(journal.as_ref(), &calendar).unwrap().writes.iter().map(text).collect();
-    assert_eq!(written, golden("figures-1.txt", &written));
+    // The pages of the last release have more: they count experiments by the hour, too.
+    assert_eq!(written, golden("figures-2.txt", &written));
     let pages = stored(&folders[1], "figures-1.txt");
     for (time, step) in [(None, true), (Some(Grain::Day), false), (Some(Grain::Hour), true)] {
-        let query = Query { by: By { version: true, step, variant: step, time }, ..Query::default() };
+        let query = Query { by: By { version: true, step, variant: step, time, ..By::default() }, ..Query::default() };
         let table = |rows: &dyn Records| Figures::of(rows).unwrap().table(&query, &calendar).unwrap();
         assert!(!table(pages.as_ref()).0.is_empty() && table(pages.as_ref()) == table(journal.as_ref()), "{query:?}");
     }
 }
 
-#[test]
-fn experiments_are_written_and_read_as_ever() {
-    let ((known, mut decision), version, at) =
-        (everything(Format::NEWEST), DefinitionsVersion(300), jiff::Timestamp::UNIX_EPOCH);
-    let watched = TrialGoal::Watched {
-        until: Some(at),
-        key: "cart-1".parse().ok(),
-        context: Some(baton_model::value::Packed::default()),
-    };
-    let trials = [("a", watched), ("b", TrialGoal::Reached), ("c", TrialGoal::Missed)];
-    let trials = trials
-        .map(|(journey, goal)| (journey.parse().unwrap(), Trial { version, held_out: journey == "a", goal }))
-        .into();
-    let assignments = vec![Assignment {
-        enrolment: EnrolmentId(7),
-        journey: "a".parse().unwrap(),
-        version,
-        variant: variant(),
-        at,
-        is_first: true,
-        reached: false,
-    }];
-    let enrolments =
-        Enrolments { experiments: Experiments { trials, assignments }, ..known.sections().enrolments.clone() };
+/// Checks the rows of a customer who has nothing but these enrolments against a golden file, and reads them back.
+pub(crate) fn check_enrolments(enrolments: &Enrolments, format: Format, name: &str) {
+    let (known, mut decision) = everything(Format::NEWEST);
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     (decision.sections, decision.history) = (SectionSet::ENROLMENTS, Vec::new());
     let (known_rows, folder) = (rows(Format::NEWEST), tempfile::tempdir().unwrap());
-    let written = records::decision_writes(&customer, &decision, Format::FIGURES);
+    let written = records::decision_writes(&customer, &decision, format);
     let written: Vec<_> = written.iter().filter(|row| !known_rows.contains(row)).map(text).collect();
-    assert_eq!(written, golden("experiments-1.txt", &written));
-    let loaded = records::load_customer(stored(&folder, "experiments-1.txt").as_ref(), known.id()).unwrap().unwrap();
-    assert_eq!(*loaded.sections().enrolments, enrolments);
+    assert_eq!(written, golden(name, &written));
+    let loaded = records::load_customer(stored(&folder, name).as_ref(), known.id()).unwrap().unwrap();
+    assert_eq!(loaded.sections().enrolments, enrolments);
+}
+
+/// All that format 7 can store of experiments.
+pub(crate) fn with_experiments() -> Enrolments {
+    let (version, at) = (DefinitionsVersion(300), jiff::Timestamp::UNIX_EPOCH);
+    let trial = |converted, watch| Trial { version, segments: Vec::new(), converted, value: 0.0, watch };
+    let context = Some(baton_model::value::Packed::default());
+    let watched = Watch::Goal { until: Some(at), key: "cart-1".parse().ok(), context };
+    let trials = [("a", trial(false, watched)), ("b", trial(true, Watch::Closed)), ("c", trial(false, Watch::Closed))];
+    let side = |(journey, trial): (&str, _)| {
+        ((journey.parse().unwrap(), format!("holdout {journey}")), Side { held_out: journey == "a", trial })
+    };
+    let (journey, trial) = ("a".parse().unwrap(), Some(trial(false, Watch::Enrolment)));
+    let assignments = vec![Assignment { enrolment: EnrolmentId(7), journey, variant: variant(), at, trial }];
+    let experiments = Experiments { holdouts: trials.map(side).into(), assignments };
+    Enrolments { experiments, ..everything(Format::NEWEST).0.sections().enrolments.clone() }
+}
+
+#[test]
+fn experiments_are_written_and_read_as_ever() {
+    check_enrolments(&with_experiments(), Format::FIGURES, "experiments-1.txt");
 }
 
 #[test]
@@ -125,9 +130,9 @@ fn unknown_messages_are_written_and_read_as_ever() {
     written.retain(|row| !known_rows.contains(row));
     let mut entry = JournalEntry::default();
     entry.add(Fact {
-        subject: Subject { journey: "cart".parse().ok(), version: DefinitionsVersion(300) },
+        subject: Subject { scope: Scope::Journey("cart".parse().unwrap()), version: DefinitionsVersion(300) },
         at: Some(at),
-        figure: Figure { variant: None, step: None, measure: Measure::Unknown },
+        figure: Figure::of(Measure::Unknown),
         amount: Amount::of(1),
     });
     let written: Vec<_> = written.iter().chain([&records::journal_write(1, &entry)]).map(text).collect();

@@ -16,7 +16,7 @@ use crate::Skipped;
 
 const INSTALL: &str = "command -v chromium || { echo 'there is no chromium' >&2; exit 1; }
 echo {} > package.json
-npm install --ignore-scripts --no-audit --no-fund playwright-core@1.66.1 axe-core@4.14.1";
+npm install --ignore-scripts --no-audit --no-fund playwright-core@1.66.1 axe-core@4.14.1 @modelcontextprotocol/sdk@1";
 
 /// For the packages, and again for the demo and for the walk.
 const WAIT_MAX: Duration = Duration::from_mins(10);
@@ -37,7 +37,10 @@ pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
     for role in ["read", "author", "approver", "operator", "privacy", "admin"] {
         keys[role] = troubles.admin.does(&format!("key create {role}s --role {role}")).await.into();
     }
-    let stage = json!({"demo": said, "troubles": troubles.console(1), "keys": keys, "odd": ODD});
+    let (admin, key) = (&troubles.admin, troubles.admin.does("key create proposers --role proposer").await);
+    let assistant = json!({"baton": baton(), "endpoint": admin.endpoint, "ca": admin.authority, "key": key});
+    let stage =
+        json!({"assistant": assistant, "demo": said, "troubles": troubles.console(1), "keys": keys, "odd": ODD});
     std::fs::copy(concat!(env!("CARGO_MANIFEST_DIR"), "/external/console/walk.mjs"), folder.path().join("walk.mjs"))
         .unwrap();
     let mut walk = Command::new("node");

@@ -13,6 +13,8 @@ mod low_disk_of_a_leader;
 mod mail_server;
 mod observability;
 mod page_cache;
+mod public_data;
+mod released_arms;
 mod released_nodes;
 mod s3_server;
 mod segment_libraries;
@@ -54,7 +56,7 @@ type Running = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 type Case = (&'static str, fn() -> Running);
 
 /// All there is. A case that fails panics.
-const CASES: [Case; 26] = [
+const CASES: [Case; 30] = [
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("a_leader_without_room_gives_its_leads_away", || {
         Box::pin(low_disk_of_a_leader::a_leader_without_room_gives_its_leads_away())
@@ -95,6 +97,10 @@ const CASES: [Case; 26] = [
     ("a_nats_header_in_latin1_is_reported", || Box::pin(brokers::nats::a_header_that_is_not_utf8_is_reported())),
     ("nats_with_a_wrong_login_is_told", || Box::pin(brokers::nats::a_wrong_login_is_told())),
     ("nodes_of_a_release_work_with_nodes_of_today", || Box::pin(released_nodes::they_work_with_nodes_of_today())),
+    ("a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
+    ("cdnow_gives_the_second_purchases_of_its_file", || Box::pin(public_data::cdnow())),
+    ("hillstrom_gives_the_rates_of_its_file", || Box::pin(public_data::hillstrom())),
+    ("complete_journey_gives_the_conflicts_of_its_file", || Box::pin(public_data::complete_journey())),
     ("systemd_accepts_the_unit_of_a_node", || Box::pin(async { service_unit::systemd_accepts_it() })),
 ];
 

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use crate::Skipped;
 
 /// Where the program of the release is.
-const RELEASED: &str = "BATON_RELEASED";
+pub(crate) const RELEASED: &str = "BATON_RELEASED";
 
 /// Customers, each of whom gets an event in each round.
 const CUSTOMERS: usize = 60;

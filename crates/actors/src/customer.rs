@@ -121,7 +121,7 @@ impl CustomerActor {
                     written.writes.extend(records::address_writes(customer.id(), &decision.addresses));
                 }
                 if let Some(before) = before {
-                    written.count(&before, customer, &decision, environment.library);
+                    written.count(&before, customer, &decision, environment);
                 }
                 (decision, written)
             })

@@ -11,6 +11,7 @@ use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_ports::attempts::OtherReplicas;
+use baton_ports::budgets::Budgets;
 use baton_ports::channel::Renderer;
 use baton_ports::clock::Clock;
 use baton_ports::courier::{Courier, Obstacle};
@@ -45,6 +46,8 @@ pub struct ShardPorts {
     pub erasure_ids: Arc<dyn ErasureIds>,
     /// Carries out requests, and reports how merges have ended.
     pub merges: mpsc::Sender<MergeWork>,
+    /// Pays for the attempts of journeys that have a budget.
+    pub budgets: Arc<dyn Budgets>,
     /// Makes attempts.
     pub courier: Arc<dyn Courier>,
     /// The documents this node knows; replaced as a whole at each publish.

@@ -39,6 +39,9 @@ impl pb::access_service_server::AccessService for AccessService {
             if key.roles.contains(&Role::Privacy) {
                 self.keys.system.check_format(Format::ERASURES)?;
             }
+            if key.roles.contains(&Role::Proposer) {
+                self.keys.system.check_format(Format::ANALYTICS)?;
+            }
             let call = Call::new("key create", who(request.by)?);
             Ok(issued(self.keys.change(call, |keyring| keyring.create(key)).await?, secret))
         };

@@ -75,7 +75,7 @@ pub(crate) struct ClusterService {
 #[tonic::async_trait]
 impl pb::cluster_service_server::ClusterService for ClusterService {
     async fn get_cluster(&self, request: Request<pb::GetClusterRequest>) -> Result<Response<pb::Cluster>, Status> {
-        let may_read = request.extensions().get::<Arc<Pass>>().is_none_or(|pass| pass.principal.may_read());
+        let may_read = Pass::key_without_read(&request).is_none();
         let cluster = self.view(Deadline::of(request.metadata(), CALL_MAX).map_err(Failure::from)?).await?;
         Ok(Response::new(if may_read { cluster } else { view::routes_only(cluster) }))
     }

@@ -4,6 +4,7 @@
 mod deleting;
 mod preview;
 mod publishing;
+mod roll_out;
 mod test_messages;
 
 use std::sync::Arc;
@@ -79,6 +80,16 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
         request: Request<pb::DeleteDefinitionsRequest>,
     ) -> Result<Response<pb::ApplyResponse>, Status> {
         answer(Box::pin(self.delete_named(request))).await
+    }
+
+    async fn roll_out(&self, request: Request<pb::RollOutRequest>) -> Result<Response<pb::RollOutResponse>, Status> {
+        answer(async {
+            let (deadline, here) = (Deadline::of(request.metadata(), WALK_MAX)?, |request| self.roll_out_here(request));
+            self.forwarder
+                .ask_system(deadline, request.into_inner(), here, method!(DefinitionServiceClient::roll_out))
+                .await
+        })
+        .await
     }
 
     async fn validate(&self, request: Request<pb::ValidateRequest>) -> Result<Response<pb::ValidateResponse>, Status> {
@@ -197,7 +208,7 @@ fn author(by: String) -> Result<String, RequestError> {
     if by.is_empty() { Ok("somebody".to_owned()) } else { who(by) }
 }
 
-fn sources(files: Vec<pb::DocumentFile>) -> Result<Vec<pb::DocumentFile>, RequestError> {
+pub(crate) fn sources(files: Vec<pb::DocumentFile>) -> Result<Vec<pb::DocumentFile>, RequestError> {
     if files.is_empty() {
         return Err(wrong("files", "is empty: send at least one file that contains documents"));
     }
@@ -224,12 +235,12 @@ fn names(changed: &[DocumentChange]) -> Vec<String> {
     changed.iter().map(|change| change.name.clone()).collect()
 }
 
-fn change_to_pb(DocumentChange { name, text, before }: DocumentChange) -> pb::DocumentChange {
+pub(crate) fn change_to_pb(DocumentChange { name, text, before }: DocumentChange) -> pb::DocumentChange {
     pb::DocumentChange { name, text, published: before.map(document_to_pb) }
 }
 
 fn document_to_pb(document: DocumentView) -> pb::Definition {
-    let DocumentView { kind, id, version, published_at, text } = document;
+    let DocumentView { kind, id, version, published_at, text, .. } = document;
     pb::Definition { kind, id, version: version.0, publish_time: Some(instant::to_pb(published_at)), text }
 }
 

@@ -6,23 +6,25 @@ mod enrolments;
 mod experiments;
 mod outlines;
 mod preview;
-mod rows;
+pub(crate) mod rows;
 mod simulation;
-mod stats;
+pub(crate) mod stats;
 
 use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::system::SystemGroup;
 use baton_customer::{Answer, Command};
+use baton_model::access::{Refusal, Role};
 use baton_model::format::Format;
 use baton_model::text_id::{CorrelationKey, CustomerId, JourneyId};
 use baton_ports::clock::Clock;
 use baton_ports::errors::AskError;
-use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::deadline::{CALL_MAX, WALK_MAX};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::request::{check_workspace, note, optional, owner, wrong};
+use baton_rpc::server::pass::Pass;
 use baton_rpc::status::{Failure, answer};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
@@ -49,7 +51,15 @@ impl pb::journey_service_server::JourneyService for JourneyService {
     }
 
     async fn stats(&self, request: Request<pb::StatsRequest>) -> Result<Response<pb::StatsResponse>, Status> {
-        answer(self.stats_of_all(request)).await
+        answer(async {
+            let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+            let mut stats = self.stats_of_all(deadline, request.get_ref()).await?;
+            if Pass::key_without_read(&request).is_some() {
+                stats.rows.iter_mut().for_each(rows::remove_examples);
+            }
+            Ok(stats)
+        })
+        .await
     }
 
     async fn get_audience(&self, request: Request<pb::GetAudienceRequest>) -> Result<Response<pb::Audience>, Status> {
@@ -57,6 +67,10 @@ impl pb::journey_service_server::JourneyService for JourneyService {
     }
 
     async fn simulate(&self, request: Request<pb::SimulateRequest>) -> Result<Response<pb::SimulateResponse>, Status> {
+        if let Some(key) = Pass::key_without_read(&request).filter(|_| request.get_ref().events.is_empty()) {
+            // Without events of its own, a simulation replays the customer's history.
+            return Err(Failure::Access(Refusal::Role { key, needed: &[Role::Read] }).into());
+        }
         let here = |request, customer| self.simulate_here(request, customer);
         self.forwarder.ask_owner(request, here, method!(JourneyServiceClient::simulate)).await
     }
@@ -71,7 +85,11 @@ impl pb::journey_service_server::JourneyService for JourneyService {
     }
 
     async fn preview(&self, request: Request<pb::PreviewRequest>) -> Result<Response<pb::PreviewResponse>, Status> {
-        answer(self.preview_of_all(request)).await
+        answer(async {
+            let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
+            self.preview_of_all(deadline, request.get_ref()).await
+        })
+        .await
     }
 
     async fn end_journey(

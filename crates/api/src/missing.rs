@@ -3,7 +3,7 @@
 use baton_journey::library::Library;
 use baton_journey::nearest::nearest;
 use baton_model::ids::SendId;
-use baton_model::text_id::JourneyId;
+use baton_model::text_id::{JourneyId, SegmentId};
 use baton_ports::errors::AskError;
 
 /// Suggests the nearest of the `known` ids, if one is near.
@@ -25,4 +25,9 @@ pub(crate) fn no_journey(library: &Library, journey: &JourneyId) -> AskError {
 
 pub(crate) fn no_message(send: SendId) -> AskError {
     AskError::NotFound { what: "message", id: send.to_string() }
+}
+
+pub(crate) fn check_segment(library: &Library, segment: &SegmentId) -> Result<(), AskError> {
+    let known: Vec<&str> = library.current().segments.iter().map(|segment| segment.id.as_str()).collect();
+    if known.contains(&segment.as_str()) { Ok(()) } else { Err(unknown("segment", segment.as_str(), &known)) }
 }

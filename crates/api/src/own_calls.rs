@@ -32,6 +32,8 @@ use crate::customers::addresses::Holders;
 use crate::inboxes::InboxService;
 use crate::messages::MessageService;
 
+pub use messages::SentMessage;
+
 /// Asks, here or at the node that leads the customer's shard.
 pub struct OwnCalls {
     pub(crate) customers: CustomerService,

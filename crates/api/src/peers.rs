@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use baton_consensus::network::transport::Inbox;
+use baton_control::budgets::NodeBudgets;
 use baton_control::controller::operations::Steer;
 use baton_control::membership::incarnations::Incarnations;
 use baton_model::format::Format;
@@ -38,6 +39,7 @@ pub(crate) struct PeerService {
     pub(crate) readiness: Arc<NodeReadiness>,
     pub(crate) incarnations: Arc<Incarnations>,
     pub(crate) scrubber: Arc<Scrubber>,
+    pub(crate) budgets: Arc<NodeBudgets>,
     pub(crate) keys: Arc<KeyStore>,
     pub(crate) definitions: DefinitionService,
     pub(crate) merges: crate::customers::CustomerService,
@@ -143,6 +145,15 @@ impl pb::peer_service_server::PeerService for PeerService {
         let Confirmation { index, digest, has_quorum, is_current } =
             self.leadership.list.confirmation(request.get_ref().suppression_list).await;
         Ok(Response::new(pb::ConfirmResponse { index, digest, has_quorum, is_current }))
+    }
+
+    async fn draw_budget(&self, request: Request<pb::BudgetDraw>) -> Result<Response<pb::BudgetGrant>, Status> {
+        answer(async {
+            let granted =
+                Deadline::of(request.metadata(), CALL_MAX)?.bound(self.budgets.grant(request.into_inner())).await?;
+            Ok(granted.map_err(ClusterError::unavailable)?)
+        })
+        .await
     }
 
     async fn change_suppressions(

@@ -6,6 +6,7 @@ use baton_actors::MergeWork;
 use baton_config::Config;
 use baton_consensus::network::transport::Inbox;
 use baton_control::access::{Guard, signed_links};
+use baton_control::budgets::NodeBudgets;
 use baton_control::clock::TestClock;
 use baton_control::controller::operations::Waits;
 use baton_control::definitions::DefinitionStore;
@@ -39,8 +40,10 @@ use baton_wire::pb::v1::customer_service_server::{self, CustomerServiceServer};
 use baton_wire::pb::v1::definition_service_server::{self, DefinitionServiceServer};
 use baton_wire::pb::v1::event_service_server::{self, EventServiceServer};
 use baton_wire::pb::v1::inbox_service_server::{self, InboxServiceServer};
+use baton_wire::pb::v1::insight_service_server::{self, InsightServiceServer};
 use baton_wire::pb::v1::journey_service_server::{self, JourneyServiceServer};
 use baton_wire::pb::v1::message_service_server::{self, MessageServiceServer};
+use baton_wire::pb::v1::proposal_service_server::{self, ProposalServiceServer};
 use baton_wire::pb::v1::source_service_server::{self, SourceServiceServer};
 use baton_wire::pb::v1::suppression_service_server::{self, SuppressionServiceServer};
 use baton_worker::customers::LocalCustomers;
@@ -65,10 +68,12 @@ use crate::events::warnings::EventWarnings;
 use crate::inboxes;
 use crate::inboxes::InboxService;
 use crate::inboxes::keys::InboxKeys;
+use crate::insights::InsightService;
 use crate::journeys::JourneyService;
 use crate::messages::MessageService;
 use crate::own_calls::OwnCalls;
 use crate::peers::PeerService;
+use crate::proposals::ProposalService;
 use crate::sources::SourceService;
 use crate::sources::activity::SourceActivity;
 use crate::suppressions::SuppressionService;
@@ -94,10 +99,12 @@ pub struct Api {
     pub scrubber: Arc<Scrubber>,
     pub test_clock: Option<Arc<TestClock>>,
     pub stepping: Arc<Mutex<()>>,
+    pub reviewing: Arc<Mutex<()>>,
     pub list: Arc<SuppressionList>,
     pub courier: NodeCourier,
     pub providers: Arc<ProviderHealth>,
     pub items: Arc<CatalogItems>,
+    pub budgets: Arc<NodeBudgets>,
     pub links: Links,
     pub credentials: Arc<SourceCredentials>,
     pub activity: Arc<SourceActivity>,
@@ -131,6 +138,8 @@ impl Api {
                 suppression_service_server::SERVICE_NAME => add!(SuppressionServiceServer, self.suppressions(port)),
                 approval_service_server::SERVICE_NAME => add!(ApprovalServiceServer, self.approvals(port)),
                 journey_service_server::SERVICE_NAME => add!(JourneyServiceServer, self.journeys(port)),
+                insight_service_server::SERVICE_NAME => add!(InsightServiceServer, InsightService(self.journeys(port))),
+                proposal_service_server::SERVICE_NAME => add!(ProposalServiceServer, self.proposals(port)),
                 source_service_server::SERVICE_NAME => add!(SourceServiceServer, self.sources(port)),
                 backup_service_server::SERVICE_NAME => add!(BackupServiceServer, self.backups(port)),
                 access_service_server::SERVICE_NAME => add!(AccessServiceServer, self.access(port)),
@@ -157,11 +166,12 @@ impl Api {
         }
     }
 
-    /// Checks the shards once a day and records when keys were used, until the node stops.
+    /// Checks the shards and reviews the journeys once a day, and records when keys were used, until the node stops.
     pub fn periodic_work(&self) -> impl Future<Output = ()> + Send + use<> {
         let (check, note) = (self.cluster(Port::Public).check_daily(), self.keys().note_uses());
+        let review = self.proposals(Port::Public).review_daily();
         async {
-            futures::join!(check, note);
+            futures::join!(check, note, review);
         }
     }
 
@@ -325,6 +335,14 @@ impl Api {
         }
     }
 
+    fn proposals(&self, port: Port) -> ProposalService {
+        ProposalService {
+            publisher: self.definitions(port),
+            insights: InsightService(self.journeys(Port::Public)),
+            reviewing: Arc::clone(&self.reviewing),
+        }
+    }
+
     fn sources(&self, port: Port) -> SourceService {
         SourceService {
             customers: Arc::clone(&self.customers),
@@ -356,6 +374,7 @@ impl Api {
             readiness: Arc::clone(&self.readiness),
             incarnations: Arc::clone(&self.incarnations),
             scrubber: Arc::clone(&self.scrubber),
+            budgets: Arc::clone(&self.budgets),
             keys: self.keys(),
             definitions: self.definitions(Port::Peer),
             merges: self.customers(Port::Peer),

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use baton_control::clock::WallClock;
-use baton_ctl::{Credentials, Endpoints, Exit, Failure, Format, Surroundings, Verb};
+use baton_ctl::{Credentials, Endpoints, Exit, Failure, Format, Mcp, Surroundings, Verb};
 use baton_ports::clock::Clock;
 use clap::{CommandFactory, FromArgMatches};
 
@@ -51,6 +51,7 @@ enum Command {
     /// Test a delivery provider, or print a provider recipe
     #[command(subcommand)]
     Provider(provider::ProviderVerb),
+    Mcp(Mcp),
     /// Print the JSON Schema of the documents
     ///
     /// Editors use the schema to complete and check YAML files. The output is always JSON, and no node is needed.
@@ -83,6 +84,7 @@ impl Program {
             Command::Serve(command) => return command.run().await,
             Command::Completions(command) => return command.run(),
             Command::Schema(command) => return command.run(),
+            Command::Mcp(command) => return command.run(&self.endpoints, &self.credentials, &surroundings()).await,
             Command::Demo(command) => command.run().await?,
             Command::Bench(command) => {
                 // A context alone never has a cluster loaded.

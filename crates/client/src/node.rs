@@ -1,5 +1,6 @@
 //! One node, and the services that it offers.
 
+use baton_wire::json::JsonMethod;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::admin::v1::access_service_client::AccessServiceClient;
 use baton_wire::pb::admin::v1::backup_service_client::BackupServiceClient;
@@ -10,10 +11,15 @@ use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
 use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
+use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
+use baton_wire::pb::v1::proposal_service_client::ProposalServiceClient;
 use baton_wire::pb::v1::source_service_client::SourceServiceClient;
 use baton_wire::pb::v1::suppression_service_client::SuppressionServiceClient;
+use serde_json::Value;
+use tonic::client::Grpc;
+use tonic::{Request, Response, Status};
 
 use crate::channel::Channel;
 
@@ -63,6 +69,21 @@ impl Node {
     /// Returns a client for the suppression list.
     pub fn suppressions(&self) -> SuppressionServiceClient<Channel> {
         SuppressionServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    /// Returns a client for insights, measures and segment sizes.
+    pub fn insights(&self) -> InsightServiceClient<Channel> {
+        InsightServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    /// Returns a client for proposals.
+    pub fn proposals(&self) -> ProposalServiceClient<Channel> {
+        ProposalServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    /// Calls any unary method with a request from [`JsonMethod::request`], and returns the response as JSON.
+    pub async fn call_json(&self, method: &JsonMethod, request: Request<Vec<u8>>) -> Result<Response<Value>, Status> {
+        method.call(Grpc::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX), request).await
     }
 
     /// Returns a client for catalog items.

@@ -8,6 +8,8 @@ use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
 
 use crate::address::Address;
+use crate::api::within;
+use crate::pages::publish::PUBLISH_MAX;
 use crate::pages::{Shown, publish};
 use crate::parts::forms::Forms;
 use crate::problem::Problem;
@@ -28,6 +30,9 @@ pub(crate) enum Act {
     Hold,
     Release,
     Publish,
+    ApproveProposal,
+    RejectProposal,
+    Review,
     ApplyPlan,
     Cancel,
     PauseBalancer,
@@ -35,7 +40,7 @@ pub(crate) enum Act {
 }
 
 impl Act {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 20] = [
         Self::Pause,
         Self::Resume,
         Self::Merge,
@@ -49,6 +54,9 @@ impl Act {
         Self::Hold,
         Self::Release,
         Self::Publish,
+        Self::ApproveProposal,
+        Self::RejectProposal,
+        Self::Review,
         Self::ApplyPlan,
         Self::Cancel,
         Self::PauseBalancer,
@@ -93,6 +101,11 @@ impl Act {
                 ("release", "/baton.admin.v1.ClusterService/SetKillSwitch", "Resumed. Waiting work continues.")
             }
             Self::Publish => ("publish", "/baton.v1.DefinitionService/Apply", "Published."),
+            Self::ApproveProposal => {
+                ("approve-proposal", "/baton.v1.ProposalService/Approve", "Approved and published.")
+            }
+            Self::RejectProposal => ("reject-proposal", "/baton.v1.ProposalService/Reject", "The proposal is closed."),
+            Self::Review => ("review", "/baton.v1.ProposalService/Review", "The review has run."),
             Self::ApplyPlan => ("apply", "/baton.admin.v1.ClusterService/ApplyPlan", "The plan has started."),
             Self::Cancel => {
                 ("cancel", "/baton.admin.v1.ClusterService/CancelOperation", "The operation is being cancelled.")
@@ -151,6 +164,7 @@ pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Addre
         }
         Act::Approve | Act::Reject => decide(visitor, form, act == Act::Approve).await?,
         Act::Publish => return Box::pin(publish::submit(Forms { visitor, page: &back }, form)).await,
+        Act::ApproveProposal | Act::RejectProposal | Act::Review => Box::pin(review(visitor, form, act)).await?,
         Act::Hold | Act::Release => turn_switch(visitor, form, act == Act::Release).await?,
         Act::ApplyPlan => {
             api.cluster().apply_plan(admin::ApplyPlanRequest { version: form.number("id"), by }).await?;
@@ -209,6 +223,18 @@ async fn decide(visitor: &Visitor, form: &Address, approves: bool) -> Result<(),
         choice,
     };
     visitor.api.approvals().decide(request).await?;
+    Ok(())
+}
+
+async fn review(visitor: &Visitor, form: &Address, act: Act) -> Result<(), Problem> {
+    let (mut proposals, by) = (visitor.api.proposals(), visitor.name.clone());
+    let request =
+        pb::DecideProposalRequest { workspace: 0, number: form.number("id"), by, comment: form.owned("comment") };
+    match act {
+        Act::ApproveProposal => drop(proposals.approve(within(PUBLISH_MAX, request)).await?),
+        Act::RejectProposal => drop(proposals.reject(request).await?),
+        _ => drop(proposals.review(within(PUBLISH_MAX, pb::ReviewRequest::default())).await?),
+    }
     Ok(())
 }
 

@@ -14,8 +14,11 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
+use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
+use baton_wire::pb::v1::proposal_service_client::ProposalServiceClient;
+use baton_wire::proposal::OPEN;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tonic::codegen::Service;
@@ -53,6 +56,14 @@ impl Api {
 
     pub(crate) fn definitions(&self) -> DefinitionServiceClient<Self> {
         DefinitionServiceClient::new(self.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    pub(crate) fn insights(&self) -> InsightServiceClient<Self> {
+        InsightServiceClient::new(self.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    pub(crate) fn proposals(&self) -> ProposalServiceClient<Self> {
+        ProposalServiceClient::new(self.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
     pub(crate) fn cluster(&self) -> ClusterServiceClient<Self> {
@@ -97,6 +108,16 @@ impl Api {
     pub(crate) async fn customer(&self, id: &str) -> Result<pb::Customer, Status> {
         let request = pb::GetCustomerRequest { customer_id: id.to_owned(), overview: true, ..Default::default() };
         Ok(self.customers().get(request).await?.into_inner())
+    }
+
+    pub(crate) async fn proposal(&self, number: u64) -> Result<pb::Proposal, Status> {
+        Ok(self.proposals().get(pb::GetProposalRequest { workspace: 0, number }).await?.into_inner())
+    }
+
+    /// The proposals that wait for a decision, newest first.
+    pub(crate) async fn open_proposals(&self, time: Duration) -> Result<Vec<pb::Proposal>, Status> {
+        let request = pb::ListProposalsRequest { workspace: 0, state: OPEN.to_owned() };
+        Ok(self.proposals().list(within(time, request)).await?.into_inner().proposals)
     }
 
     pub(crate) async fn ids(&self, kind: &str) -> Result<Vec<String>, Status> {

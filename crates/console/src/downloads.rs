@@ -1,11 +1,13 @@
-//! What is served beside pages: the HTML of a mail, and all that is known of a customer.
+//! What is served beside pages: the HTML of a mail, all that is known of a customer, insights as CSV, and the patch of a proposal.
 
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use axum::response::{Html, IntoResponse, Response};
 use baton_wire::export;
 use baton_wire::pb::v1 as pb;
+use baton_wire::spreadsheet::csv;
 
 use crate::address::Address;
+use crate::pages;
 use crate::problem::Problem;
 use crate::visitor::Visitor;
 
@@ -41,4 +43,18 @@ pub(crate) async fn export(visitor: &Visitor, address: &Address) -> Result<Respo
     let all = export::to_json(whole);
     let headers = [(CONTENT_TYPE, "application/json"), (CONTENT_DISPOSITION, "attachment; filename=\"customer.json\"")];
     Ok((headers, format!("{all:#}\n")).into_response())
+}
+
+pub(crate) async fn insights(visitor: &Visitor, address: &Address) -> Result<Response, Problem> {
+    let insights = visitor.api.insights().get_insights(pages::insights::request(address)).await?.into_inner();
+    let headers =
+        [(CONTENT_TYPE, "text/csv; charset=utf-8"), (CONTENT_DISPOSITION, "attachment; filename=\"insights.csv\"")];
+    Ok((headers, csv(&insights.journeys)).into_response())
+}
+
+pub(crate) async fn patch(visitor: &Visitor, address: &Address) -> Result<Response, Problem> {
+    let pb::Proposal { number, details, .. } = visitor.api.proposal(address.number("id")).await?;
+    let disposition = format!("attachment; filename=\"proposal-{number}.patch\"");
+    let headers = [(CONTENT_TYPE, "text/x-diff; charset=utf-8"), (CONTENT_DISPOSITION, &disposition)];
+    Ok((headers, details.unwrap_or_default().patch).into_response())
 }

@@ -31,11 +31,16 @@ const COUNTING_MAX: Duration = Duration::from_millis(250);
 
 /// How much waits in the sections; nothing if that is not known soon.
 pub(crate) async fn waiting(visitor: &Visitor) -> Vec<(Section, u64)> {
-    let Ok(stats) = visitor.api.stats(within(COUNTING_MAX, pb::StatsRequest::default())).await else {
-        return Vec::new();
-    };
+    let stats = visitor.api.stats(within(COUNTING_MAX, pb::StatsRequest::default()));
+    let (stats, proposals) = futures::join!(stats, visitor.api.open_proposals(COUNTING_MAX));
+    let (stats, proposals) = (stats.unwrap_or_default(), proposals.unwrap_or_default().len() as u64);
     let (asking, dead) = stats.rows.iter().fold((0, 0), |(asking, dead), row| (asking + row.asking, dead + row.dead));
-    vec![(Section::Approvals, asking), (Section::DeadLetters, dead), (Section::Parked, stats.parked)]
+    vec![
+        (Section::Proposals, proposals),
+        (Section::Approvals, asking),
+        (Section::DeadLetters, dead),
+        (Section::Parked, stats.parked),
+    ]
 }
 
 /// A page for somebody who was let in.

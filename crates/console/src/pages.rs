@@ -6,6 +6,7 @@ mod audit;
 mod cluster;
 mod customer;
 mod customers;
+pub(crate) mod insights;
 mod journey;
 mod journeys;
 mod message;
@@ -13,6 +14,8 @@ mod messages;
 mod overview;
 mod parked;
 mod plan;
+mod proposal;
+mod proposals;
 pub(crate) mod publish;
 mod versions;
 mod why;
@@ -47,9 +50,11 @@ pub(crate) struct Page {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Section {
     Overview,
+    Insights,
     Journeys,
     Customers,
     Messages,
+    Proposals,
     Approvals,
     DeadLetters,
     Parked,
@@ -60,11 +65,13 @@ pub(crate) enum Section {
 
 impl Section {
     /// With its name and its page.
-    pub(crate) const ALL: [(Self, &str, &str); 9] = [
+    pub(crate) const ALL: [(Self, &str, &str); 11] = [
         (Self::Overview, "Overview", "overview"),
+        (Self::Insights, "Insights", "insights"),
         (Self::Journeys, "Journeys", "journeys"),
         (Self::Customers, "Customers", "customers"),
         (Self::Messages, "Messages", "messages"),
+        (Self::Proposals, "Proposals", "proposals"),
         (Self::Approvals, "Approvals", "approvals"),
         (Self::DeadLetters, "Dead letters", "dead"),
         (Self::Parked, "Parked customers", "parked"),
@@ -92,6 +99,9 @@ pub(crate) fn show<'a>(visitor: &'a Visitor, page: &'a Address) -> BoxFuture<'a,
     let shown = match page.page.as_str() {
         "customers" => return customers::show(forms).boxed(),
         "overview" => overview::show(forms).boxed(),
+        "insights" => insights::show(forms).boxed(),
+        "proposals" => proposals::show(forms).boxed(),
+        "proposal" => proposal::show(forms).boxed(),
         "journeys" => journeys::show(forms).boxed(),
         "journey" => journey::show(forms).boxed(),
         "versions" => versions::show(forms).boxed(),

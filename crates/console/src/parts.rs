@@ -5,6 +5,7 @@ pub(crate) mod chart;
 pub(crate) mod checks;
 pub(crate) mod clock;
 pub(crate) mod diff;
+pub(crate) mod earnings;
 pub(crate) mod fate;
 pub(crate) mod figures;
 pub(crate) mod forms;

@@ -73,6 +73,8 @@ async fn show(
     let answer = match page.as_str() {
         "live" => live::watch(visitor.clone(), Address::named(address.get("of"))),
         "mail" => downloads::mail(&visitor, &address).await,
+        "insights.csv" => downloads::insights(&visitor, &address).await,
+        "patch" => downloads::patch(&visitor, &address).await,
         "export" => downloads::export(&visitor, &address).await,
         _ => framed(&visitor, &address, pages::show(&visitor, &address)).await,
     };

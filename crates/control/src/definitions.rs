@@ -17,6 +17,7 @@ use baton_model::span::Span;
 use baton_ports::channel::Renderer;
 use baton_ports::clock::Clock;
 use baton_ports::errors::{DefinitionsError, DocumentFault};
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{PublishedDocument, audit_write, cluster, documents_at, revision_at};
 use baton_templates::TemplateSet;
 use baton_wire::pb::v1::DocumentFile;
@@ -44,6 +45,7 @@ mod checked;
 mod deleting;
 mod guarded;
 mod link_faults;
+mod proposals;
 mod renderer;
 pub mod requests;
 mod template_faults;
@@ -223,6 +225,18 @@ impl DefinitionStore {
         // is checked against running enrolments, so it must not be stale either.
         let is_local = request.dry_run && request.delete == Deleting::Nothing;
         let mut writer = if is_local { None } else { Some(self.writer().await?) };
+        let verb = if matches!(request.delete, Deleting::Named(_)) { "delete" } else { "apply" };
+        self.apply_as(writer.as_mut(), request, verb, Vec::new()).await
+    }
+
+    /// The same for whoever is the writer already. `verb` is for the audit log, and `more` is written in the same batch.
+    async fn apply_as(
+        &self,
+        writer: Option<&mut Writer<'_>>,
+        request: &ApplyRequest,
+        verb: &str,
+        more: Vec<RowWrite>,
+    ) -> Result<ApplyReport, DefinitionsError> {
         let version = self.version();
         let checked = self.check(version, request).await?;
         let ([changed, deleted], next) = (self.changes(&checked, request.edited).await?, checked.next);
@@ -231,15 +245,15 @@ impl DefinitionStore {
         let deleted = deleted.into_iter().map(|change| change.name).collect();
         let (unchanged, warnings) = (checked.unchanged, checked.warnings);
         let report = |version| ApplyReport { version, changed, deleted, unchanged, pending: Vec::new(), warnings };
-        let Some(writer) = writer.as_mut().filter(|_| !request.dry_run) else { return Ok(report(version)) };
+        let Some(writer) = writer.filter(|_| !request.dry_run) else { return Ok(report(version)) };
         // A catalog that is published again must not get the items that an interrupted deletion left.
         self.remove_items(writer).await?;
         if rows.is_empty() {
             return Ok(report(version));
         }
-        let verb = if matches!(request.delete, Deleting::Named(_)) { "delete" } else { "apply" };
         let entry = self.system.entry(Call::new(verb, &request.by), changes).await;
         rows.extend(audit_write(&entry.map_err(|error| unavailable(&error))?));
+        rows.extend(more);
         writer.write(rows, next).await.map_err(|error| unavailable(&error))?;
         self.load().await.map_err(|error| unavailable(&error))?;
         self.remove_items(writer).await?;
@@ -334,8 +348,10 @@ struct Compiled {
     templates: Arc<TemplateSet>,
 }
 
-fn view(PublishedDocument { kind, id, version, published_at, text, .. }: PublishedDocument) -> DocumentView {
-    DocumentView { kind, id, version, published_at, text }
+fn view(
+    PublishedDocument { kind, id, version, published_at, file, first_line, text, .. }: PublishedDocument,
+) -> DocumentView {
+    DocumentView { kind, id, version, published_at, file, first_line, text }
 }
 
 fn invalid(errors: &[DocumentError]) -> DefinitionsError {

@@ -9,6 +9,7 @@
 //! This crate must not depend on the shard actors or the API services, and it never sends a message to a customer.
 
 pub mod access;
+pub mod budgets;
 pub mod clock;
 pub mod controller;
 pub mod definitions;

@@ -14,7 +14,7 @@ mod migration;
 mod notices;
 mod old_tokens;
 mod screening;
-mod writing;
+pub(crate) mod writing;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

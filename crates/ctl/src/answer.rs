@@ -1,6 +1,6 @@
 //! What a verb answers, and the forms in which it is printed.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 
 use serde_json::Value;
 
@@ -27,12 +27,14 @@ pub struct Answer {
     pub text: String,
     /// How the command ended.
     pub exit: Exit,
+    /// The text is the content of a file, such as a patch. Unless it goes to a terminal, it is printed exactly as it is.
+    pub is_verbatim: bool,
 }
 
 impl Answer {
     /// An answer to something that is done.
     pub fn new(value: Value, text: impl Into<String>) -> Self {
-        Self { value, text: text.into(), exit: Exit::Done }
+        Self { value, text: text.into(), exit: Exit::Done, is_verbatim: false }
     }
 
     /// The answer as it is printed, with a line end.
@@ -47,7 +49,9 @@ impl Answer {
 
     /// Prints the answer. A reader that has gone away, such as `head`, has seen enough.
     pub fn print(&self, format: Format) -> io::Result<()> {
-        match io::stdout().lock().write_all(self.render(format).as_bytes()) {
+        let is_exact = self.is_verbatim && format == Format::Table && !io::stdout().is_terminal();
+        let text = if is_exact { self.text.clone() } else { self.render(format) };
+        match io::stdout().lock().write_all(text.as_bytes()) {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             written => written,
         }

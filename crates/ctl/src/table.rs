@@ -15,3 +15,12 @@ pub fn table<const COLUMNS: usize>(
     }
     table.trim_fmt()
 }
+
+/// A table, unless it has no rows.
+pub(crate) fn filled<const COLUMNS: usize>(
+    heading: [&str; COLUMNS],
+    rows: impl Iterator<Item = [String; COLUMNS]>,
+) -> Option<String> {
+    let mut rows = rows.peekable();
+    rows.peek().is_some().then(|| table(heading, rows))
+}

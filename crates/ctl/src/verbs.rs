@@ -1,5 +1,6 @@
 //! What may be said, one file per verb.
 
+mod amounts;
 mod apply;
 mod approval;
 mod backup;
@@ -14,14 +15,17 @@ pub mod documents;
 mod erasure;
 mod event;
 mod get;
+mod insights;
 mod journey;
 mod key;
 mod kind;
 mod length;
 mod list;
+mod measure;
 mod message;
 mod outline;
 mod paging;
+mod proposal;
 mod restore;
 mod segment;
 mod source;
@@ -70,6 +74,13 @@ pub enum Verb {
     /// Show statistics for journeys, and simulate, import or end them
     #[command(subcommand)]
     Journey(journey::JourneyVerb),
+    /// Show what journeys and channels earn and cost
+    Insights(insights::Insights),
+    /// Show the results of measures, such as the time to a first order
+    Measure(measure::Measure),
+    /// Propose changes of documents, and approve or reject proposals
+    #[command(subcommand)]
+    Proposal(proposal::ProposalVerb),
     /// Preview templates and send test messages
     #[command(subcommand)]
     Template(template::TemplateVerb),
@@ -145,6 +156,9 @@ impl Verb {
                 Self::Message(verb) => verb.run(&connect().await?).await,
                 Self::Suppression(verb) => verb.run(&connect().await?).await,
                 Self::Journey(verb) => verb.run(&connect().await?).await,
+                Self::Insights(verb) => verb.run(&connect().await?).await,
+                Self::Measure(verb) => verb.run(&connect().await?).await,
+                Self::Proposal(verb) => verb.run(&connect().await?).await,
                 Self::Template(verb) => verb.run(&connect().await?).await,
                 Self::Catalog(verb) => verb.run(&connect().await?).await,
                 Self::Approval(verb) => verb.run(&connect().await?).await,

@@ -155,6 +155,8 @@ pub struct Permitted {
     pub tracking: Option<Tracking>,
     /// What to ask a service, instead of a message.
     pub call: Option<HttpCall>,
+    /// What the attempt must take from its journey's budget.
+    pub charge: Option<baton_model::budget::Charge>,
     /// Customer time of the permit.
     pub at: Timestamp,
 }

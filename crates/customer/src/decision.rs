@@ -47,6 +47,8 @@ pub struct Decision {
     pub outbox: Vec<OutboxChange>,
     /// Work on other customers to store and carry out.
     pub requests: Vec<crate::Request>,
+    /// Statistics that follow from neither the records nor the state. [`Customer::facts`](crate::Customer::facts) includes them.
+    pub counted: Vec<baton_stats::Fact>,
     /// Enrolments that nothing would ever wake. Always empty, unless there is a fault in Baton; counted and alarmed.
     pub wake_violations: Vec<WakeViolation>,
     /// The documents with a rule that was too expensive, such as `segment buyers`.

@@ -283,7 +283,8 @@ impl EventLog {
         known.any(|known| {
             let age = at.duration_since(known.received_at);
             let same_time = event.client_timestamp.is_some() && known.client_timestamp == event.client_timestamp;
-            age <= settings.dedup_retention || (same_time && age <= settings.history_retention)
+            let is_same = same_time || baton_model::survey::is_answer_id(id);
+            age <= settings.dedup_retention || (is_same && age <= settings.history_retention)
         })
     }
 }

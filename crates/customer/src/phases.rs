@@ -6,6 +6,7 @@
 //! ```
 
 pub(crate) mod arm;
+pub(crate) mod attribution;
 pub(crate) mod depart;
 pub(crate) mod enrolments;
 pub(crate) mod entries;
@@ -15,6 +16,7 @@ pub(crate) mod finish;
 pub(crate) mod fire;
 pub(crate) mod goals;
 pub(crate) mod invitations;
+pub(crate) mod measures;
 pub(crate) mod pass;
 pub(crate) mod patterns;
 pub(crate) mod retention;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use baton_governance::{Attempt, Carried};
 use baton_journey::binding::Binding;
 use baton_journey::library::Library;
-use baton_journey::step::StepKind;
 use baton_journey::step::message::Message;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, Epoch};
@@ -13,7 +12,7 @@ use baton_model::language::Language;
 use baton_model::selection::Selection;
 use baton_model::send::{Send, SendKind};
 use baton_model::taxonomy::ChannelKind;
-use baton_model::text_id::{JourneyId, StepId, TemplateId};
+use baton_model::text_id::TemplateId;
 use baton_model::value::{Fields, Packed, Value};
 use jiff::Timestamp;
 
@@ -59,7 +58,7 @@ impl RenderInputs {
             captured.retain(|name, value| event.properties.get(name).as_ref() != Some(value));
         }
         let event = carried.map(|Carried { event, .. }| {
-            let step = message_step(library, permitted.version, &permitted.journey, &permitted.step);
+            let step = library.message_step(permitted.version, &permitted.journey, &permitted.step);
             let (properties, context) = event_reads(step, reads);
             let select = |selection: &Selection, field: &str| match permitted.event.get(field) {
                 Some(Value::Map(fields)) => Packed::from(selection.apply(fields)),
@@ -99,7 +98,7 @@ impl RenderInputs {
         library: &Library,
         reads: impl Fn(DefinitionsVersion, &TemplateId) -> Selection,
     ) -> bool {
-        let step = |version| message_step(library, version, &failed.journey, &failed.step);
+        let step = |version| library.message_step(version, &failed.journey, &failed.step);
         let current = library.current().version;
         // Without the step, the retry is refused for that.
         let Some(now) = step(current) else { return true };
@@ -158,6 +157,7 @@ impl RenderInputs {
             lacks_items: self.lacks_items,
             tracking: None,
             call: self.call,
+            charge: None,
             at: self.at,
         }
     }
@@ -170,16 +170,6 @@ impl std::fmt::Debug for RenderInputs {
         fields.field("at", at).field("traits", traits).field("event", event).field("captured", captured);
         fields.field("vars", vars).field("call", call).finish_non_exhaustive()
     }
-}
-
-fn message_step<'l>(
-    library: &'l Library,
-    version: DefinitionsVersion,
-    journey: &JourneyId,
-    step: &StepId,
-) -> Option<&'l Message> {
-    let (_, step) = library.version(version)?.journeys.get(journey)?.find(step)?;
-    if let StepKind::Message(message) = &step.kind { Some(message) } else { None }
 }
 
 /// What a step and its template read of an event's properties, and of the event's own context.

@@ -3,6 +3,7 @@
 //! In memory each section is shared, and copied only when a decision first changes it: so a decision that fails costs
 //! nothing to undo, and what it changed is what is no longer the same allocation.
 
+pub(crate) mod analytics;
 pub(crate) mod enrolment;
 pub(crate) mod enrolments;
 pub(crate) mod experiments;

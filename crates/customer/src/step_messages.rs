@@ -6,8 +6,9 @@ use baton_journey::library::Library;
 use baton_journey::step::StepKind;
 use baton_journey::step::call::Call;
 use baton_journey::step::message::OnRefusal as StepRefusal;
+use baton_model::budget::Budget;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::send::Category;
+use baton_model::send::{Category, SendKind};
 use baton_model::text_id::{JourneyId, StepId};
 
 /// The message steps of the versions in use.
@@ -15,6 +16,10 @@ use baton_model::text_id::{JourneyId, StepId};
 pub(crate) struct StepMessages<'a>(pub &'a Library);
 
 impl Messages for StepMessages<'_> {
+    fn budget(&self, send: &SendKind) -> Option<Budget> {
+        self.0.budget(send)
+    }
+
     fn message(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<Message<'_>> {
         let journey = self.0.version(version)?.journeys.get(journey)?;
         let (_, step) = journey.find(step)?;

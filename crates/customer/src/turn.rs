@@ -78,6 +78,7 @@ pub(crate) struct Output {
     pub records: Vec<baton_model::decision::DecisionRecord>,
     pub memberships: Vec<Membership>,
     pub outbox: Vec<OutboxChange>,
+    pub counted: Vec<baton_stats::Fact>,
 }
 
 /// Why a turn is given up, and the customer left as it was.

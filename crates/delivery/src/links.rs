@@ -10,7 +10,7 @@
 //! construction (Rogaway and Shrimpton, 2006) with HMAC as its only part. There is no chance in it: a message is the same at each attempt.
 //!
 //! The reference by which a provider names a send is made alike, under keys of its own: version (1), send, customer, behind a shorter tag.
-//! So are tracked links, the keys to inboxes, the sessions of the console, and from format 8 on the links themselves, whose contents are
+//! So are tracked links, answers to surveys, the keys to inboxes, the sessions of the console, and from format 8 on the links themselves, whose contents are
 //! then the send, and the customer, topic, type of channel and address with 0x00 between them.
 
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use baton_model::suppression::{CanonicalAddress, KINDS};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_ports::callbacks::References;
 use baton_ports::preferences::UnsubscribeLinks;
-use baton_ports::public_paths::{LINKS, PROVIDERS, TEST};
+use baton_ports::public_paths::{LINKS, PROVIDERS, SURVEY, TEST};
 use baton_storage::records::LinkKey;
 use ring::hmac;
 
@@ -41,6 +41,9 @@ const TAG: usize = 16;
 
 /// What links are sealed as that also name their message and its address.
 const ADDRESSED: &str = "addressed links";
+
+/// What the links that answer a survey are sealed as.
+const ANSWERS: &str = "survey answers";
 
 /// Whom and what a link is about.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -139,6 +142,19 @@ impl Links {
         self.url.as_ref().map(|url| format!("{url}{LINKS}{TEST}"))
     }
 
+    /// The same for the answers of a survey.
+    pub fn answer_of_a_test(&self) -> Option<String> {
+        self.url.as_ref().map(|url| format!("{url}{SURVEY}{TEST}"))
+    }
+
+    /// The message and the answer that a survey's link names; `None` if this cluster did not make it.
+    pub fn answered(&self, link: &str) -> Option<(CustomerId, SendId, u8)> {
+        let contents = self.signer(ANSWERS)?.open(link)?;
+        let (send, rest) = contents.split_first_chunk()?;
+        let (answer, customer) = rest.split_first()?;
+        Some((str::from_utf8(customer).ok()?.parse().ok()?, SendId(u128::from_be_bytes(*send)), *answer))
+    }
+
     /// What a link to unsubscribe names; `None` if this cluster did not make it, or it was changed.
     pub fn named(&self, link: &str) -> Option<Named> {
         let Some(contents) = self.signer(ADDRESSED)?.open(link) else {
@@ -196,6 +212,11 @@ impl UnsubscribeLinks for Links {
             Signer::new(topology.link_key.as_ref()?).link(customer, topic)
         };
         Some(format!("{url}{LINKS}{link}"))
+    }
+
+    fn answer_link(&self, customer: &CustomerId, send: SendId, answer: u8) -> Option<String> {
+        let contents = [send.0.to_be_bytes().as_slice(), &[answer], customer.as_str().as_bytes()].concat();
+        Some(format!("{}{SURVEY}{}", self.url.as_ref()?, self.signer(ANSWERS)?.seal(&contents)))
     }
 }
 

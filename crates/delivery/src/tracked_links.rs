@@ -4,7 +4,7 @@
 //! while no shard answers.
 
 use baton_ports::channel::{Delivery, Rendered};
-use baton_ports::public_paths::TRACK;
+use baton_ports::public_paths::{SURVEY, TRACK};
 
 use crate::links::Links;
 
@@ -23,5 +23,10 @@ pub(crate) fn track(links: &Links, delivery: &mut Delivery) {
         format!("{url}{TRACK}{}", signer.seal(&[&send_id.0.to_be_bytes(), texts.as_bytes()].concat()))
     };
     let image = tracking.opens.then(|| link(""));
-    *html = baton_templates::tracked(html, |page| tracking.clicks.then(|| link(page)), image.as_deref());
+    let is_answer = |page: &str| page.strip_prefix(url.as_str()).is_some_and(|path| path.starts_with(SURVEY));
+    *html = baton_templates::tracked(
+        html,
+        |page| (tracking.clicks && !is_answer(page)).then(|| link(page)),
+        image.as_deref(),
+    );
 }

@@ -2,7 +2,7 @@
 
 use baton_model::decision::{Check, Verdict};
 use baton_model::ids::{EnrolmentId, SendId, Visit};
-use baton_model::text_id::StepId;
+use baton_model::text_id::{JourneyId, StepId};
 use jiff::Timestamp;
 
 /// One decision about one send, or about a message that found no send to make.
@@ -22,6 +22,8 @@ pub struct Decided {
     pub next: Option<Timestamp>,
     /// What changes in the outbox.
     pub outbox: Option<OutboxChange>,
+    /// The other journeys whose messages have taken the place that this one now lacks, under a cap or a gap.
+    pub blocked_by: Vec<JourneyId>,
 }
 
 /// A change of the outbox.

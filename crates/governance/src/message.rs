@@ -2,8 +2,9 @@
 //!
 //! A send keeps what caps and rules ask of it; how its step wants a "no" handled stays with the documents of its version.
 
+use baton_model::budget::Budget;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::send::Category;
+use baton_model::send::{Category, SendKind};
 use baton_model::span::Span;
 use baton_model::text_id::{ChannelId, JourneyId, PolicyId, PurposeId, StepId, TemplateId, TopicId};
 use baton_rules::Rule;
@@ -13,6 +14,11 @@ use jiff::tz::TimeZone;
 pub trait Messages {
     /// The message step of that version; `None` if there is none, and then nothing is sent for it.
     fn message(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<Message<'_>>;
+
+    /// The budget that a send is charged to, as it is now.
+    fn budget(&self, _send: &SendKind) -> Option<Budget> {
+        None
+    }
 }
 
 /// A message step with what its journey says about it.

@@ -17,7 +17,9 @@
 //! 11 is the release that [`decide`](crate::decide) makes, 12 the [`permit`](crate::permit), which asks rows 1, 3–5 and 8 again.
 
 mod arbitration;
+pub(crate) mod budget;
 pub(crate) mod caps;
+pub(crate) mod conflicts;
 mod ended;
 mod holds;
 mod permission;

@@ -45,6 +45,8 @@ pub struct World<'a> {
     pub zone: &'a TimeZone,
     /// The zone is not the customer's own: nothing better is known.
     pub zone_assumed: bool,
+    /// The zone of the periods of budgets.
+    pub cluster_zone: &'a TimeZone,
     /// The customer was erased.
     pub erased: bool,
     /// Part of every send id.

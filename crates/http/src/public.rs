@@ -4,11 +4,14 @@
 //! |---|---|
 //! | `GET /unsubscribe/LINK` | the topics of the customer whom the link names; changes nothing, since programs that scan mail follow links, too |
 //! | `POST /unsubscribe/LINK` | what the mail provider (RFC 8058) or the page asks for is done |
+//! | `GET /survey/LINK` | the answer that the link stands for, with a form to confirm it; changes nothing |
+//! | `POST /survey/LINK` | the answer is recorded, with the form's comment |
 //!
 //! Without a valid link there is nothing to see. Nothing is stored in the browser, and nothing runs there.
 
 mod form;
 mod page;
+mod survey;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +29,8 @@ use axum::response::{Html, IntoResponse, Response};
 use axum::routing::get;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_ports::preferences::{Preferences, PreferencesError, Wish};
-use baton_ports::public_paths::{LINKS, TEST};
+use baton_ports::public_paths::{LINKS, SURVEY, TEST};
+use baton_ports::surveys::Surveys;
 use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 
@@ -41,17 +45,18 @@ const BUSY_FOR: Duration = Duration::from_secs(5);
 
 struct Pages {
     preferences: Arc<dyn Preferences>,
+    surveys: Arc<dyn Surveys>,
     places: Semaphore,
 }
 
 /// The routes. `path` is that of the address under which customers reach them: a proxy may leave it in requests or take it out.
-pub(crate) fn router(preferences: Arc<dyn Preferences>, path: &str) -> Router {
-    let pages = Arc::new(Pages { preferences, places: Semaphore::new(REQUESTS_MAX) });
-    let route = |path: &str| format!("{path}{LINKS}{{link}}");
-    let mut router = Router::new().route(&route(""), get(show).post(change));
-    if !path.is_empty() {
-        router = router.route(&route(path), get(show).post(change));
-    }
+pub(crate) fn router(preferences: Arc<dyn Preferences>, surveys: Arc<dyn Surveys>, path: &str) -> Router {
+    let pages = Arc::new(Pages { preferences, surveys, places: Semaphore::new(REQUESTS_MAX) });
+    let router = crate::server::prefixes(path).fold(Router::new(), |router, before| {
+        router
+            .route(&format!("{before}{LINKS}{{link}}"), get(show).post(change))
+            .route(&format!("{before}{SURVEY}{{link}}"), get(survey::show).post(survey::answer))
+    });
     let policy = policy();
     let guard = move |response: Response| std::future::ready(guarded(response, policy.clone()));
     // A link that was cut at its path is one that was cut.

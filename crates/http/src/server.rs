@@ -13,6 +13,7 @@ use baton_ports::inbox::InboxCalls;
 use baton_ports::intake::Intake;
 use baton_ports::preferences::Preferences;
 use baton_ports::readiness::Readiness;
+use baton_ports::surveys::Surveys;
 use baton_ports::tracker::Tracker;
 use baton_ports::webhooks::Webhooks;
 use baton_telemetry::Metrics;
@@ -49,6 +50,8 @@ pub struct Public {
     pub request_max: Duration,
     /// Answers customers.
     pub preferences: Arc<dyn Preferences>,
+    /// Takes the answers to surveys.
+    pub surveys: Arc<dyn Surveys>,
     /// Follows tracked links.
     pub tracker: Arc<dyn Tracker>,
     /// Answers apps that show an inbox.
@@ -87,7 +90,8 @@ impl HttpServer {
 
     /// Listens on `address` for the world.
     pub fn bind_public(address: SocketAddr, entrance: HttpEntrance, public: Public) -> Result<Self, BindError> {
-        let Public { url, path, request_max, preferences, tracker, inboxes, intake, webhooks, callbacks } = public;
+        let Public { url, path, request_max, preferences, surveys, tracker, inboxes, intake, webhooks, callbacks } =
+            public;
         let callbacks =
             CallbackApi::new(Arc::clone(&entrance.gatekeeper), callbacks, url.clone(), request_max).router(&path);
         let webhooks =
@@ -103,7 +107,7 @@ impl HttpServer {
         Self::serving(
             address,
             entrance,
-            paths.before(events.merge(public::router(preferences, &path))),
+            paths.before(events.merge(public::router(preferences, surveys, &path))),
             PUBLIC_CONNECTIONS_MAX,
         )
     }

@@ -14,4 +14,5 @@ pub mod intake;
 mod persist;
 pub mod preferences;
 pub mod sources;
+pub mod surveys;
 pub mod tracking;

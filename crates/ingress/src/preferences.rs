@@ -63,7 +63,9 @@ impl Preferences for CustomerPreferences {
         let read = async move {
             let named = self.named(&link)?;
             let known = self.customer(&named, Instant::now() + ANSWER_MAX).await?;
-            Ok(choices(&named.topic, &self.in_effect(&named, &known).await?, self.definitions.newest().current()))
+            let choices =
+                choices(&named.topic, &self.in_effect(&named, &known).await?, self.definitions.newest().current());
+            Ok(Choices { why: self.why(&named).await, ..choices })
         };
         read.boxed()
     }
@@ -83,6 +85,15 @@ impl Preferences for CustomerPreferences {
 impl CustomerPreferences {
     fn named(&self, link: &str) -> Result<Named, PreferencesError> {
         self.links.named(link).ok_or(PreferencesError::Link)
+    }
+
+    /// Why the link's message was sent, as its journey says now. The page does without it if the message cannot be found.
+    async fn why(&self, named: &Named) -> Option<String> {
+        let library = self.definitions.newest();
+        let journeys = &library.current().journeys;
+        let send = named.send.filter(|_| journeys.values().any(|journey| journey.why.is_some()))?;
+        let message = self.calls.sent_messages(&named.customer).await.ok()?.into_iter().find(|one| one.id == send)?;
+        journeys.get(&message.journey)?.why.clone()
     }
 
     /// What is known of the customer, as soon as a node can say so.
@@ -320,7 +331,7 @@ fn choices(of_link: &TopicId, stated: &Statements, definitions: &Definitions) ->
     };
     let mut topics: Vec<TopicChoice> = definitions.taxonomy.topics.keys().map(choice).collect();
     topics.sort_by_cached_key(|topic| topic.name.to_lowercase());
-    Choices { topic: choice(of_link), topics }
+    Choices { topic: choice(of_link), topics, why: None }
 }
 
 /// The name of a topic for which nobody wrote one: `cart_reminders` is `Cart reminders`.

@@ -9,6 +9,7 @@ use baton_delivery::tracked_links::TRACKED;
 use baton_model::ids::SendId;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{CustomerId, PurposeId};
+use baton_model::tracking::link_name;
 use baton_ports::tracker::{Followed, Tracker};
 use tokio::sync::Semaphore;
 
@@ -52,13 +53,15 @@ impl Tracker for LinkTracker {
         // Ids hold no control characters.
         let mut texts = str::from_utf8(texts).ok()?.splitn(3, '\0');
         let (customer, purpose): (CustomerId, PurposeId) = (texts.next()?.parse().ok()?, texts.next()?.parse().ok()?);
-        let (status, followed) = match texts.next()? {
+        let page = texts.next()?;
+        let (status, followed) = match page {
             "" => (MessageStatus::Opened, Followed::Image),
             page => (MessageStatus::Clicked, Followed::Page(page.to_owned())),
         };
         if counts {
             let send = SendId(u128::from_be_bytes(*send));
-            self.note(purpose, OutcomeReport { customer, send, status, at: None, detail: String::new() });
+            let detail = link_name(page, &customer).unwrap_or_default();
+            self.note(purpose, OutcomeReport { customer, send, status, at: None, detail });
         }
         Some(followed)
     }

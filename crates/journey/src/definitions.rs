@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_governance::Policies;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::taxonomy::Taxonomy;
-use baton_model::text_id::{CatalogId, JourneyId, SourceId, TemplateId, TopicId};
+use baton_model::text_id::{CatalogId, JourneyId, MeasureId, SourceId, TemplateId, TopicId};
 use baton_rules::Selectors;
 
 use crate::catalog::Catalog;
@@ -14,6 +14,7 @@ use crate::concerned::Concerned;
 use crate::document::Kind;
 use crate::index::Index;
 use crate::journey::{Journey, RunningPolicy, Trigger};
+use crate::measure::EventMeasure;
 use crate::publish::TopicTexts;
 use crate::segment::Segment;
 use crate::template::Template;
@@ -33,6 +34,8 @@ pub struct Definitions {
     pub templates: BTreeMap<TemplateId, Template>,
     /// Catalogs of items by id.
     pub catalogs: BTreeMap<CatalogId, Catalog>,
+    /// Measures by id.
+    pub measures: BTreeMap<MeasureId, Arc<EventMeasure>>,
     /// Topics, purposes and channels.
     pub taxonomy: Taxonomy,
     /// How customers read topics, where somebody wrote it.
@@ -77,6 +80,7 @@ impl Definitions {
             policies: Policies::new(),
             templates: BTreeMap::new(),
             catalogs: BTreeMap::new(),
+            measures: BTreeMap::new(),
             taxonomy: Taxonomy::default(),
             topic_texts: BTreeMap::new(),
             event_sources: BTreeMap::new(),
@@ -105,6 +109,8 @@ impl Definitions {
         let concerned = |journey: &Arc<Journey>| match before.journeys.get(&journey.id) {
             _ if journey.running.policy != RunningPolicy::Pin => Concerned::Everybody,
             Some(known) if known.digest == journey.digest => Concerned::Nobody,
+            // Messages may be waiting for the earlier budget.
+            Some(known) if known.budget.is_some() && known.budget != journey.budget => Concerned::Everybody,
             _ if journey.entry.existing.is_some() || journey.running.drain_by.is_some() => Concerned::Everybody,
             _ => Concerned::by_schedule(journey),
         };
@@ -128,6 +134,7 @@ impl Definitions {
             Kind::Channel => drop(self.taxonomy.channels.remove(id)),
             Kind::Source => drop(self.event_sources.remove(id)),
             Kind::Catalog => drop(self.catalogs.remove(id)),
+            Kind::Measure => drop(self.measures.remove(id)),
         }
     }
 

@@ -12,8 +12,10 @@ pub mod binding;
 pub mod catalog;
 pub mod channel;
 pub mod clock_time;
+pub mod goal;
 pub mod journey;
 pub mod local_date_time;
+pub mod measure;
 pub mod purpose;
 pub mod segment;
 pub mod step;
@@ -24,6 +26,7 @@ pub mod topic;
 use catalog::CatalogDocument;
 use channel::ChannelDocument;
 use journey::JourneyDocument;
+use measure::MeasureDocument;
 use purpose::PurposeDocument;
 use segment::SegmentDocument;
 use template::TemplateDocument;
@@ -77,11 +80,13 @@ pub enum Kind {
     Source,
     /// Items that messages show.
     Catalog,
+    /// A quantity that is measured from events.
+    Measure,
 }
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Journey,
         Self::Segment,
         Self::Policy,
@@ -91,6 +96,7 @@ impl Kind {
         Self::Channel,
         Self::Source,
         Self::Catalog,
+        Self::Measure,
     ];
 
     /// What stands behind `kind:`.
@@ -105,6 +111,7 @@ impl Kind {
             Self::Channel => "Channel",
             Self::Source => "Source",
             Self::Catalog => "Catalog",
+            Self::Measure => "Measure",
         }
     }
 
@@ -132,6 +139,7 @@ pub(crate) enum Body {
     Channel(ChannelDocument),
     Source(Box<SourceDocument>),
     Catalog(CatalogDocument),
+    Measure(Box<MeasureDocument>),
 }
 
 /// Lays changes over a set: each document takes the place of the one of its kind and id. What the changes do not name

@@ -10,6 +10,7 @@ use baton_rules::{Reads, Rule};
 
 use crate::due_date::DueDate;
 use crate::journey::{Journey, Trigger};
+use crate::measure::EventMeasure;
 
 /// The index of one version of the documents.
 #[derive(Debug, Clone, Default)]
@@ -19,7 +20,9 @@ pub struct Index {
     pub segments: Readers,
     /// The journeys that have a schedule.
     pub scheduled: Vec<Arc<Journey>>,
-    /// Those journeys by what their dates and audiences read, as positions in `scheduled`.
+    /// The measures by the names of the events that they read.
+    pub measures: BTreeMap<EventName, Vec<Arc<EventMeasure>>>,
+    /// The scheduled journeys by what their dates and audiences read, as positions in `scheduled`.
     pub schedules: Readers,
 }
 
@@ -32,9 +35,18 @@ struct Triggered {
 }
 
 impl Index {
-    /// Indexes journeys, and the rules of segments in their order.
-    pub fn new<'d>(journeys: &[Arc<Journey>], segments: impl Iterator<Item = &'d Rule>) -> Self {
+    /// Indexes journeys, the rules of segments in their order, and measures.
+    pub fn new<'d>(
+        journeys: &[Arc<Journey>],
+        segments: impl Iterator<Item = &'d Rule>,
+        measures: impl Iterator<Item = &'d Arc<EventMeasure>>,
+    ) -> Self {
         let mut index = Self::default();
+        for measure in measures {
+            for name in measure.events().map(|events| &events.name).collect::<BTreeSet<_>>() {
+                index.measures.entry(name.clone()).or_default().push(Arc::clone(measure));
+            }
+        }
         for rule in segments {
             index.segments.push(rule.reads());
         }

@@ -5,18 +5,21 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::budget::Budget;
 use baton_model::send::Category;
 use baton_model::span::Span;
-use baton_model::text_id::{CustomerId, EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
+use baton_model::text_id::{EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
+use baton_model::value::{Fields, Value};
 use baton_rules::{Expression, Moment, Rule};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use crate::digest::Digest;
 use crate::due_date::DueDate;
+use crate::experiment::Holdout;
+use crate::goal::Goal;
 use crate::schedule::{Calendar, Schedule};
-use crate::step::split::HashVersion;
-use crate::step::{Step, StepIndex};
+use crate::step::{Step, StepIndex, StepKind};
 
 /// One journey of one version.
 #[derive(Debug, Clone)]
@@ -37,14 +40,20 @@ pub struct Journey {
     pub entry: Entry,
     /// Who may enter at all, tested at entry.
     pub audience: Option<Rule>,
-    /// The share of customers who are kept out, to compare with; 0–1.
-    pub holdout: f64,
+    /// The customers who are kept out, to compare with.
+    pub holdout: Holdout,
     /// Who may come back.
     pub reentry: Reentry,
     /// What ends an enrolment early, tested on every input, in order.
     pub exits: Vec<ExitRule>,
     /// What the journey is for.
     pub goal: Option<Goal>,
+    /// The segments by which its statistics are broken down.
+    pub compare: Vec<SegmentId>,
+    /// The most that its messages may cost. A transactional journey has none.
+    pub budget: Option<Budget>,
+    /// Why recipients get its messages, in words for them.
+    pub why: Option<String>,
     /// The policies its messages pass besides those that apply to all.
     pub policies: Vec<PolicyId>,
     /// How long and how often.
@@ -67,10 +76,26 @@ impl Journey {
     /// Where an enrolment starts.
     pub const FIRST_STEP: StepIndex = StepIndex(0);
 
-    /// Whether a customer is one of those who are kept out: the same ones for ever, as long as the share does not shrink.
-    pub fn holds_out(&self, customer: &CustomerId) -> bool {
-        let seed = format!("holdout {}", self.id);
-        self.holdout > 0.0 && HashVersion::V2.place(&seed, customer.as_str()) < self.holdout
+    /// What the template of a step sees in `message` beside the facts of the send: `why`, and the survey's `question` and `answers`.
+    /// `link` gives the URL of an answer, if there is a public one.
+    pub fn message_fields(&self, step: &StepId, link: impl Fn(u8) -> Option<String>) -> Fields {
+        let mut fields: Fields = self.why.iter().map(|why| ("why".to_owned(), Value::from(why.as_str()))).collect();
+        if let Some((_, Step { kind: StepKind::Message(message), .. })) = self.find(step)
+            && let Some(ask) = &message.ask
+        {
+            let answer = |answer: u8| {
+                let url = link(answer).map(|url| ("url".to_owned(), Value::String(url)));
+                Value::Map([("value".to_owned(), Value::Int(answer.into()))].into_iter().chain(url).collect())
+            };
+            fields.insert("question".to_owned(), Value::from(ask.question.as_str()));
+            fields.insert("answers".to_owned(), Value::List(ask.answers().map(answer).collect()));
+        }
+        fields
+    }
+
+    /// Whether it has a message step.
+    pub fn sends(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.kind, StepKind::Message(_)))
     }
 
     /// The step at `index`; `None` only for an index of another journey or version.
@@ -232,17 +257,6 @@ pub enum ExitTrigger {
     Event(EventPattern),
     /// A rule holds. One that holds at entry refuses the entry.
     When(Rule),
-}
-
-/// What the journey is for.
-#[derive(Debug, Clone)]
-pub struct Goal {
-    /// The event that reaches it.
-    pub pattern: EventPattern,
-    /// Only within that time of the entry, also after the enrolment's end; without one, only while it is live.
-    pub within: Option<Span>,
-    /// What it is worth, computed from the event.
-    pub value: Option<Expression>,
 }
 
 /// How long and how often.

@@ -9,15 +9,19 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use baton_model::budget::Budget;
 use baton_model::ids::DefinitionsVersion;
+use baton_model::money::Money;
+use baton_model::send::{Category, SendKind};
 use baton_model::taxonomy::Channel;
-use baton_model::text_id::{ChannelId, JourneyId};
+use baton_model::text_id::{ChannelId, JourneyId, StepId};
 use baton_rules::Reads;
 
 use crate::concerned::Concerned;
 use crate::definitions::Definitions;
 use crate::journey::Journey;
-use crate::step::Step;
+use crate::step::message::Message;
+use crate::step::{Step, StepKind};
 
 /// The most versions that stay in memory although they were not used since the last sweep: the most recently used ones.
 const IDLE_VERSIONS_MAX: usize = 32;
@@ -148,6 +152,29 @@ impl Library {
         self.current().taxonomy.channels.get(id).or_else(|| self.version(version)?.taxonomy.channels.get(id))
     }
 
+    /// The message step that a send came from.
+    pub fn message_step(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<&Message> {
+        let (_, step) = self.version(version)?.journeys.get(journey)?.find(step)?;
+        if let StepKind::Message(message) = &step.kind { Some(message) } else { None }
+    }
+
+    /// What a send costs: the current price of its channel, and what its step adds.
+    pub fn costs(&self, send: &SendKind) -> (Money, Money) {
+        let channel = self.channel(&send.channel, send.version).map(|channel| channel.cost);
+        let step = self.message_step(send.version, &send.journey, &send.step).map(|message| message.cost);
+        (channel.unwrap_or_default(), step.unwrap_or_default())
+    }
+
+    /// The budget that a send is charged to: that of its journey as it is now or, if it was deleted, as it was last.
+    pub fn budget(&self, send: &SendKind) -> Option<Budget> {
+        let journey = self.current().journeys.get(&send.journey);
+        let journey = journey.or_else(|| {
+            let deleted = self.current().deletions.deleted.get(&send.journey)?;
+            self.version(DefinitionsVersion(deleted.0 - 1))?.journeys.get(&send.journey)
+        })?;
+        journey.budget.filter(|_| send.category != Category::Transactional)
+    }
+
     /// Whether a version is in memory.
     pub fn is_loaded(&self, version: DefinitionsVersion) -> bool {
         self.resident.contains_key(&version) || self.loaded(index(version)).is_some()
@@ -161,6 +188,22 @@ impl Library {
     /// Since which version a journey has been what it is at that version: a publish of other documents makes no other journey of it.
     pub fn since(&self, journey: &JourneyId, version: DefinitionsVersion) -> DefinitionsVersion {
         self.get(version).and_then(|found| found.since.get(journey)).copied().unwrap_or(version)
+    }
+
+    /// The forms that a journey has had at `version` and before it, newest first, each with the version that published it. They end
+    /// with the last one that was published after `after`, or at a version without the journey.
+    pub fn forms<'l>(
+        &'l self,
+        journey: &'l JourneyId,
+        after: DefinitionsVersion,
+        mut version: DefinitionsVersion,
+    ) -> impl Iterator<Item = (DefinitionsVersion, &'l Arc<Journey>)> {
+        std::iter::from_fn(move || {
+            let at = Some(version).filter(|at| *at > after)?;
+            let (form, since) = (self.version(at)?.journeys.get(journey)?, self.since(journey, at));
+            version = DefinitionsVersion(since.0.saturating_sub(1));
+            (since > after).then_some((since, form))
+        })
     }
 
     /// The customers whom the publishes after that version concern, also one that was taken back: some may have adopted it.

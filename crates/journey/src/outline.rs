@@ -54,6 +54,10 @@ impl Step {
             StepKind::WaitFor(WaitFor { timeout: Some(timeout), .. }) => format!("wait up to {}", timeout.words()),
             StepKind::WaitFor(_) => "wait".to_owned(),
             StepKind::Branch(_) => "branch".to_owned(),
+            StepKind::Split(split) if split.winner.is_some() => {
+                let winner = split.winner.and_then(|winner| split.variants.get(winner));
+                winner.map_or_else(String::new, |it| format!("{} rolled out to {:.0} %", it.id, it.weight * 100.0))
+            }
             StepKind::Split(split) => {
                 let shares: Vec<_> =
                     split.variants.iter().map(|variant| format!("{:.0}", variant.weight * 100.0)).collect();

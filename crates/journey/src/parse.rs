@@ -113,6 +113,7 @@ fn body(kind: Kind, tree: &Node, reporter: &mut Reporter<'_>) -> Option<Body> {
         Kind::Channel => typed(tree, &root, reporter).map(Body::Channel),
         Kind::Source => typed(tree, &root, reporter).map(Box::new).map(Body::Source),
         Kind::Catalog => typed(tree, &root, reporter).map(Body::Catalog),
+        Kind::Measure => typed(tree, &root, reporter).map(Box::new).map(Body::Measure),
     }
 }
 

@@ -26,10 +26,12 @@ mod charter;
 mod compile_context;
 mod due_date;
 mod event_sources;
-mod graph;
+mod goal;
+pub(crate) mod graph;
 mod journey;
 mod known;
 mod links;
+mod measures;
 mod migrations;
 mod named_segments;
 mod names;
@@ -75,7 +77,7 @@ pub fn publish(
 /// Derives a published version from another one, `base`, with which it shares every compiled document that is not `removed`.
 ///
 /// `removed` names the documents that differ, and `documents` has their forms in the new version. Only these are compiled and checked.
-/// Compiled rules contain the channels that they name: if a channel differs, so do all journeys, segments and policies.
+/// Compiled rules contain the channels that they name: if a channel differs, so do all journeys, segments, policies and measures.
 pub fn revise(
     base: &Definitions,
     version: DefinitionsVersion,
@@ -104,11 +106,12 @@ fn compile(
     let shared = Shared { names, started: &all.started, policies: &all.policies, templates: &set.templates };
     set.segments = segments::compile(&set.segments, documents, &shared, &mut faults);
     set.policies.extend(compile_policies(documents, &shared, &mut faults));
+    set.measures.extend(measures::compile(documents, &shared.names, &mut faults));
     let compiled = compile_journeys(documents, &shared, &mut faults);
     set.journeys.extend(compiled.into_iter().map(|journey| (journey.id.clone(), journey)));
     set.event_sources.extend(event_sources::compile(documents, &mut faults));
     let journeys: Vec<_> = set.journeys.values().cloned().collect();
-    set.index = Index::new(&journeys, set.segments.iter().map(|segment| &segment.rule));
+    set.index = Index::new(&journeys, set.segments.iter().map(|segment| &segment.rule), set.measures.values());
     set.entered_by = by_entry(&journeys);
     set.selectors = Arc::new(crate::selectors::of(&set));
     faults.finish(set)

@@ -15,6 +15,7 @@ use crate::document::Kind;
 use crate::document::catalog::CatalogDocument;
 use crate::document::channel::ChannelDocument;
 use crate::document::journey::JourneyDocument;
+use crate::document::measure::MeasureDocument;
 use crate::document::purpose::PurposeDocument;
 use crate::document::segment::SegmentDocument;
 use crate::document::step::TYPE_KEYS;
@@ -58,6 +59,7 @@ fn define(kind: Kind, generator: &mut SchemaGenerator) -> Schema {
         Kind::Channel => generator.subschema_for::<ChannelDocument>(),
         Kind::Source => generator.subschema_for::<SourceDocument>(),
         Kind::Catalog => generator.subschema_for::<CatalogDocument>(),
+        Kind::Measure => generator.subschema_for::<MeasureDocument>(),
     };
     // The parser reads `kind` itself, so the document types do not have that field.
     let definition = &mut generator.definitions_mut()[kind.name()];

@@ -3,16 +3,19 @@
 use baton_rules::{Rule, Selectors};
 
 use crate::definitions::Definitions;
+use crate::goal::Goal;
 use crate::journey::{ExitTrigger, Journey};
 use crate::step::StepKind;
 use crate::step::wait_for::Condition;
 
-/// What the segments, journeys and policies of a set read.
+/// What the segments, journeys, measures and policies of a set read.
 pub(crate) fn of(set: &Definitions) -> Selectors {
     let segments = set.segments.iter().map(|segment| &segment.rule);
+    let measures =
+        set.measures.values().flat_map(|measure| measure.events()).filter_map(|events| events.filter.as_ref());
 
     let mut selectors = Selectors::default();
-    for rule in segments.chain(set.policies.values().flat_map(baton_governance::Policy::rules)) {
+    for rule in segments.chain(measures).chain(set.policies.values().flat_map(baton_governance::Policy::rules)) {
         selectors.add(rule);
     }
     for journey in set.journeys.values() {
@@ -24,7 +27,7 @@ pub(crate) fn of(set: &Definitions) -> Selectors {
 fn rules_of(journey: &Journey) -> Vec<&Rule> {
     let mut rules: Vec<&Rule> = journey.entry.filter.iter().chain(&journey.audience).collect();
     rules.extend(journey.entry.schedule.as_ref().and_then(|schedule| schedule.audience.as_ref()));
-    rules.extend(journey.goal.as_ref().and_then(|goal| goal.pattern.filter.as_ref()));
+    rules.extend(journey.goal.as_ref().and_then(Goal::filter));
     rules.extend(journey.exits.iter().filter_map(|exit| match &exit.trigger {
         ExitTrigger::Event(pattern) => pattern.filter.as_ref(),
         ExitTrigger::When(rule) => Some(rule),

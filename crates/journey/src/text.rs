@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 pub mod deserializer;
 pub(crate) mod digits;
+pub mod edit;
 pub(crate) mod look_alikes;
 pub mod node;
 pub mod path;

@@ -3,6 +3,13 @@
 //! `fnv1a32` is FNV-1a over UTF-8 bytes. Version 2: `(fnv1a32(decimal(fnv1a32(seed + unit))) mod 10000) / 10000`. Version 1:
 //! `(fnv1a32(unit + seed) mod 1000) / 1000`.
 
+use crate::text_id::JourneyId;
+
+/// The name and seed of a journey's hold-out, unless it states them.
+pub fn holdout_seed(journey: &JourneyId) -> String {
+    format!("holdout {journey}")
+}
+
 /// How the hash of a unit is computed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum HashVersion {

@@ -18,7 +18,8 @@ use std::fmt;
 /// 8. The cluster has a suppression list. Statistics count unknown outcomes separately. Failed messages can be retried. Inbox keys name
 ///    the API key that issued them. A restored cluster can catch up, keeps its send ids, and may have another number of shards. Offsets of
 ///    sources name their topic. Customers store the state of rules, and sends what they were rendered from. Only the audience of a schedule
-///    has timers for it. Documents can be deleted. Customers can be erased and merged.
+///    has timers for it. Documents can be deleted. Customers can be erased and merged. Hold-outs and A/B tests observe
+///    goals in the same way. There are measures, costs, budgets, surveys and proposals, and statistics by channel and segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Format(pub u32);
 
@@ -109,6 +110,16 @@ impl Format {
     pub const MERGES: Self = Self(8);
     /// From here on a message step can have `devices`.
     pub const DEVICES: Self = Self(8);
+    /// From here on A/B tests observe their goal as hold-outs do, and goals keep their context.
+    pub const TRIALS: Self = Self(8);
+    /// From here on there are measures, costs and attribution, and statistics by channel, segment and link.
+    pub const ANALYTICS: Self = Self(8);
+    /// From here on journeys can have budgets.
+    pub const BUDGETS: Self = Self(8);
+    /// From here on messages can ask a survey question, and say why they were sent.
+    pub const SURVEYS: Self = Self(8);
+    /// From here on there are proposals, and API keys can have the role `proposer`.
+    pub const PROPOSALS: Self = Self(8);
 }
 
 impl fmt::Display for Format {

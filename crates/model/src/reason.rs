@@ -121,6 +121,8 @@ reason_codes! {
     FrequencyCap = "frequency_cap",
     /// A message of higher priority took the slot.
     Outranked = "outranked",
+    /// The journey's budget does not cover the message.
+    Budget = "budget",
     /// Waited longer than `max_defer`.
     MaxDefer = "max_defer",
     /// An operator dropped it.

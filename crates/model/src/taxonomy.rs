@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::money::Money;
 use crate::profile::{Profile, Subscription};
 use crate::text_id::{ChannelId, PurposeId, TopicId};
 use crate::value::Value;
@@ -56,6 +57,8 @@ pub struct Channel {
     pub providers: Vec<String>,
     /// The attempt is recorded before it is made and never repeated. `None`: its providers decide, see [`Capabilities`](crate::capabilities::Capabilities).
     pub at_most_once: Option<bool>,
+    /// The price of one message.
+    pub cost: Money,
 }
 
 /// The type of a channel, which determines the address that a customer needs.
@@ -97,7 +100,15 @@ impl ChannelKind {
 impl Channel {
     /// One with nothing but its kind.
     pub fn new(id: ChannelId, kind: ChannelKind) -> Self {
-        Self { id, kind, chat_trait: None, roles: Vec::new(), providers: Vec::new(), at_most_once: None }
+        Self {
+            id,
+            kind,
+            chat_trait: None,
+            roles: Vec::new(),
+            providers: Vec::new(),
+            at_most_once: None,
+            cost: Money::ZERO,
+        }
     }
 
     /// The customer's address on it; `None` is *unreachable*.

@@ -189,6 +189,10 @@ text_id!(
     SourceId, "source id", 64
 );
 text_id!(
+    /// A quantity that is measured from events, such as the time to a first order.
+    MeasureId, "measure id", 64
+);
+text_id!(
     /// A catalog of items that messages show.
     CatalogId, "catalog id", 64
 );

@@ -1,6 +1,6 @@
 //! What is noted of how a mail is read.
 
-use crate::text_id::PurposeId;
+use crate::text_id::{CustomerId, PurposeId};
 
 /// Open and click tracking for an email. Enable at least one of `opens` and `clicks`.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
@@ -14,4 +14,47 @@ pub struct Tracking {
     pub clicks: bool,
     /// The purpose that the customer must have consented to, both when the email is sent and when it is read.
     pub consent: PurposeId,
+}
+
+/// The most characters of a link in the statistics.
+const LINK_CHARS_MAX: usize = 200;
+
+/// A part of a path with so many digits is taken for the number of an order, an account or a token.
+const IDENTIFYING_DIGITS: usize = 6;
+
+/// So is one of this length with a capital letter.
+const TOKEN_BYTES: usize = 24;
+
+/// The name under which clicks on `url` are counted; `None` if it is no web address. Statistics outlive an erasure, so the name lacks
+/// the query, and has `*` for each part of the path that may identify the customer.
+pub fn link_name(url: &str, customer: &CustomerId) -> Option<String> {
+    let (scheme, rest) = url.split_once("://").filter(|(scheme, _)| ["http", "https"].contains(scheme))?;
+    let identifies = |part: &str| {
+        let digits = part.bytes().filter(u8::is_ascii_digit).count();
+        let is_token = part.len() >= TOKEN_BYTES && part.contains(char::is_uppercase);
+        is_token
+            || part == customer.as_str()
+            || part.contains('@')
+            || part.contains("%40")
+            || digits >= IDENTIFYING_DIGITS
+    };
+    let mut parts = rest.split(['?', '#', ' ']).next()?.split('/');
+    let host = parts.next()?.rsplit('@').next()?;
+    let path = parts.flat_map(|part| ["/", if identifies(part) { "*" } else { part }]);
+    Some([scheme, "://", host].into_iter().chain(path).flat_map(str::chars).take(LINK_CHARS_MAX).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_link_does_not_identify_its_recipient() {
+        let check = |url, name| assert_eq!(link_name(url, &"ada".parse().unwrap()).as_deref(), name, "{url}");
+        check("https://shop.example/sale/2026?to=ada@example.org#top", Some("https://shop.example/sale/2026"));
+        check("https://shop.example/users/ada/orders/1234567/", Some("https://shop.example/users/*/orders/*/"));
+        check("http://ada:secret@shop.example/u/ada%40example.org", Some("http://shop.example/u/*"));
+        check("https://shop.example/in/X5U3Uv9VwENEJeTInHDejBtsv", Some("https://shop.example/in/*"));
+        check("clicked on a phone", None);
+    }
 }

@@ -133,6 +133,12 @@ impl ClusterError {
 /// Why documents were not published or found.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DefinitionsError {
+    /// A proposal cannot be stored, approved or rejected.
+    #[error("{reason}")]
+    Proposal {
+        /// Why not.
+        reason: String,
+    },
     /// The set is not valid. Nothing was published.
     #[error("nothing was published: the documents have {}", counted(faults.len(), "error"))]
     Invalid {

@@ -8,6 +8,7 @@
 
 pub mod attempts;
 pub mod broker;
+pub mod budgets;
 pub mod callbacks;
 pub mod channel;
 pub mod clock;
@@ -26,5 +27,6 @@ pub mod readiness;
 pub mod record_store;
 pub mod replica;
 pub mod routing;
+pub mod surveys;
 pub mod tracker;
 pub mod webhooks;

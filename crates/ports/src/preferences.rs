@@ -19,6 +19,9 @@ pub trait UnsubscribeLinks: Send + Sync {
         send: SendId,
         address: Option<&CanonicalAddress>,
     ) -> Option<String>;
+
+    /// Where the customer gives that answer to the question of a send; `None` if no such page is configured.
+    fn answer_link(&self, customer: &CustomerId, send: SendId, answer: u8) -> Option<String>;
 }
 
 /// Answers whoever follows a link. A link is the part of its address that names the customer and the topic, as it came.
@@ -50,6 +53,8 @@ pub struct Choices {
     pub topic: TopicChoice,
     /// Every published topic, by name.
     pub topics: Vec<TopicChoice>,
+    /// Why the customer got that message, if its journey says so.
+    pub why: Option<String>,
 }
 
 /// A topic, and whether a customer gets it.

@@ -6,6 +6,9 @@ pub const LINKS: &str = "/unsubscribe/";
 /// The link of messages that go out to try a template: it names nobody.
 pub const TEST: &str = "test";
 
+/// The path of the answers to surveys, below the public URL.
+pub const SURVEY: &str = "/survey/";
+
 /// The path of tracked links, below the public URL.
 pub const TRACK: &str = "/track/";
 

@@ -12,6 +12,7 @@ pub mod access;
 pub mod admission;
 pub(crate) mod aside;
 pub mod attempts;
+pub mod budgets;
 pub mod channels;
 pub mod checksum;
 pub mod clock;

@@ -119,6 +119,9 @@ fn row(failure: &Failure) -> (Code, &'static str, Detail) {
         Failure::Definitions(DefinitionsError::Refused { .. }) => {
             (Code::FailedPrecondition, "NOT_DELETED", Detail::None)
         }
+        Failure::Definitions(DefinitionsError::Proposal { .. }) => {
+            (Code::FailedPrecondition, "PROPOSAL_STATE", Detail::None)
+        }
         Failure::Definitions(DefinitionsError::Unavailable { .. }) => {
             (Code::Unavailable, "DEFINITIONS_UNAVAILABLE", retry(RETRY_AFTER))
         }

@@ -1,11 +1,16 @@
-//! Whether an arm of an experiment reaches the goal more often than its control.
+//! Whether an arm of an experiment converts more often, or earns more, than its control.
+//!
+//! Arms are compared only within strata, which are periods of equal weights. Pooling them would take a drift of the base rate for an
+//! effect. The differences are combined with the Mantel-Haenszel weights n₁n₀/(n₁+n₀).
 //!
 //! The interval is the asymptotic confidence sequence of Waudby-Smith, Arbour, Sinha, Kennedy and Ramdas ("Time-uniform central limit
-//! theory and asymptotic confidence sequences", 2024) for the difference of two rates. All intervals of an experiment hold together, however
-//! often and whenever somebody looks; several arms share the error by Bonferroni's rule. Pearson's chi-squared test finds a sample ratio
-//! mismatch.
+//! theory and asymptotic confidence sequences", 2024). All intervals of an experiment hold together, however often and whenever somebody
+//! looks; several arms share the error by Bonferroni's rule. Pearson's chi-squared test finds a sample ratio mismatch in any stratum.
 
+use baton_model::text_id::SegmentId;
 use statrs::distribution::{ChiSquared, ContinuousCDF};
+
+use crate::figure::{Counts, Figure, Measure, Variant, add_values};
 
 /// The chance that some interval of an experiment ever misses the truth.
 const ALPHA: f64 = 0.05;
@@ -19,12 +24,20 @@ const EXPECTED_MIN: f64 = 25.0;
 /// Arms whose sizes are less likely than this were not filled by chance.
 const MISMATCH_BELOW: f64 = 0.001;
 
-/// Arms that are compared. The first is the control.
+/// The chi-squared test needs so many units to be expected in each arm of a stratum.
+const EXPECTED_UNITS_MIN: f64 = 5.0;
+
+/// Arms that are compared.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Experiment(pub Vec<Arm>);
+pub struct Experiment {
+    /// How many arms are compared, including the control.
+    pub arms: usize,
+    /// The arms of each stratum: the control, the compared ones in order, and then any that no longer exist.
+    pub strata: Vec<Vec<Arm>>,
+}
 
 /// Units that were treated alike.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Arm {
     /// The share of all units that it is meant to get.
     pub share: f64,
@@ -32,9 +45,22 @@ pub struct Arm {
     pub units: u64,
     /// How many of them reached the goal.
     pub goals: u64,
+    /// The sum of each unit's total value.
+    pub value: f64,
+    /// The sum of the squares of those totals.
+    pub squares: f64,
 }
 
-/// By how much the rate of an arm is above that of the control: 0.01 is one percentage point.
+/// What is compared, per unit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    /// Whether it reached the goal.
+    Conversion,
+    /// Its total value.
+    Value,
+}
+
+/// By how much an arm is above the control, per unit. For conversions, 0.01 is one percentage point.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Lift {
     /// As measured.
@@ -58,42 +84,131 @@ pub enum Finding {
     Worse(Lift),
 }
 
+impl Finding {
+    /// Its name in the API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::TooEarly => "too_early",
+            Self::Mismatch => "mismatch",
+            Self::Unclear(_) => "unclear",
+            Self::Better(_) => "better",
+            Self::Worse(_) => "worse",
+        }
+    }
+
+    /// Its interval, if it has one.
+    pub fn lift(self) -> Option<Lift> {
+        match self {
+            Self::TooEarly | Self::Mismatch => None,
+            Self::Unclear(lift) | Self::Better(lift) | Self::Worse(lift) => Some(lift),
+        }
+    }
+}
+
+impl Arm {
+    /// The units of a variant, or else of one side of the hold-out, in the statistics of one version of a journey.
+    pub fn counted(counts: &Counts, variant: Option<&Variant>, held_out: bool, segment: Option<&SegmentId>) -> Self {
+        let measures = [Measure::Units { held_out }, Measure::Converted { held_out }, Measure::Squares { held_out }];
+        let [units, converted, squares] = measures.map(|measure| {
+            let figure = Figure { variant: variant.cloned(), segment: segment.cloned(), ..Figure::of(measure) };
+            counts.get(&figure).map_or((0, 0.0), |amount| (amount.count.try_into().unwrap_or(0), amount.value))
+        });
+        Self { share: 0.0, units: units.0, goals: converted.0, value: converted.1, squares: squares.1 }
+    }
+
+    /// With further units.
+    #[must_use]
+    pub fn plus(self, more: Self) -> Self {
+        let (value, squares) = (add_values(self.value, more.value), add_values(self.squares, more.squares));
+        Self { units: self.units + more.units, goals: self.goals + more.goals, value, squares, ..self }
+    }
+
+    /// Without some of its units.
+    #[must_use]
+    pub fn minus(self, part: Self) -> Self {
+        let (units, goals) = (self.units.saturating_sub(part.units), self.goals.saturating_sub(part.goals));
+        Self { units, goals, value: self.value - part.value, squares: self.squares - part.squares, ..self }
+    }
+
+    /// The mean of the outcome, and its variance among the units.
+    fn moments(self, outcome: Outcome) -> (f64, f64) {
+        let goals = real(self.goals.min(self.units));
+        let (sum, squares) = if outcome == Outcome::Value { (self.value, self.squares) } else { (goals, goals) };
+        let mean = sum / real(self.units);
+        (mean, (squares / real(self.units) - mean * mean).max(0.0))
+    }
+}
+
 impl Experiment {
-    /// Of each arm but the control, in order.
-    pub fn findings(&self) -> Vec<Finding> {
-        let Some((control, others)) = self.0.split_first() else { return Vec::new() };
-        let (alpha, is_mismatch) = (ALPHA / real(others.len() as u64), self.chance_of_sizes() < MISMATCH_BELOW);
-        let finding = |arm| match lift(control, arm, alpha) {
+    /// Of each compared arm but the control, in order. The error is shared with `looks` analyses in all, such as one for each segment.
+    pub fn findings(&self, outcome: Outcome, looks: usize) -> Vec<Finding> {
+        let alpha = ALPHA / real((self.arms.saturating_sub(1) * looks) as u64);
+        let chances: Vec<f64> = self.strata.iter().filter_map(|arms| chance_of_sizes(arms)).collect();
+        let is_mismatch = chances.iter().any(|chance| chance * real(chances.len() as u64) < MISMATCH_BELOW);
+        let finding = |arm| match self.lift(arm, outcome, alpha) {
             None => Finding::TooEarly,
             Some(_) if is_mismatch => Finding::Mismatch,
             Some(lift) if lift.estimate > lift.margin => Finding::Better(lift),
             Some(lift) if lift.estimate < -lift.margin => Finding::Worse(lift),
             Some(lift) => Finding::Unclear(lift),
         };
-        others.iter().map(finding).collect()
+        (1..self.arms).map(finding).collect()
     }
 
-    /// How likely it is that chance makes the arms differ so much from their shares, or more.
-    fn chance_of_sizes(&self) -> f64 {
-        let (all, arms) =
-            (self.0.iter().map(|arm| real(arm.units)).sum::<f64>(), self.0.iter().filter(|arm| arm.share > 0.0));
-        let statistic: f64 =
-            arms.clone().map(|arm| (real(arm.units) - all * arm.share).powi(2) / (all * arm.share)).sum();
-        let distribution = ChiSquared::new(real(arms.count() as u64) - 1.0).ok().filter(|_| statistic.is_finite());
-        distribution.map_or(1.0, |distribution| distribution.sf(statistic))
+    fn lift(&self, arm: usize, outcome: Outcome, alpha: f64) -> Option<Lift> {
+        let pairs = self.strata.iter().filter_map(|arms| Some((*arms.first()?, *arms.get(arm)?)));
+        let pairs = pairs.filter(|(control, arm)| control.units > 0 && arm.units > 0);
+        let compared: Vec<_> = pairs.map(|(control, arm)| Comparison::of(control, arm, outcome)).collect();
+        let sum = |term: fn(&Comparison) -> f64| compared.iter().map(term).sum::<f64>();
+        if sum(|one| one.expected) < EXPECTED_MIN {
+            return None;
+        }
+        let weight = sum(|one| one.weight);
+        let standard_error = sum(|one| one.weight * one.weight * one.variance).sqrt() / weight;
+        let margin = standard_error * boundary(sum(|one| one.units), alpha);
+        Some(Lift { estimate: sum(|one| one.weight * one.difference) / weight, margin })
     }
 }
 
-fn lift(control: &Arm, arm: &Arm, alpha: f64) -> Option<Lift> {
-    let units = real(control.units) + real(arm.units);
-    let pooled = (real(control.goals) + real(arm.goals)) / units.max(1.0);
-    if real(control.units.min(arm.units)) * pooled.min(1.0 - pooled) < EXPECTED_MIN {
+/// An arm against the control, within one stratum.
+struct Comparison {
+    units: f64,
+    weight: f64,
+    difference: f64,
+    /// Of the difference.
+    variance: f64,
+    /// The goals that the smaller arm can expect, or its misses if those matter and are fewer.
+    expected: f64,
+}
+
+impl Comparison {
+    fn of(control: Arm, arm: Arm, outcome: Outcome) -> Self {
+        let (both, sizes) = (control.plus(arm), [control.units, arm.units].map(real));
+        let (units, (rate, _)) = (real(both.units), both.moments(Outcome::Conversion));
+        let weight = sizes[0] * sizes[1] / units;
+        // The effective number of values. Conversions without a value add nothing to it, such as those of an earlier release.
+        let valued = if both.squares > 0.0 { both.value.powi(2) / both.squares } else { 0.0 };
+        let expected =
+            sizes[0].min(sizes[1]) * rate.min(if outcome == Outcome::Value { valued / units } else { 1.0 - rate });
+        let [(base, base_variance), (mean, variance)] = [control, arm].map(|arm| arm.moments(outcome));
+        let separate = base_variance / sizes[0] + variance / sizes[1];
+        // An arm underestimates its own variance if it is small, or happens to lack the rare large values. The variance that the
+        // difference has under random assignment alone is then the lower limit.
+        let pooled = both.moments(outcome).1 * units / (units - 1.0) / weight;
+        let is_reliable = outcome == Outcome::Conversion && expected >= EXPECTED_MIN;
+        let variance = if is_reliable { separate } else { separate.max(pooled) };
+        Self { units, weight, difference: mean - base, variance, expected }
+    }
+}
+
+/// How likely it is that chance makes the arms of a stratum differ so much from their shares, or more. `None` if they are too small.
+fn chance_of_sizes(arms: &[Arm]) -> Option<f64> {
+    let (all, arms) = (arms.iter().map(|arm| real(arm.units)).sum::<f64>(), arms.iter().filter(|arm| arm.share > 0.0));
+    if arms.clone().any(|arm| all * arm.share < EXPECTED_UNITS_MIN) {
         return None;
     }
-    let rate = |arm: &Arm| (real(arm.goals) / real(arm.units)).min(1.0);
-    let variance = |arm: &Arm| rate(arm) * (1.0 - rate(arm)) / real(arm.units);
-    let standard_error = (variance(control) + variance(arm)).sqrt();
-    Some(Lift { estimate: rate(arm) - rate(control), margin: standard_error * boundary(units, alpha) })
+    let statistic: f64 = arms.clone().map(|arm| (real(arm.units) - all * arm.share).powi(2) / (all * arm.share)).sum();
+    Some(ChiSquared::new(real(arms.count() as u64) - 1.0).ok()?.sf(statistic))
 }
 
 /// The margin in standard errors, where a single look would take 1.96.

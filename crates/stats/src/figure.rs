@@ -2,18 +2,48 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::MessageStatus;
-use baton_model::text_id::{CustomerId, JourneyId, StepId};
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId, MeasureId, SegmentId, StepId};
 use jiff::Timestamp;
+
+use crate::histogram::Bound;
 
 /// Whose figures.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Subject {
-    /// `None` for what is counted of customers.
-    pub journey: Option<JourneyId>,
-    /// The version since which the journey has been as it is.
+    /// What is counted.
+    pub scope: Scope,
+    /// The version since which the journey has been as it is; 0 for a measure or a segment.
     pub version: DefinitionsVersion,
+}
+
+impl Subject {
+    /// A subject whose versions are counted together.
+    pub fn unversioned(scope: Scope) -> Self {
+        Self { scope, version: DefinitionsVersion(0) }
+    }
+}
+
+/// What statistics are about.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scope {
+    /// The customers as a whole.
+    Customers,
+    /// A journey.
+    Journey(JourneyId),
+    /// A `Measure` document.
+    Measure(MeasureId),
+    /// The membership of a segment.
+    Segment(SegmentId),
+}
+
+impl Scope {
+    /// The journey, if it is one.
+    pub fn journey(&self) -> Option<&JourneyId> {
+        if let Self::Journey(journey) = self { Some(journey) } else { None }
+    }
 }
 
 /// A way of a `split` step.
@@ -34,6 +64,39 @@ pub struct Figure {
     pub step: Option<StepId>,
     /// What.
     pub measure: Measure,
+    /// Only of customers who were in this segment at entry. They are also in the figure without one.
+    pub segment: Option<SegmentId>,
+    /// The channel of the message. Unlike variants and segments, it divides a figure without repeating it.
+    pub channel: Option<ChannelId>,
+}
+
+impl Figure {
+    /// The figure of a whole subject.
+    pub fn of(measure: Measure) -> Self {
+        Self { variant: None, step: None, measure, segment: None, channel: None }
+    }
+}
+
+/// How a conversion is divided among the messages before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Attribution {
+    /// The first message gets all of it.
+    FirstTouch,
+    /// The last message gets all of it.
+    LastTouch,
+    /// All messages get the same share.
+    EqualShares,
+}
+
+impl Attribution {
+    /// The count of one whole conversion, so that the shares of one add up exactly.
+    pub const WHOLE: i64 = 1_000_000;
+
+    /// The number of conversions that a count stands for.
+    #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+    pub fn conversions(count: i64) -> f64 {
+        count as f64 / Self::WHOLE as f64
+    }
 }
 
 /// What a figure counts. Reasons are stable words or come from documents, so there are few.
@@ -64,12 +127,13 @@ pub enum Measure {
     Held(String),
     /// Messages that ended without going out.
     NotSent(String),
-    /// Units of an experiment: of the figure's variant, or else of the hold-out.
+    /// Units of an experiment: of the figure's variant, or else of the hold-out. They and their outcomes count for the day on which their
+    /// observation window ends.
     Units {
         /// They were kept out.
         held_out: bool,
     },
-    /// Those of them that reached the goal.
+    /// Those of them that reached the goal, and the value of all their conversions.
     Converted {
         /// They were kept out.
         held_out: bool,
@@ -90,6 +154,38 @@ pub enum Measure {
     Parked,
     /// Customers.
     Customers,
+    /// In its value, the sum over the units of an experiment of the square of each unit's total value.
+    Squares {
+        /// They were kept out.
+        held_out: bool,
+    },
+    /// Enrolments that left the step after waiting for at most so long, and the seconds that they waited.
+    Stayed(Bound),
+    /// Messages in which that link was clicked.
+    Clicked(String),
+    /// Shares of conversions, of which [`Attribution::WHOLE`] make one, and their value.
+    Credited(Attribution),
+    /// What channels charge for the messages, in millionths.
+    SendingCost,
+    /// What message steps say that their messages cost beyond that, in millionths.
+    StepCost,
+    /// Messages that waited or were dropped because of a message of that journey.
+    HeldBy(JourneyId),
+    /// Observations of a `Measure` document, and their sum.
+    Observed {
+        /// The value of its `by`.
+        group: String,
+        /// The bucket of the histogram.
+        up_to: Bound,
+    },
+    /// Times that a `Measure` document began to wait for its event.
+    Started,
+    /// Those of them that have been followed by the event. They count for the day on which they started.
+    Completed,
+    /// Customers who entered a segment.
+    Joined,
+    /// Customers who left a segment.
+    Departed,
 }
 
 impl Measure {
@@ -101,7 +197,20 @@ impl Measure {
 
     /// Whether it says nothing once it is summed over steps.
     pub(crate) fn needs_step(&self) -> bool {
-        matches!(self, Self::Arrived | Self::Left { .. })
+        matches!(self, Self::Arrived | Self::Left { .. } | Self::Stayed(_) | Self::Clicked(_))
+    }
+
+    /// Whether it belongs to the results of an experiment.
+    pub fn is_of_experiment(&self) -> bool {
+        matches!(self, Self::Units { .. } | Self::Converted { .. } | Self::Squares { .. })
+    }
+
+    /// Its text that comes from events or messages, and so may have any number of values.
+    pub(crate) fn label(&mut self) -> Option<&mut String> {
+        match self {
+            Self::Clicked(label) | Self::Observed { group: label, .. } => Some(label),
+            _ => None,
+        }
     }
 }
 
@@ -155,4 +264,22 @@ pub struct Fact {
     pub figure: Figure,
     /// How much.
     pub amount: Amount,
+}
+
+impl Fact {
+    /// The fact as nodes of that format can store it, if they can.
+    pub fn in_format(mut self, format: Format) -> Option<Self> {
+        use Measure::{Clicked, Credited, HeldBy, SendingCost, Squares, Stayed, StepCost};
+        if format >= Format::ANALYTICS {
+            return Some(self);
+        }
+        let is_newer = matches!(self.subject.scope, Scope::Measure(_) | Scope::Segment(_))
+            || self.figure.segment.is_some()
+            || matches!(
+                self.figure.measure,
+                Squares { .. } | Stayed(_) | Clicked(_) | Credited(_) | HeldBy(_) | SendingCost | StepCost
+            );
+        self.figure.channel = None;
+        (!is_newer).then_some(self)
+    }
 }

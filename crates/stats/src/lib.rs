@@ -14,12 +14,14 @@
 
 mod experiment;
 mod figure;
+mod histogram;
 mod journal;
 mod period;
 mod table;
 
-pub use experiment::{Arm, Experiment, Finding, Lift};
-pub use figure::{Amount, Counts, Fact, Figure, Measure, Subject, Variant};
-pub use journal::{Depth, JournalEntry, Page, pages};
+pub use experiment::{Arm, Experiment, Finding, Lift, Outcome};
+pub use figure::{Amount, Attribution, Counts, Fact, Figure, Measure, Scope, Subject, Variant};
+pub use histogram::{Bound, DURATION_BOUNDS, NUMBER_BOUNDS};
+pub use journal::{Depth, JournalEntry, LABELS_MAX, OTHER_LABELS, Page, pages};
 pub use period::{Calendar, Grain, Period};
 pub use table::{By, Group, Query, Sum, Table};

@@ -1,5 +1,7 @@
 //! Hours and days on the cluster's clock, and for how long their figures are kept.
 
+use std::ops::Range;
+
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ToSpan};
@@ -72,6 +74,11 @@ impl Calendar {
     pub fn oldest(&self, grain: Grain) -> Period {
         let days = if grain == Grain::Day { DAYS_OF_DAYS } else { DAYS_OF_HOURS };
         self.first_of(grain, self.day(self.now).saturating_sub(days.days()))
+    }
+
+    /// The days from one day on, including all that are still to come.
+    pub fn from_day(first: Date) -> Range<Period> {
+        Period::Day(first)..Period::Day(Date::MAX)
     }
 
     /// When a period begins.

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::ops::Range;
 
 use baton_model::ids::DefinitionsVersion;
-use baton_model::text_id::{CustomerId, JourneyId, StepId};
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId, StepId};
 use jiff::ToSpan;
 use jiff::civil::Date;
 
@@ -22,16 +22,23 @@ pub struct Query {
     pub version: Option<DefinitionsVersion>,
     /// Only those of this variant.
     pub variant: Option<Variant>,
+    /// Only those of customers who were in this segment at entry.
+    pub segment: Option<SegmentId>,
+    /// Only those of messages on this channel.
+    pub channel: Option<ChannelId>,
     /// Only so many days.
     pub days: Option<NonZeroU32>,
     /// No day after this one; `None` is today.
     pub last_day: Option<Date>,
+    /// All journeys are added up.
+    pub combined: bool,
     /// What is told apart besides journeys.
     pub by: By,
 }
 
 /// What a table tells apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the dimensions are independent of each other")]
 pub struct By {
     /// Versions.
     pub version: bool,
@@ -39,6 +46,10 @@ pub struct By {
     pub step: bool,
     /// Variants.
     pub variant: bool,
+    /// Segments.
+    pub segment: bool,
+    /// Channels.
+    pub channel: bool,
     /// Days or hours.
     pub time: Option<Grain>,
 }
@@ -64,11 +75,15 @@ impl Query {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Group {
     /// The journey.
-    pub journey: JourneyId,
+    pub journey: Option<JourneyId>,
     /// Its version.
     pub version: Option<DefinitionsVersion>,
     /// The variant; `None` is all enrolments.
     pub variant: Option<Variant>,
+    /// The segment; `None` is all enrolments.
+    pub segment: Option<SegmentId>,
+    /// The channel; `None` is what has none.
+    pub channel: Option<ChannelId>,
     /// The step; `None` is what happens at none.
     pub step: Option<StepId>,
     /// The day or the hour.
@@ -124,22 +139,26 @@ impl Table {
         } else {
             periods.is_some_and(|wanted| wanted.contains(&page.period))
         };
-        let Some(journey) = page.subject.journey.as_ref().filter(|_| is_wanted) else { return };
+        let Some(journey) = page.subject.scope.journey().filter(|_| is_wanted) else { return };
         if query.journey.as_ref().is_some_and(|only| only != journey)
             || query.version.is_some_and(|only| only != page.subject.version)
         {
             return;
         }
-        for (Figure { variant, step, measure }, amount) in counts {
+        for (Figure { variant, step, measure, segment, channel }, amount) in counts {
             let has_variant = *variant == query.variant || (query.by.variant && query.variant.is_none());
-            let is_of_experiment = matches!(measure, Measure::Units { .. } | Measure::Converted { .. });
-            if !has_variant || is_of_experiment || (measure.needs_step() && !query.by.step) {
+            let has_segment = *segment == query.segment || (query.by.segment && query.segment.is_none());
+            let has_channel = query.channel.is_none() || *channel == query.channel;
+            let is_shown = !measure.is_of_experiment() && (query.by.step || !measure.needs_step());
+            if !(has_variant && has_segment && has_channel && is_shown) {
                 continue;
             }
             let group = Group {
-                journey: journey.clone(),
+                journey: (!query.combined).then(|| journey.clone()),
                 version: query.by.version.then_some(page.subject.version),
                 variant: variant.clone(),
+                segment: segment.clone(),
+                channel: channel.clone().filter(|_| query.by.channel),
                 step: step.clone().filter(|_| query.by.step),
                 period: if query.by.time.is_some() { page.period } else { Period::Total },
             };

@@ -24,6 +24,9 @@ const LOOPS: [&str; 2] = ["forloop", "tablerowloop"];
 /// The fields of `message`: all that a sender tells of the send.
 const MESSAGE: [&str; 5] = ["id", "channel", "journey", "step", "time"];
 
+/// The further fields of `message`, if its journey has `why` or its step `ask`.
+const MESSAGE_EXTRAS: [&str; 3] = ["why", "question", "answers"];
+
 /// The fields of `event`; what its sender wrote stands below `properties` and `context`.
 const EVENT: [&str; 5] = ["name", "message_id", "timestamp", "properties", "context"];
 
@@ -88,7 +91,7 @@ fn check_path(root: &str, path: &Path, made: &BTreeSet<&str>, variables: &BTreeS
 
 fn check_field(root: &str, field: &str, variables: &BTreeSet<String>) -> Result<(), String> {
     let there = match root {
-        "message" => MESSAGE.to_vec(),
+        "message" => [MESSAGE.as_slice(), &MESSAGE_EXTRAS].concat(),
         "event" => EVENT.to_vec(),
         "vars" => variables.iter().map(String::as_str).collect(),
         _ => return Ok(()),

@@ -37,6 +37,12 @@ impl Credential {
     }
 }
 
+/// Who is behind a `by`: its API key, such as `key deploy`, or else the name itself.
+pub fn principal(by: &str) -> &str {
+    let credential = by.strip_suffix(')').and_then(|rest| rest.rsplit_once('(')).map(|(_, credential)| credential);
+    credential.filter(|credential| credential.starts_with("key ")).unwrap_or(by)
+}
+
 #[cfg(test)]
 mod tests {
     use prost::{Message, Name};

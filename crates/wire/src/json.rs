@@ -67,7 +67,7 @@ fn from_dynamic(message: &DynamicMessage) -> Value {
     as_written(shown)
 }
 
-fn dynamic<M: Message + Name>(message: &M) -> DynamicMessage {
+pub(crate) fn dynamic<M: Message + Name>(message: &M) -> DynamicMessage {
     let descriptor = CONTRACT.get_message_by_name(&M::full_name()).expect("the contract has all generated messages");
     DynamicMessage::decode(descriptor, message.encode_to_vec().as_slice())
         .expect("what a message encodes its descriptor decodes")

@@ -49,6 +49,7 @@ pub fn to_pb(customer: &CustomerId, send: &Send) -> pb::Message {
         journey: send.kind.journey.to_string(),
         step: send.kind.step.to_string(),
         visit: send.visit.0,
+        definitions_version: send.kind.version.0,
         enrolment: send.enrolment.to_string(),
         channel: send.kind.channel.to_string(),
         template: send.kind.template.to_string(),

@@ -1,6 +1,7 @@
 //! One line for people about each thing that happened: what, to what, until when, why. Times are in UTC.
 
 mod clock;
+mod experiment;
 pub mod sentence;
 mod telling;
 mod why;
@@ -14,6 +15,7 @@ use baton_model::value::{Fields, Value};
 use jiff::Timestamp;
 
 pub use clock::Clock;
+pub use experiment::{experiment_notes, lift_in_words};
 use telling::telling;
 
 /// What an event was and what it was about, such as `track Order Completed: order_id=o-7, total=59.9`; of one that stated traits, those.

@@ -55,6 +55,11 @@ async fn who_has_consented_is_tracked_by_links_that_lead_nowhere_else() {
 
     stage.visit(1, page, &[]).await;
     eventually("the click", async || stage.newest("ada").await.click_time).await;
+    let stats: serde_json::Value = stage.operator.does("journey stats resend --by step -o json").await.parse().unwrap();
+    assert_eq!(
+        crate::figures::columns(&stats["rows"][1]["links"], &["name", "count"]),
+        json!([["https://shop.example/thé", 1]])
+    );
     let of_another_kind = unsubscribe.replace("/unsubscribe/", "/track/");
     for link in [&page[..page.len() - 4], &format!("{page}AAAA"), &of_another_kind] {
         assert_eq!(stage.visit(1, link, &[]).await.status, 404, "{link}");

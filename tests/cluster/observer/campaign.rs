@@ -20,6 +20,9 @@ use crate::arena::Arena;
 /// Enough to keep the providers busy through all faults.
 pub(super) const RECIPIENTS: usize = 900;
 
+/// The requests that the budget of the journey `paid` covers. It is spent throughout the faults.
+pub(super) const BUDGETED: u64 = 500;
+
 /// The text of the campaign.
 pub(super) const SALE: &str = "Sale";
 
@@ -61,6 +64,16 @@ policies: [few]
 entry: {event: Offer, key: event.properties.offer}
 reentry: {max_concurrent: 4}
 steps: [{id: send, message: {channel: app, template: sale, on_capped: drop}}]
+---
+{kind: Channel, id: paid, type: webhook, cost: 0.25}
+---
+kind: Journey
+id: paid
+category: service
+entry: {event: Sale}
+budget: {amount: 125}
+max_defer: 10s
+steps: [{id: spread, delay: {random: {min: 1s, max: 45s}}}, {id: send, message: {channel: paid, template: sale}}]
 ";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

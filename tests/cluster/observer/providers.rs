@@ -1,5 +1,5 @@
 //! A slow, rate-limited SMS provider without idempotency keys, and a mail server. Both note when each message arrives.
-//! A webhook receiver takes the offers that are subject to a frequency cap.
+//! A webhook receiver takes the offers that are subject to a frequency cap, and another those that are subject to a budget.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -47,6 +47,7 @@ pub(super) struct Providers {
     sms: StandIn,
     mail: MailSink,
     app: HttpSink,
+    paid: HttpSink,
     log: Arc<Mutex<Log>>,
     _watcher: JoinSet<()>,
 }
@@ -63,7 +64,7 @@ impl Providers {
         let mail = MailSink::start(SocketAddr::from(([127, 0, 0, 1], 0))).await.unwrap();
         let mut watcher = JoinSet::new();
         watcher.spawn(watch_mail(mail.receipts().clone(), Arc::clone(&log)));
-        Self { sms: sms.await, mail, app: sink().await, log, _watcher: watcher }
+        Self { sms: sms.await, mail, app: sink().await, paid: sink().await, log, _watcher: watcher }
     }
 
     pub(super) fn configure(&self, config: &mut Config) {
@@ -82,6 +83,12 @@ impl Providers {
         settings["delivery"].as_table_mut().unwrap().insert("complaints_percent_max".to_owned(), 100.0.into());
         settings["delivery"]["providers"].as_table_mut().unwrap().extend(more);
         add_channel(config, "app", &self.app);
+        add_channel(config, "paid", &self.paid);
+    }
+
+    /// The requests that were charged to a budget, including repeated ones.
+    pub(super) fn paid_requests(&self) -> u64 {
+        self.paid.receipts().attempts()
     }
 
     pub(super) fn arrivals(&self, medium: Medium) -> Vec<Arrival> {

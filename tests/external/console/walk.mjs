@@ -2,10 +2,12 @@
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { Client } from "@modelcontextprotocol/sdk/client/index.js";
+import { StdioClientTransport } from "@modelcontextprotocol/sdk/client/stdio.js";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
 
-const { demo, troubles, keys, odd } = JSON.parse(process.env.STAGE);
+const { assistant, demo, troubles, keys, odd } = JSON.parse(process.env.STAGE);
 const browser = await chromium.launch({
   executablePath: execSync("command -v chromium").toString().trim(),
   args: ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
@@ -123,7 +125,7 @@ async function aSupportAgentAsksWhy() {
   await sees(plain, "Entered the journey");
 }
 
-const PAGES = `overview journeys journey?id=habit&step=ask journey?id=habit&view=list versions?id=habit audience?journey=habit&step=ask customers customer?id=ada
+const PAGES = `overview insights proposals journeys journey?id=habit&step=ask journey?id=habit&view=list versions?id=habit audience?journey=habit&step=ask customers customer?id=ada
   why?customer=ada&journey=refund messages approvals dead parked publish publish?kind=Journey&id=habit cluster plan audit`.split(/\s+/);
 
 async function aMarketerAsksWhetherItWorks() {
@@ -384,9 +386,64 @@ async function aSupportAgentMergesTwoCustomers() {
   await sees(page.locator("#standing"), "Ticket 2");
 }
 
+async function aMarketerAsksWhatPays() {
+  const page = await open();
+  await page.goto(demo);
+  await follow(page, "Insights");
+  await page.getByLabel("Period").selectOption("All time");
+  await press(page, "Show");
+  await page.waitForURL(/days=0/);
+  await sees(page.locator("tr", { hasText: "welcome" }), "Add a hold-out");
+  await look(page, "insights");
+  const [download] = await Promise.all([page.waitForEvent("download"), follow(page, "Export CSV")]);
+  assert.match(readFileSync(await download.path(), "utf8"), /^journey,sent,credited.goals,.*^win-back,/ms);
+  await follow(page, "End cart-recovery");
+  await sees(page, "Nobody has entered the journey for 90 days");
+  await sees(page.locator("ins"), "valid: {until: ");
+  await look(page, "proposal");
+  await press(page, "Reject");
+  await sees(page, "tell the author why");
+}
+
+async function anAssistantProposesAndAPersonApproves() {
+  const client = new Client({ name: "walk", version: "1" });
+  const env = { BATON_ENDPOINT: assistant.endpoint, BATON_CA: assistant.ca, BATON_KEY: assistant.key };
+  await client.connect(new StdioClientTransport({ command: assistant.baton, args: ["mcp"], env }));
+  try {
+    const { tools } = await client.listTools();
+    assert.deepEqual([tools.length, tools.filter((tool) => !tool.annotations.readOnlyHint).map((tool) => tool.name)], [14, ["propose"]]);
+    const call = (name, input) => client.callTool({ name, arguments: input });
+    const { text } = (await call("get_document", { kind: "Journey", id: "review" })).structuredContent;
+    const files = (wait) => [{ name: "review.yaml", text: text.replace(/\d+d/, wait) }];
+    assert.equal((await call("validate", { files: files("soon") })).structuredContent.errors.length, 1);
+    const events = [{ customer_id: "x", message_id: "1", type: "EVENT_TYPE_TRACK", name: "Paid", timestamp: "2024-01-01T00:00:00Z" }];
+    assert.ok((await call("simulate", { customer_id: "x", events, files: files("25d") })).structuredContent.decisions.length > 0);
+    assert.match((await call("explain", { customer_id: "ada", journey: "review" })).content[0].text, /requires the role read/);
+    const made = await call("propose", { files: files("25d"), title: `Sooner ${odd[1]}`, reason: odd[2] });
+    assert.equal(made.structuredContent?.author, "AI assistant walk (key proposers)", JSON.stringify(made));
+  } finally {
+    await client.close();
+  }
+  const page = await logIn("author", "proposals");
+  await look(page);
+  await follow(page, "Sooner");
+  await sees(page.locator("ins"), "for: 25d");
+  await look(page);
+  const [download] = await Promise.all([page.waitForEvent("download"), follow(page, "Download patch")]);
+  assert.match(readFileSync(await download.path(), "utf8"), /^\+.*for: 25d/m);
+  await page.getByLabel("Comment").fill("Fine by me");
+  await press(page, "Approve and publish");
+  await sees(page, "Approved and published.");
+  await sees(page, "Fine by me");
+  await look(page);
+  await page.goto(`${troubles}/publish?kind=Journey&id=review`);
+  assert.match(await page.locator("textarea").first().inputValue(), /for: 25d/);
+}
+
 const STORIES = [
   aSupportAgentAsksWhy, aMarketerAsksWhetherItWorks, everyRoleSeesEveryPage, textsStayTexts, whatWaitsIsDecided,
   twoAuthorsEditOneJourney, anOperatorMendsTheCluster, aPrivacyOfficerErasesACustomer, aSupportAgentMergesTwoCustomers,
+  aMarketerAsksWhatPays, anAssistantProposesAndAPersonApproves,
 ];
 
 try {

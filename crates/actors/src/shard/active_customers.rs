@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::Addr;
-use baton_customer::{Customer, TrialGoal};
+use baton_customer::{Customer, Watch};
 use baton_journey::library::Library;
 use baton_model::ids::Epoch;
 use baton_model::text_id::CustomerId;
@@ -260,8 +260,8 @@ fn load_versions(customer: &Customer, library: &Library) {
     let sections = customer.sections();
     let live = sections.enrolments.live.values().map(|enrolment| enrolment.version);
     let goals = sections.enrolments.open_goals.iter().map(|goal| goal.version);
-    let trials = sections.enrolments.experiments.trials.values();
-    let trials = trials.filter(|trial| matches!(trial.goal, TrialGoal::Watched { .. })).map(|trial| trial.version);
+    let trials = sections.enrolments.experiments.trials().map(|(_, trial)| trial);
+    let trials = trials.filter(|trial| matches!(trial.watch, Watch::Goal { .. })).map(|trial| trial.version);
     for version in live.chain(goals).chain(trials).chain([sections.head.version]) {
         // The decision reports a version that cannot be loaded.
         let _ = library.load(version);

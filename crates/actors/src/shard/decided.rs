@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use actix::Context;
-use baton_customer::{Answer, Before, Customer, Decision, OutboxChange, TimerChange};
-use baton_journey::library::Library;
+use baton_customer::{Answer, Before, Customer, Decision, Environment, OutboxChange, TimerChange};
 use baton_model::format::Format;
 use baton_model::ids::SendId;
 use baton_model::queue::QueueId;
@@ -93,8 +92,15 @@ impl Written {
     }
 
     /// Adds the figures of the decision, and its row of the index of attention.
-    pub(crate) fn count(&mut self, before: &Before, customer: &Customer, decision: &Decision, library: &Library) {
-        self.facts = customer.facts(before, decision, library);
+    pub(crate) fn count(
+        &mut self,
+        before: &Before,
+        customer: &Customer,
+        decision: &Decision,
+        environment: &Environment<'_>,
+    ) {
+        let facts = customer.facts(before, decision, environment.library).into_iter();
+        self.facts = facts.filter_map(|fact| fact.in_format(environment.settings.format)).collect();
         if before.needed_attention() != customer.needs_attention() {
             self.writes.push(records::attention_write(customer.id(), customer.needs_attention()));
         }

@@ -18,13 +18,14 @@ mod inheritance;
 mod lanes;
 mod outbox;
 mod permits;
+mod rendering;
 mod rest;
 mod settling;
 
 pub(super) use admissions::Admissions;
-pub use attempt::rendering;
 pub(crate) use inheritance::TellAttempts;
 pub(super) use outbox::WaitingSend;
+pub use rendering::rendering;
 pub(crate) use rest::BeginRest;
 pub(super) use settling::ShardAttempts;
 

@@ -10,6 +10,7 @@ use baton_customer::Settings;
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
 use baton_journey::text::Source;
+use baton_model::budget::Charge;
 use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
 use baton_model::format::Format;
@@ -20,6 +21,7 @@ use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::{ChannelId, CustomerId, EventName, MessageId, TopicId};
 use baton_model::value::{Fields, Packed};
 use baton_ports::attempts::{HeldElsewhere, OtherReplicas};
+use baton_ports::budgets::{BudgetError, Budgets};
 use baton_ports::channel::{Delivery, Note, Outcome, RenderError, RenderRequest, Rendered, Renderer};
 use baton_ports::clock::{Clock, MachineTime};
 use baton_ports::courier::{Admission, Attempted, Courier, Obstacle, Screening};
@@ -125,6 +127,7 @@ impl World {
             links: templates.clone(),
             erasure_ids: templates.clone(),
             merges: tokio::sync::mpsc::channel(1).0,
+            budgets: templates.clone(),
             courier: Arc::new(Post(courier.clone())),
             library: library.clone(),
             settings: Arc::clone(&settings),
@@ -451,6 +454,20 @@ impl baton_ports::items::Items for Plain {
 impl UnsubscribeLinks for Plain {
     fn link(&self, _: &CustomerId, _: &TopicId, _: SendId, _: Option<&CanonicalAddress>) -> Option<String> {
         None
+    }
+
+    fn answer_link(&self, _: &CustomerId, _: SendId, _: u8) -> Option<String> {
+        None
+    }
+}
+
+impl Budgets for Plain {
+    fn take<'a>(&'a self, _: &'a Charge) -> BoxFuture<'a, Result<(), BudgetError>> {
+        unreachable!("no journey of these tests has a budget")
+    }
+
+    fn refund<'a>(&'a self, _: &'a Charge) -> BoxFuture<'a, ()> {
+        unreachable!("nothing was taken")
     }
 }
 

@@ -213,12 +213,12 @@ impl Walk<'_> {
         if counting(self.records)? != Some(Counting::Everybody) {
             return Ok(());
         }
-        for ((Subject { journey, version }, _), counts) in
+        for ((Subject { scope, version }, _), counts) in
             lacking(self.records, std::mem::take(&mut self.gauges))?.unwrap_or_default().0
         {
             let violation = |(figure, amount): (Figure, Amount)| {
                 let what = format!(
-                    "the statistics of {journey:?} at version {version} are off by {} for {figure:?}",
+                    "the statistics of {scope:?} at version {version} are off by {} for {figure:?}",
                     amount.count
                 );
                 pb::Violation { shard: self.shard.0, customer_id: String::new(), what }

@@ -174,10 +174,10 @@ fn state(customer: &Customer) -> pb::ExportCustomerResponse {
         unit: exposure.unit.clone(),
         variant: variant.clone(),
     });
-    let hold_outs = enrolments.experiments.trials.iter().map(|(journey, trial)| pb::Assignment {
+    let hold_outs = enrolments.experiments.holdouts.iter().map(|((journey, _), side)| pb::Assignment {
         experiment: journey.to_string(),
         unit: String::new(),
-        variant: if trial.held_out { "held_out" } else { "entered" }.to_owned(),
+        variant: if side.held_out { "held_out" } else { "entered" }.to_owned(),
     });
     let captured = enrolments.live.values().map(|enrolment| {
         stored_values(

@@ -89,6 +89,7 @@ impl DefinitionService {
         let look = Look {
             world: World { library: Arc::clone(&library), ..self.customers.world() },
             link: self.links.of_a_test(),
+            answer_link: self.links.answer_of_a_test(),
         };
         let mut draft = blocking(move || look.at(customer, request)).await??;
         let RenderRequest { template, variables, .. } = &mut draft.request;
@@ -103,6 +104,8 @@ struct Look {
     world: World,
     /// Where nobody unsubscribes.
     link: Option<String>,
+    /// The same for the answers of a survey.
+    answer_link: Option<String>,
 }
 
 /// A preview before it is written.
@@ -161,8 +164,13 @@ impl Look {
         let profile = customer.sections().profile;
         let to = channel.and_then(|channel| channel.address(profile)).unwrap_or_default().into_owned();
         let id = Value::from(customer.id().as_str());
-        let message =
+        let mut message =
             message_fields(channel, sample.step.as_ref().map(|(journey, step)| [journey.as_str(), step.as_str()]), at);
+        if let Some((journey, step)) =
+            sample.step.as_ref().and_then(|(id, step)| Some((current.journeys.get(id)?, step)))
+        {
+            message.extend(journey.message_fields(step, |_| self.answer_link.clone()));
+        }
         let event = sample.event.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
         let request = RenderRequest {
             version: current.version,

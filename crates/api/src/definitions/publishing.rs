@@ -24,9 +24,7 @@ const ASK_MAX: Duration = Duration::from_secs(1);
 
 impl DefinitionService {
     pub(super) async fn publish(&self, request: ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
-        if self.readiness.disk_is_low() {
-            return Err(DefinitionsError::Unavailable { reason: "the disk is almost full".to_owned() });
-        }
+        self.check_disk()?;
         let mut report = self.definitions.apply(&request).await?;
         if !request.dry_run {
             report.pending = self.adopt(report.version, request.wait).await;
@@ -34,8 +32,15 @@ impl DefinitionService {
         Ok(report)
     }
 
+    pub(crate) fn check_disk(&self) -> Result<(), DefinitionsError> {
+        if self.readiness.disk_is_low() {
+            return Err(DefinitionsError::Unavailable { reason: "the disk is almost full".to_owned() });
+        }
+        Ok(())
+    }
+
     /// Waits until every shard decides under a version. Lists those that do not: at once, or after [`ADOPT_WAIT`].
-    async fn adopt(&self, version: DefinitionsVersion, wait: bool) -> Vec<ShardId> {
+    pub(crate) async fn adopt(&self, version: DefinitionsVersion, wait: bool) -> Vec<ShardId> {
         let deadline = tokio::time::Instant::now() + if wait { ADOPT_WAIT } else { Duration::ZERO };
         let topology = self.system.topology();
         let adopting = topology.shards.values().map(async |record| {

@@ -13,7 +13,7 @@ use baton_rpc::deadline::Deadline;
 use baton_rpc::method;
 use baton_rpc::request::optional;
 use baton_rpc::status::Failure;
-use baton_stats::{Depth, Measure, Subject};
+use baton_stats::{Depth, Measure, Scope, Subject};
 use baton_storage::records::{Counting, Figures, ReadError, Whose, counting, each_without_past, tallies};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
@@ -129,10 +129,11 @@ fn from_gauges(records: &dyn Records, journey: Option<&JourneyId>) -> Result<Opt
         return Ok(None);
     }
     let mut gauges = Gauges::default();
-    let totals = Figures::of(records)?.totals(Depth::Steps, journey.map_or(Whose::All, Whose::Journey))?;
-    for (Subject { journey, version }, counts) in totals {
+    let only = journey.cloned().map(Scope::Journey);
+    let totals = Figures::of(records)?.totals(Depth::Steps, only.as_ref().map_or(Whose::All, Whose::Of))?;
+    for (Subject { scope, version }, counts) in totals {
         for (figure, amount) in counts.into_iter().filter(|(figure, _)| figure.variant.is_none()) {
-            let (Some(journey), Some(step)) = (journey.clone(), figure.step) else { continue };
+            let (Some(journey), Some(step)) = (scope.journey().cloned(), figure.step) else { continue };
             let count = amount.count.try_into().unwrap_or(0);
             match figure.measure {
                 Measure::Waiting => *gauges.enrolments.entry((journey, version, step)).or_default() += count,

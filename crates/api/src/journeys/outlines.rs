@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use baton_journey::definitions::Definitions;
+use baton_journey::goal::Goal;
 use baton_journey::journey::Journey;
 use baton_journey::library::Library;
 use baton_journey::step::{Step, StepKind};
@@ -112,8 +113,8 @@ fn outline(
         owner: text(journey.owner.as_ref()),
         category: baton_wire::message::category(journey.category).to_owned(),
         entry: journey.entry_in_words(),
-        goal: text(journey.goal.as_ref().map(|goal| &goal.pattern.event)),
-        holdout: journey.holdout,
+        goal: text(journey.goal.as_ref().map(Goal::name)),
+        holdout: journey.holdout.share,
         hold: switch.map(|switch| profile::pause_to_pb(&switch.hold)),
         state: state.to_owned(),
         steps: Vec::new(),

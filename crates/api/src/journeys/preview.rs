@@ -10,7 +10,7 @@ use baton_model::decision::{SendFate, Verdict};
 use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::deadline::Deadline;
 use baton_rpc::method;
 use baton_rpc::status::Failure;
 use baton_storage::records::each_customer;
@@ -18,7 +18,6 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_worker::customers::World;
 use jiff::SignedDuration;
-use tonic::Request;
 
 use super::JourneyService;
 
@@ -28,20 +27,25 @@ type Previews = BTreeMap<String, pb::JourneyPreview>;
 const AT_ONCE: SignedDuration = SignedDuration::from_millis(1);
 
 impl JourneyService {
-    pub(super) async fn preview_of_all(
+    pub(crate) async fn preview_of_all(
         &self,
-        request: Request<pb::PreviewRequest>,
+        deadline: Deadline,
+        request: &pb::PreviewRequest,
     ) -> Result<pb::PreviewResponse, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
-        let (here, there) = (self.preview_here(&request.get_ref().files), method!(JourneyServiceClient::preview));
+        let (here, there) = (self.preview_here(&request.files), method!(JourneyServiceClient::preview));
         let merge = |parts: Vec<pb::PreviewResponse>| Ok(sum(parts.into_iter().flat_map(|part| part.journeys)));
-        self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, merge).await
+        self.forwarder.ask_leaders(deadline, request, here, there, merge).await
+    }
+
+    /// What customers would decide under if the files were published.
+    pub(crate) async fn world_with(&self, files: &[pb::DocumentFile]) -> Result<World, Failure> {
+        let mut library = Library::clone(&self.definitions.newest());
+        library.insert(self.definitions.changed(None, files).await?);
+        Ok(World { library: Arc::new(library), ..self.customers.world() })
     }
 
     async fn preview_here(&self, files: &[pb::DocumentFile]) -> Result<pb::PreviewResponse, Failure> {
-        let mut library = Library::clone(&self.definitions.newest());
-        library.insert(self.definitions.changed(None, files).await?);
-        let (world, mut all) = (Arc::new(World { library: Arc::new(library), ..self.customers.world() }), Vec::new());
+        let (world, mut all) = (Arc::new(self.world_with(files).await?), Vec::new());
         for served in self.customers.led() {
             let world = Arc::clone(&world);
             let walk = move |records: &dyn Records| {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::money::Money;
 use baton_model::send::MessageStatus;
-use baton_stats::{Calendar, Group, Measure, Sum};
+use baton_stats::{Attribution, Bound, Calendar, Group, Measure, Sum};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
@@ -12,7 +13,9 @@ use crate::text;
 pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calendar) -> pb::Figures {
     let (split, variant) = group.variant.map(|variant| (variant.split.to_string(), variant.id)).unwrap_or_default();
     let mut row = pb::Figures {
-        journey: group.journey.to_string(),
+        journey: text(group.journey),
+        segment: text(group.segment),
+        channel: text(group.channel),
         version: group.version.map_or(0, |version| version.0),
         split,
         variant,
@@ -48,10 +51,29 @@ pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calen
             Measure::HeldNow(reason) => row.held_now.push(named(reason)),
             Measure::Underway => row.underway = all.count,
             Measure::Dead => row.dead = all.count,
+            Measure::Stayed(up_to) => row.time_spent.push(bucket(up_to, all.count, sum.value)),
+            Measure::Clicked(link) => row.links.push(named(link)),
+            Measure::HeldBy(journey) => row.held_by.push(named(journey.to_string())),
+            Measure::SendingCost => row.sending_cost = Money(all.count).amount(),
+            Measure::StepCost => row.step_cost = Money(all.count).amount(),
+            Measure::Credited(attribution) => {
+                let credit = Some(pb::Credit { goals: Attribution::conversions(sum.count), value: sum.value });
+                match attribution {
+                    Attribution::FirstTouch => row.first_touch = credit,
+                    Attribution::LastTouch => row.last_touch = credit,
+                    Attribution::EqualShares => row.equal_shares = credit,
+                }
+            }
             // No row has these.
             Measure::Message(MessageStatus::Failed | MessageStatus::NotSent)
             | Measure::Units { .. }
             | Measure::Converted { .. }
+            | Measure::Squares { .. }
+            | Measure::Observed { .. }
+            | Measure::Started
+            | Measure::Completed
+            | Measure::Joined
+            | Measure::Departed
             | Measure::Parked
             | Measure::Customers => {}
         }
@@ -68,16 +90,19 @@ pub(super) fn count(name: String, sum: &Sum) -> pb::Count {
 pub(super) fn sum(rows: impl Iterator<Item = pb::Figures>) -> Vec<pb::Figures> {
     let mut sums = BTreeMap::new();
     for row in rows {
-        let pb::Figures { journey, version, split, variant, step, start_time, .. } = row.clone();
+        let pb::Figures { journey, version, split, variant, segment, step, channel, start_time, .. } = row.clone();
         let key = (
             journey.clone(),
             version,
             split.clone(),
             variant.clone(),
+            segment.clone(),
             step.clone(),
+            channel.clone(),
             start_time.map(|start| start.seconds),
         );
-        let nothing = pb::Figures { journey, version, split, variant, step, start_time, ..Default::default() };
+        let nothing =
+            pb::Figures { journey, version, split, variant, segment, step, channel, start_time, ..Default::default() };
         if row != nothing {
             add(sums.entry(key).or_insert(nothing), row);
         }
@@ -93,9 +118,48 @@ fn add(row: &mut pb::Figures, more: pb::Figures) {
         };
     }
     add!(entered goals goal_value waiting stuck asking decided sent delivered opened clicked replied bounced complained undelivered
-         unsubscribed underway dead unknown; refused left exited held not_sent held_now);
+         unsubscribed underway dead unknown sending_cost step_cost; refused left exited held not_sent held_now links held_by);
+    add_credit(&mut row.first_touch, more.first_touch);
+    add_credit(&mut row.last_touch, more.last_touch);
+    add_credit(&mut row.equal_shares, more.equal_shares);
+    add_buckets(&mut row.time_spent, more.time_spent);
+    [row.sending_cost, row.step_cost] = [row.sending_cost, row.step_cost].map(rounded);
     add_customers(&mut row.customer_ids, more.customer_ids);
     add_customers(&mut row.recipient_ids, more.recipient_ids);
+}
+
+/// To millionths, which costs and shares are counted in, so that the order of the addition does not show.
+fn rounded(amount: f64) -> f64 {
+    (amount * 1e6).round() / 1e6
+}
+
+fn add_credit(credit: &mut Option<pb::Credit>, more: Option<pb::Credit>) {
+    if let Some(more) = more {
+        let known = credit.get_or_insert_default();
+        (known.goals, known.value) = (rounded(known.goals + more.goals), rounded(known.value + more.value));
+    }
+}
+
+pub(crate) fn bucket(up_to: Bound, count: u64, sum: f64) -> pb::Bucket {
+    pb::Bucket { up_to: up_to.value(), count, sum, cumulative_count: 0 }
+}
+
+/// Adds by bound, and leaves the buckets in order, with their cumulative counts.
+pub(crate) fn add_buckets(buckets: &mut Vec<pb::Bucket>, more: impl IntoIterator<Item = pb::Bucket>) {
+    buckets.extend(more);
+    buckets.sort_by(|one, other| one.up_to.unwrap_or(f64::MAX).total_cmp(&other.up_to.unwrap_or(f64::MAX)));
+    buckets.dedup_by(|more, known| {
+        let is_same = more.up_to == known.up_to;
+        if is_same {
+            (known.count, known.sum) = (known.count + more.count, known.sum + more.sum);
+        }
+        is_same
+    });
+    let mut cumulative = 0;
+    for bucket in buckets {
+        cumulative += bucket.count;
+        bucket.cumulative_count = cumulative;
+    }
 }
 
 /// Adds by name, and leaves the most frequent first.
@@ -115,4 +179,23 @@ fn add_customers(ids: &mut Vec<String>, more: Vec<String>) {
     ids.extend(more);
     ids.sort();
     ids.truncate(Sum::CUSTOMERS_MAX);
+}
+
+/// Removes the ids of customers.
+pub(super) fn remove_examples(row: &mut pb::Figures) {
+    let pb::Figures {
+        customer_ids,
+        recipient_ids,
+        refused,
+        left,
+        exited,
+        held,
+        not_sent,
+        held_now,
+        links,
+        held_by,
+        ..
+    } = row;
+    let counts = [refused, left, exited, held, not_sent, held_now, links, held_by].into_iter().flatten();
+    counts.map(|count| &mut count.customer_ids).chain([customer_ids, recipient_ids]).for_each(Vec::clear);
 }

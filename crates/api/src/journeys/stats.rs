@@ -6,23 +6,23 @@ use std::sync::Arc;
 
 use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::text_id::{JourneyId, StepId};
+use baton_model::text_id::{ChannelId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::CALL_MAX;
+use baton_rpc::deadline::Deadline;
 use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
 use baton_rpc::status::Failure;
-use baton_stats::{By, Calendar, Counts, Depth, Grain, Measure, Query, Subject, Table, Variant};
+use baton_stats::{By, Calendar, Counts, Depth, Grain, Measure, Page, Period, Query, Scope, Subject, Table, Variant};
 use baton_storage::records::{Counting, Figures, ReadError, Whose, counting, has_customer};
 use baton_wire::instant;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use futures::future::{OptionFuture, try_join_all};
-use tonic::Request;
 
-use super::experiments::{experiments, judge};
+use super::experiments::{self, Participants, add_counts};
 use super::{JourneyService, rows};
+use crate::missing::check_segment;
 
 /// The most rows of an answer: gRPC clients take 4 MiB unless they are told otherwise.
 const ROWS_MAX: usize = 10_000;
@@ -30,37 +30,61 @@ const ROWS_MAX: usize = 10_000;
 /// What one shard has.
 struct Part {
     table: Table,
-    /// The totals of customers, and those of the journey that is named.
+    /// The totals of customers.
     totals: BTreeMap<Subject, Counts>,
+    /// Of the journey that is named.
+    participants: Participants,
     is_whole: bool,
 }
 
 impl JourneyService {
-    pub(super) async fn stats_of_all(&self, request: Request<pb::StatsRequest>) -> Result<pb::StatsResponse, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
-        let here = self.stats_here(parse(request.get_ref())?);
+    pub(crate) async fn stats_of_all(
+        &self,
+        deadline: Deadline,
+        request: &pb::StatsRequest,
+    ) -> Result<pb::StatsResponse, Failure> {
+        let here = self.stats_here(parse(request)?, request.limit_experiments);
         let there = |channel, request| async move {
             JourneyServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX).stats(request).await
         };
-        let sum = self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, |parts| Ok(sum(parts))).await?;
+        let merge = |parts| Ok(sum(parts, request.closed_windows_only));
+        let sum = self.forwarder.ask_leaders(deadline, request, here, there, merge).await?;
         check_size(sum.rows.len())?;
         Ok(sum)
     }
 
-    async fn stats_here(&self, mut query: Query) -> Result<pb::StatsResponse, Failure> {
-        self.system.check_format(Format::FIGURES)?;
+    /// The cluster's clock and time zone.
+    pub(crate) fn calendar(&self) -> Calendar {
+        Calendar { zone: self.customers.settings().fallback_zone, now: self.clock.now() }
+    }
+
+    async fn stats_here(&self, mut query: Query, limit_experiments: bool) -> Result<pb::StatsResponse, Failure> {
+        let is_sliced = query.segment.is_some() || query.channel.is_some() || query.by.segment || query.by.channel;
+        let is_newer = is_sliced || query.combined || limit_experiments;
+        self.system.check_format(if is_newer { Format::ANALYTICS } else { Format::FIGURES })?;
         let library = self.definitions.newest();
         let journey =
             OptionFuture::from(query.journey.clone().map(|id| self.journey_at(id, query.version))).await.transpose()?;
         query.version = query.version.and(journey.as_ref().map(|(since, _)| *since));
-        let calendar = Calendar { zone: self.customers.settings().fallback_zone, now: self.clock.now() };
-        let (led, asked) = (self.customers.led(), Arc::new((query, calendar.clone())));
+        if let Some(segment) = &query.segment {
+            check_segment(&library, segment)?;
+        }
+        let calendar = self.calendar();
+        let (led, asked) = (self.customers.led(), Arc::new((query.clone(), calendar.clone())));
         let reads = led.iter().map(|served| {
             let asked = Arc::clone(&asked);
-            served.read(move |records| read(records, &asked.0, &asked.1))
+            served.read(move |records| read(records, &asked.0, &asked.1, limit_experiments))
         });
         let (mut table, mut totals, mut is_partial) = (Table::default(), Vec::new(), false);
+        let mut participants = Participants::default();
         for part in try_join_all(reads).await? {
+            for (sum, more) in
+                [(&mut participants.all, part.participants.all), (&mut participants.open, part.participants.open)]
+            {
+                for (version, counts) in more {
+                    add_counts(sum, version, counts);
+                }
+            }
             table.merge(part.table);
             totals.extend(part.totals);
             is_partial |= !part.is_whole;
@@ -76,7 +100,10 @@ impl JourneyService {
         let parked =
             sum(&|subject, measure| *measure == Measure::Parked && subject.version == library.current().version);
         let experiments = self.definitions.blocking(move |library, _| {
-            Ok(journey.map(|(since, journey)| experiments(library, &journey, since, &totals)).unwrap_or_default())
+            let Some((since, journey)) = journey else { return Ok(Vec::new()) };
+            let mut all = experiments::experiments(library, (since, &journey), &query, &participants);
+            all.iter_mut().for_each(experiments::total);
+            Ok(all)
         });
         Ok(pb::StatsResponse {
             experiments: experiments.await.map_err(AskError::internal)?,
@@ -90,15 +117,31 @@ impl JourneyService {
     }
 }
 
-fn read(records: &dyn Records, query: &Query, calendar: &Calendar) -> Result<Part, ReadError> {
+fn read(records: &dyn Records, query: &Query, calendar: &Calendar, limit_experiments: bool) -> Result<Part, ReadError> {
     let figures = Figures::of(records)?;
-    let mut totals = figures.totals(Depth::Journey, Whose::Customers)?;
-    if let Some(journey) = &query.journey {
-        totals.append(&mut figures.totals(Depth::Steps, Whose::Journey(journey))?);
+    let (totals, mut participants) =
+        (figures.totals(Depth::Journey, Whose::Of(&Scope::Customers))?, Participants::default());
+    if let Some(scope) = query.journey.clone().map(Scope::Journey) {
+        let today = Period::Day(calendar.day(calendar.now));
+        let first = query.periods(calendar).filter(|_| limit_experiments).and_then(|asked| calendar.start(asked.start));
+        let days = Calendar::from_day(calendar.day(first.map_or(calendar.now, |first| first.min(calendar.now))));
+        for (Page { period, subject, .. }, counts) in figures.days(&scope, &days, calendar)? {
+            if first.is_some() {
+                add_counts(&mut participants.all, subject.version, counts.clone());
+            }
+            if period >= today {
+                add_counts(&mut participants.open, subject.version, counts);
+            }
+        }
+        if first.is_none() {
+            for (subject, counts) in figures.totals(Depth::Steps, Whose::Of(&scope))? {
+                add_counts(&mut participants.all, subject.version, counts);
+            }
+        }
     }
     let mut table = figures.table(query, calendar)?;
     omit_erased(records, &mut table)?;
-    Ok(Part { table, totals, is_whole: counting(records)? == Some(Counting::Everybody) })
+    Ok(Part { table, totals, participants, is_whole: counting(records)? == Some(Counting::Everybody) })
 }
 
 /// Removes the examples that the shard has no customer for.
@@ -116,7 +159,7 @@ fn omit_erased(records: &dyn Records, table: &mut Table) -> Result<(), ReadError
     Ok(())
 }
 
-fn check_size(rows: usize) -> Result<(), RequestError> {
+pub(crate) fn check_size(rows: usize) -> Result<(), RequestError> {
     if rows > ROWS_MAX {
         Err(wrong("by", format!("the result would have more than {ROWS_MAX} rows: specify a journey, or fewer `days`")))
     } else {
@@ -143,49 +186,57 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
     if journey.is_none() && (version.is_some() || variant.is_some()) {
         return Err(wrong("journey", "is required when a version or a variant is specified"));
     }
-    let no_day = |_| {
-        wrong("last_day", format!("`{}` is not a valid date: expected a date such as 2024-03-31", request.last_day))
-    };
-    let last_day =
-        Some(&request.last_day).filter(|day| !day.is_empty()).map(|day| day.parse().map_err(no_day)).transpose()?;
     let mut by = By::default();
     for dimension in &request.by {
         match pb::Dimension::try_from(*dimension) {
             Ok(pb::Dimension::Version) => by.version = true,
             Ok(pb::Dimension::Step) => by.step = true,
             Ok(pb::Dimension::Variant) => by.variant = true,
+            Ok(pb::Dimension::Channel) => by.channel = true,
+            Ok(pb::Dimension::Segment) => by.segment = true,
             Ok(pb::Dimension::Day) if by.time != Some(Grain::Hour) => by.time = Some(Grain::Day),
             Ok(pb::Dimension::Hour) if by.time != Some(Grain::Day) => by.time = Some(Grain::Hour),
             _ => {
                 return Err(wrong(
                     "by",
-                    "is invalid: expected any of version, step and variant, and at most one of day and hour",
+                    "is invalid: expected any of version, step, variant, channel and segment, and at most one of day and hour",
                 ));
             }
         }
     }
-    Ok(Query { journey, version, variant, days: NonZeroU32::new(request.days), last_day, by })
+    let (segment, channel) = (
+        optional("segment", &request.segment, SegmentId::new)?,
+        optional("channel", &request.channel, ChannelId::new)?,
+    );
+    if (segment.is_some() || by.segment) && (variant.is_some() || by.variant) {
+        let message =
+            "cannot be combined with a variant: the experiments in the response compare variants within a segment";
+        return Err(wrong("segment", message));
+    }
+    let period = parse_period(request.days, &request.last_day)?;
+    Ok(Query { journey, version, variant, segment, channel, combined: request.combine_journeys, by, ..period })
 }
 
-fn sum(parts: Vec<pb::StatsResponse>) -> pb::StatsResponse {
+/// A query for nothing more than those days.
+pub(crate) fn parse_period(days: u32, last_day: &str) -> Result<Query, RequestError> {
+    let no_day = |_| wrong("last_day", format!("`{last_day}` is not a valid date: expected a date such as 2024-03-31"));
+    let last_day = Some(last_day).filter(|day| !day.is_empty()).map(|day| day.parse().map_err(no_day)).transpose()?;
+    Ok(Query { days: NonZeroU32::new(days), last_day, ..Query::default() })
+}
+
+fn sum(parts: Vec<pb::StatsResponse>, closed_windows_only: bool) -> pb::StatsResponse {
     let mut parts = parts.into_iter();
     let mut sum = parts.next().unwrap_or_default();
     for part in parts {
         sum.rows.extend(part.rows);
         (sum.customers, sum.parked) = (sum.customers + part.customers, sum.parked + part.parked);
         sum.is_partial |= part.is_partial;
-        // A node that has not heard of the newest documents may mean another experiment, for a moment.
-        for more in part.experiments {
-            let same = sum
-                .experiments
-                .iter_mut()
-                .filter(|known| (&known.split, known.since_version) == (&more.split, more.since_version));
-            for (arm, more) in same.flat_map(|known| &mut known.arms).zip(&more.arms) {
-                (arm.units, arm.goals) = (arm.units + more.units, arm.goals + more.goals);
-            }
-        }
+        part.experiments.into_iter().for_each(|more| experiments::add(&mut sum.experiments, more));
     }
     sum.rows = rows::sum(sum.rows.into_iter());
-    sum.experiments.iter_mut().for_each(judge);
+    for experiment in &mut sum.experiments {
+        experiment.closed_windows_only |= closed_windows_only;
+        experiments::judge(experiment);
+    }
     sum
 }

@@ -124,9 +124,12 @@ impl MessageService {
         let message = if let Some(HttpCall { method, url, headers, body }) = permitted.call {
             Rendered::Request(Request { method, url, headers, body })
         } else {
-            // The real link would let a reader change the customer's subscriptions.
+            // The real links would let a reader change the customer's subscriptions, or answer for them.
             let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.of_a_test());
-            let request = RenderRequest { unsubscribe, ..rendering(customer, kind, permitted) };
+            let request = RenderRequest {
+                unsubscribe,
+                ..rendering(customer, kind, permitted, &self.definitions.newest(), |_| self.links.answer_of_a_test())
+            };
             let rendered = self.definitions.templates().render(&request);
             rendered.map_err(|error| AskError::Invalid { field: FIELD, message: error.to_string() })?
         };

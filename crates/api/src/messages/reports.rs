@@ -7,6 +7,7 @@ use baton_model::printable::one_line;
 use baton_model::profile::Profile;
 use baton_model::send::{MessageStatus, SendState};
 use baton_model::text_id::CustomerId;
+use baton_model::tracking::link_name;
 use baton_ports::errors::AskError;
 use baton_rpc::request::{self, RequestError, wrong};
 use baton_wire::message;
@@ -50,6 +51,10 @@ impl MessageService {
         }
         // A mail is opened, and its link to unsubscribe is followed, any number of times, and each report would be kept.
         let is_known = record.reached(status).is_some_and(|first| at.is_none_or(|at| first <= at));
+        let link = link_name(&detail, &customer)
+            .filter(|_| status == MessageStatus::Clicked && self.system.format() >= Format::ANALYTICS);
+        let is_known =
+            is_known && link.is_none_or(|link| known.sections().enrolments.analytics.has_clicked(send, &link));
         if is_known && matches!(status, MessageStatus::Opened | MessageStatus::Clicked | MessageStatus::Unsubscribed) {
             return Ok(());
         }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use baton_model::ids::SendId;
-use baton_model::text_id::{ChannelId, CustomerId, PurposeId};
+use baton_model::ids::{DefinitionsVersion, SendId};
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId, PurposeId, StepId};
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::cluster_service_server::ClusterService as _;
@@ -20,6 +20,21 @@ use crate::messages::reports::OutcomeReport;
 
 /// How long one call may take.
 const CALL_MAX: Duration = Duration::from_secs(3);
+
+/// A message that has gone out.
+#[derive(Debug, Clone)]
+pub struct SentMessage {
+    /// Its id.
+    pub id: SendId,
+    /// The documents that it was decided under.
+    pub version: DefinitionsVersion,
+    /// Its journey.
+    pub journey: JourneyId,
+    /// Its step.
+    pub step: StepId,
+    /// Its channel.
+    pub channel: ChannelId,
+}
 
 impl OwnCalls {
     /// Takes a report; `false` if there is no such message that was sent.
@@ -66,19 +81,27 @@ impl OwnCalls {
         Ok(all)
     }
 
-    /// The newest of a customer's recent messages that has gone out on one of these channels.
-    pub async fn last_sent(
-        &self,
-        customer: &CustomerId,
-        channels: &[ChannelId],
-    ) -> Result<Option<SendId>, OwnCallError> {
+    /// A customer's recent messages that have gone out, newest first. Empty if there is no such customer.
+    pub async fn sent_messages(&self, customer: &CustomerId) -> Result<Vec<SentMessage>, OwnCallError> {
         let request = pb::ListMessagesRequest { customer_id: customer.to_string(), ..Default::default() };
-        let is_it = |one: &pb::Message| {
-            matches!(one.state.as_str(), "accepted" | "unknown")
-                && channels.iter().any(|channel| channel.as_str() == one.channel)
+        let messages = match self.messages.list(bounded(request)).await {
+            Ok(listed) => listed.into_inner().messages,
+            Err(status) if status.code() == Code::NotFound => Vec::new(),
+            Err(status) => return Err(status.into()),
         };
-        let messages = self.messages.list(bounded(request)).await?.into_inner().messages;
-        Ok(messages.into_iter().find(is_it).and_then(|one| one.id.parse().ok()))
+        let sent = messages.into_iter().filter(|one| matches!(one.state.as_str(), "accepted" | "unknown"));
+        let read = |one: pb::Message| {
+            let (journey, step, channel) =
+                (one.journey.parse().ok()?, one.step.parse().ok()?, one.channel.parse().ok()?);
+            Some(SentMessage {
+                id: one.id.parse().ok()?,
+                version: DefinitionsVersion(one.definitions_version),
+                journey,
+                step,
+                channel,
+            })
+        };
+        Ok(sent.filter_map(read).collect())
     }
 
     /// Says stop or start for a number; `true` if that turns it.

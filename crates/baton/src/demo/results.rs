@@ -15,6 +15,8 @@ pub(super) struct Results {
     pub customers: usize,
     /// The journeys that have statistics, sorted by ID.
     pub journeys: Vec<JourneyResult>,
+    /// The titles of the daily review's open proposals, sorted.
+    pub proposals: Vec<String>,
 }
 
 /// The totals of one journey.
@@ -53,7 +55,12 @@ impl Results {
             let experiments = stats(stage, &totals.journey).await?.experiments;
             journeys.push(JourneyResult::new(&totals, &experiments));
         }
-        Ok(Self { orders, customers, journeys })
+        Ok(Self {
+            orders,
+            customers,
+            journeys,
+            proposals: proposals(stage).await.context("cannot review the journeys")?,
+        })
     }
 }
 
@@ -84,6 +91,17 @@ fn comparisons(experiment: &pb::Experiment) -> Vec<Comparison> {
         margin: arm.margin,
     });
     compared.collect()
+}
+
+/// Runs the review once more, so that it has seen the last day.
+async fn proposals(stage: &Stage) -> Result<Vec<String>, baton_ctl::Failure> {
+    let client = stage.connection.client();
+    client.ask(pb::ReviewRequest::default(), async |node, request| node.proposals().review(request).await).await?;
+    let open = pb::ListProposalsRequest { workspace: 0, state: baton_wire::proposal::OPEN.to_owned() };
+    let open = client.ask(open, async |node, request| node.proposals().list(request).await).await?.proposals;
+    let mut titles: Vec<_> = open.into_iter().map(|proposal| proposal.title).collect();
+    titles.sort();
+    Ok(titles)
 }
 
 /// The all-time statistics of one journey, or of all journeys if `journey` is empty.

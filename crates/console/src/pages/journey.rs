@@ -1,6 +1,6 @@
 //! One journey: its figures, its steps as a picture or a list, and one step in detail.
 
-mod experiments;
+pub(super) mod experiments;
 mod layout;
 mod list;
 mod picture;

@@ -2,11 +2,12 @@
 
 mod draft;
 mod faults;
-mod review;
+pub(super) mod review;
 
 use std::time::Duration;
 
 use baton_wire::pb::v1 as pb;
+use baton_wire::proposal::new_file;
 use maud::{Markup, html};
 use tonic::Code;
 
@@ -21,7 +22,7 @@ use crate::problem::Problem;
 use draft::Draft;
 
 /// A publish waits for every shard to take it over.
-const PUBLISH_MAX: Duration = Duration::from_secs(30);
+pub(crate) const PUBLISH_MAX: Duration = Duration::from_secs(30);
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let (api, kind, id) = (&forms.visitor.api, forms.page.get("kind"), forms.page.get("id"));
@@ -33,7 +34,13 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         name: format!("{id}.{}.yaml", kind.to_lowercase()),
         text: document.text.clone(),
     };
-    let draft = Draft { files: document.iter().map(file).collect(), edited };
+    let mut draft = Draft { files: document.iter().map(file).collect(), edited };
+    if let number @ 1.. = forms.page.number("proposal") {
+        let pb::Proposal { details, base_version, .. } = api.proposal(number).await?;
+        let file = |change: pb::DocumentChange| pb::DocumentFile { name: new_file(&change.name), text: change.text };
+        draft =
+            Draft { files: details.unwrap_or_default().changes.into_iter().map(file).collect(), edited: base_version };
+    }
     let body = html! { div.with-side {
         div {
             @if forms.visitor.may(Act::Publish.method()) { (draft.form(forms, &html! {})) } @else {

@@ -159,7 +159,7 @@ fn differing(
     for (kind, id) in document_names(records)? {
         if revisions(records, &kind, &id, between.clone()).next().transpose()?.is_some() {
             changed.push((kind, id));
-        } else if matches!(Kind::named(&kind), Some(Kind::Journey | Kind::Segment | Kind::Policy)) {
+        } else if matches!(Kind::named(&kind), Some(Kind::Journey | Kind::Segment | Kind::Policy | Kind::Measure)) {
             with_rules.push((kind, id));
         }
     }

@@ -2,6 +2,7 @@
 
 use baton_journey::document::Document;
 use baton_journey::publish::check_links;
+use baton_journey::step::{Step, StepKind};
 use baton_ports::errors::DefinitionsError;
 
 use super::{Compiled, DefinitionStore, invalid};
@@ -25,6 +26,15 @@ impl DefinitionStore {
         let untracked = tracked.map(|template| {
             format!("`{}` will not be tracked until `public.url` is configured on the nodes", template.id)
         });
-        Ok(warning.into_iter().chain(untracked).collect())
+        let steps =
+            definitions.journeys.values().flat_map(|journey| journey.steps.iter().map(|step| (&journey.id, step)));
+        let asks = |step: &Step| matches!(&step.kind, StepKind::Message(message) if message.ask.is_some());
+        let unlinked = steps.filter(|(_, step)| !self.has_links && asks(step)).map(|(journey, step)| {
+            format!(
+                "the survey of `{journey}/{}` has no answer links until `public.url` is configured on the nodes",
+                step.id
+            )
+        });
+        Ok(warning.into_iter().chain(untracked).chain(unlinked).collect())
     }
 }

@@ -74,6 +74,19 @@ pub struct DocumentView {
     pub version: DefinitionsVersion,
     /// When that was published.
     pub published_at: Timestamp,
+    /// The name of the file that it was in.
+    pub file: String,
+    /// The line of that file on which it began, from 1.
+    pub first_line: u32,
     /// As it was published.
     pub text: String,
+}
+
+impl DocumentView {
+    /// A file that has `text` in the place of this document.
+    pub fn with_text(&self, text: &str) -> DocumentFile {
+        // Blank lines before a document marker belong to no document.
+        let before = if text.starts_with("---") { self.first_line.saturating_sub(1) } else { 0 };
+        DocumentFile { name: self.file.clone(), text: "\n".repeat(before as usize) + text }
+    }
 }

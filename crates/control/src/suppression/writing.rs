@@ -34,14 +34,14 @@ pub(super) struct Write {
 }
 
 /// Where the leader of a group is.
-pub(super) enum Leader {
+pub(crate) enum Leader {
     Here,
     At(String),
     Unknown,
 }
 
 impl Leader {
-    pub(super) fn of(group: &Group) -> Self {
+    pub(crate) fn of(group: &Group) -> Self {
         let node = match &*group.leadership().borrow() {
             Leadership::Leading { .. } => return Self::Here,
             Leadership::Following { leader: Some(leader) } => leader.member.clone(),

@@ -1,11 +1,13 @@
 //! `baton journey`
 
 mod audience;
+mod conflicts;
 mod end;
 mod import;
-mod preview;
+pub(super) mod preview;
+mod roll_out;
 mod simulate;
-mod stats;
+pub(super) mod stats;
 
 use super::kind::advise_if_deleted;
 use crate::{Answer, Connection, Failure};
@@ -15,7 +17,7 @@ use crate::{Answer, Connection, Failure};
 pub enum JourneyVerb {
     /// Replay a customer's history against draft documents (dry run)
     Simulate(simulate::Simulate),
-    /// Show journey statistics by version, step, variant, day or hour
+    /// Show journey statistics by version, step, variant, channel, segment, day or hour
     Stats(stats::Stats),
     /// Show who would receive a message (dry run)
     ///
@@ -23,8 +25,15 @@ pub enum JourneyVerb {
     Audience(audience::Audience),
     /// Show how publishing documents would affect enrolments (dry run)
     ///
-    /// Counts the immediate effects on enrolled customers. Nothing is published.
+    /// Counts the immediate effects on enrolled customers, and lists the campaigns that would share recipients within 30
+    /// days. Nothing is published.
     Preview(preview::Preview),
+    /// Show which journeys hold back each other's messages, and which will share recipients
+    Conflicts(conflicts::Conflicts),
+    /// Roll out the winner of an A/B test
+    ///
+    /// Publishes the journey with `winner` set. This also applies to enrolled customers who have not reached the split.
+    RollOut(roll_out::RollOut),
     /// End a journey for one customer
     ///
     /// Pending messages of the journey are cancelled. Messages that a provider has already accepted are not affected.
@@ -42,6 +51,8 @@ impl JourneyVerb {
             Self::Stats(verb) => verb.run(connection).await,
             Self::Audience(verb) => verb.run(connection).await,
             Self::Preview(verb) => verb.run(connection).await,
+            Self::Conflicts(verb) => verb.run(connection).await,
+            Self::RollOut(verb) => verb.run(connection).await,
             Self::End(verb) => verb.run(connection).await,
             Self::Import(verb) => verb.run(),
         };

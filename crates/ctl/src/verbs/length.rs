@@ -20,6 +20,11 @@ pub(super) fn hours(text: &str) -> Result<u32, String> {
     whole(text, 1).ok_or_else(|| "expected a whole number of hours, such as `48` or `2d`".to_owned())
 }
 
+/// Reads a number of days that is at least 1.
+pub(super) fn positive_days(text: &str) -> Result<u32, String> {
+    Some(days(text)?).filter(|days| *days > 0).ok_or_else(|| "expected at least 1 day".to_owned())
+}
+
 /// So many times a unit, which has so many hours.
 fn whole(text: &str, unit_hours: i64) -> Option<u32> {
     if let Ok(count) = text.trim().parse() {

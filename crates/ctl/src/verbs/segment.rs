@@ -2,7 +2,9 @@
 
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
+use baton_wire::spreadsheet::csv;
 
+use super::length::positive_days;
 use super::paging::{Limit, PAGE_SIZE, list};
 use crate::{Answer, Connection, Failure, table};
 
@@ -13,6 +15,21 @@ pub enum SegmentVerb {
     List,
     /// List the customers in a segment
     Members(Members),
+    /// Show the size of a segment on each day
+    History(History),
+}
+
+/// Show the size of a segment on each day.
+#[derive(Debug, clap::Args)]
+pub struct History {
+    /// ID of the segment
+    segment: String,
+    /// Number of days to show, ending with today
+    #[arg(long, value_name = "COUNT", default_value = "30", value_parser = positive_days)]
+    days: u32,
+    /// Print the sizes as CSV
+    #[arg(long)]
+    csv: bool,
 }
 
 /// List the customers in a segment.
@@ -29,6 +46,7 @@ impl SegmentVerb {
         match self {
             Self::List => segments(connection).await,
             Self::Members(verb) => verb.run(connection).await,
+            Self::History(verb) => verb.run(connection).await,
         }
     }
 }
@@ -62,5 +80,22 @@ impl Members {
         let text = table(["CUSTOMER"], members.iter().map(|member| [member.customer_id.clone()]));
         let text = text + &limit.note(is_cut, "members");
         Ok(Answer::new(list("members", members.iter().map(json::from_pb), is_cut), text))
+    }
+}
+
+impl History {
+    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let request = pb::GetSegmentHistoryRequest { workspace: 0, segment: self.segment, days: self.days };
+        let call = async |node: baton_client::Node, request| node.insights().get_segment_history(request).await;
+        let history = connection.client().ask(request, call).await?;
+        let row = |day: &pb::SegmentDay| {
+            [day.day.clone(), day.members.to_string(), day.entered.to_string(), day.left.to_string()]
+        };
+        let text = if self.csv {
+            csv(&history.days)
+        } else {
+            table(["DAY", "MEMBERS", "ENTERED", "LEFT"], history.days.iter().map(row))
+        };
+        Ok(Answer::new(json::from_pb(&history), text))
     }
 }

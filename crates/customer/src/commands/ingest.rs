@@ -16,7 +16,7 @@ use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 
 use crate::merge;
-use crate::phases::{entries, fire, pass};
+use crate::phases::{entries, fire, measures, pass};
 use crate::profile::{self, Moment};
 use crate::stimulus::Stimulus;
 use crate::turn::{GivenUp, Turn};
@@ -38,6 +38,7 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
     turn.touched.events.push(stored.name.clone());
     if placed.historical {
         pass::absorb(turn);
+        measures::observe(turn, &stored);
     } else {
         pass::react(turn, Stimulus::Event(stored));
     }

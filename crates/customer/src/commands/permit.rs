@@ -6,11 +6,13 @@ use baton_governance::{Attempt, Carried, PermitAnswer as Governed};
 use baton_journey::step::StepKind;
 use baton_journey::step::message::Message;
 use baton_journey::template::Template;
+use baton_model::budget::Charge;
 use baton_model::decision::Cause;
 use baton_model::format::Format;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::language::Language;
+use baton_model::money::Money;
 use baton_model::profile::{Consent, Device, Subscription};
 use baton_model::queue::Route;
 use baton_model::reason::{Reason, ReasonCode};
@@ -28,7 +30,7 @@ use crate::steps::call;
 use crate::stimulus::Stimulus;
 use crate::turn::evaluate::View;
 use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Enrolment, HttpCall, Input, PermitAnswer, Permitted, Plan};
+use crate::{Answer, Enrolment, Environment, HttpCall, Input, PermitAnswer, Permitted, Plan};
 
 /// Gives or refuses a permit.
 pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Answer, GivenUp> {
@@ -243,8 +245,22 @@ fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents) -> Permitted {
         lacks_items: contents.lacks_items,
         tracking: contents.tracking,
         call: contents.call,
+        charge: charge(turn, send),
         at: turn.at,
     }
+}
+
+/// What an attempt takes from the journey's budget. The step's own cost is part of it until one send of the visit has gone out.
+fn charge(turn: &Turn<'_>, send: &Send) -> Option<Charge> {
+    let Environment { library, settings, .. } = turn.environment;
+    let budget = library.budget(&send.kind)?;
+    let (sending, step) = library.costs(&send.kind);
+    let mut sends = turn.state.ledger.sends().of_enrolment(send.enrolment);
+    let is_paid = sends
+        .any(|other| (&other.kind.step, other.visit) == (&send.kind.step, send.visit) && other.counted_at().is_some());
+    let cost = if is_paid { sending } else { sending.plus(step) };
+    let account = budget.account(&send.kind.journey, turn.at, &settings.fallback_zone);
+    (cost > Money::ZERO).then_some(Charge { account, budget, cost })
 }
 
 /// When the customer subscribed to the topic of a send, if they had its address then. A subscription under another address does not

@@ -6,20 +6,23 @@ use std::sync::Arc;
 use baton_governance::AttemptOutcome;
 use baton_model::address::AddressHash;
 use baton_model::decision::Cause;
+use baton_model::format::Format;
 use baton_model::ids::SendId;
 use baton_model::profile::{Barred, Profile, Stated, Subscription};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, Send};
 use baton_model::taxonomy::{Channel, ChannelKind};
+use baton_model::tracking::link_name;
+use baton_stats::{Amount, Measure};
 use jiff::Timestamp;
 
 use super::note_outcome;
-use crate::phases::{fire, pass};
+use crate::phases::{fire, goals, pass};
 use crate::profile;
 use crate::profile::addresses::{UNREGISTERED, address, bar};
 use crate::stimulus::Stimulus;
 use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Input};
+use crate::{Analytics, Answer, Input};
 
 /// What somebody says.
 #[derive(Debug, Clone)]
@@ -48,6 +51,9 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, said: &Said) -> Result<Answ
     turn.open_input(Cause::Outcome(send), |_| Input::Report { send, status, reported_at: at, detail });
     let source = if said.detail.is_empty() { "report" } else { &said.detail };
     take(turn, send, &Fate { status, at, source, everywhere: false });
+    if status == MessageStatus::Clicked {
+        count_click(turn, send, &said.detail);
+    }
     if decides {
         pass::react(turn, Stimulus::Fact);
     } else {
@@ -77,6 +83,7 @@ struct Fate<'f> {
 
 fn take(turn: &mut Turn<'_>, send: SendId, fate: &Fate<'_>) {
     let Fate { status, at, .. } = *fate;
+    let before = turn.state.ledger.get(send);
     let reported = turn.govern(|ledger, world, _| baton_governance::report(send, status, at, ledger, world));
     turn.take_decided(reported.decided);
     if let Some(send) = turn.state.ledger.get(send).filter(|_| reported.changed) {
@@ -85,7 +92,23 @@ fn take(turn: &mut Turn<'_>, send: SendId, fate: &Fate<'_>) {
             MessageStatus::Unsubscribed => unsubscribe(turn, &send, fate),
             _ => {}
         }
+        let is_new = |status: &MessageStatus| {
+            send.reached(*status).is_some() && before.as_ref().is_some_and(|it| it.reached(*status).is_none())
+        };
+        let statuses: Vec<_> = MessageStatus::REPORTED.into_iter().filter(is_new).collect();
+        goals::reach_by_report(turn, &send, &statuses);
     }
+}
+
+/// Counts the first click on each link of a message, on the day on which the message was sent.
+fn count_click(turn: &mut Turn<'_>, send: SendId, url: &str) {
+    let link = link_name(url, turn.id).filter(|link| !turn.state.enrolments.analytics.has_clicked(send, link));
+    let Some(link) = link.filter(|_| turn.environment.settings.format >= Format::ANALYTICS) else { return };
+    let sent_at = turn.state.ledger.get(send).and_then(|send| send.counted_at()).unwrap_or(turn.at);
+    turn.count_message(send, sent_at, Measure::Clicked(link.clone()), Amount::of(1));
+    let clicks = &mut Arc::make_mut(&mut turn.state.enrolments).analytics.clicks;
+    clicks.drain(..clicks.len().saturating_sub(Analytics::CLICKS_MAX - 1));
+    clicks.push((send, link));
 }
 
 fn unsubscribe(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {

@@ -1,4 +1,5 @@
-//! What a decision adds to the figures of journeys. It is read off the decision's records, and off the customer before and after it.
+//! What a decision adds to the figures of journeys. Most of it is read off the decision's records, and off the customer before and after
+//! it. Phases count the rest themselves, in [`Decision::counted`].
 //!
 //! Gauges are a function of a customer's state: a decision takes away what the state before gave, and adds what the new one gives. So
 //! their sums are what [`Customer::gauges`] gives for all customers.
@@ -10,15 +11,15 @@ use std::sync::Arc;
 
 use baton_governance::Ledger;
 use baton_journey::library::Library;
-use baton_model::ids::DefinitionsVersion;
+use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::send::SendState;
-use baton_model::text_id::{CustomerId, JourneyId, StepId};
-use baton_stats::{Amount, Fact, Figure, Measure, Subject};
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId, StepId};
+use baton_stats::{Amount, Fact, Figure, Measure, Scope, Subject};
 use jiff::Timestamp;
 
 use super::Customer;
-use crate::Input;
-use crate::{Answer, Assignment, Decision, Enrolments, Failures, Head, SectionSet};
+use crate::turn::Turn;
+use crate::{Answer, Assignment, Decision, Enrolments, Failures, Head, Input, Membership, SectionSet};
 
 /// A customer before a decision, as far as figures go.
 #[derive(Debug, Clone, Default)]
@@ -38,12 +39,10 @@ impl Before {
         })?;
         let mut both = self.clone();
         Arc::make_mut(&mut both.ledger).absorb(&theirs.ledger);
-        let Enrolments { live, experiments, .. } = Arc::make_mut(&mut both.enrolments);
+        let Enrolments { live, experiments, analytics, .. } = Arc::make_mut(&mut both.enrolments);
         live.extend(theirs.enrolments.live.clone());
         experiments.assignments.extend(theirs.enrolments.experiments.assignments.iter().cloned());
-        for (journey, trial) in &theirs.enrolments.experiments.trials {
-            experiments.trials.entry(journey.clone()).or_insert_with(|| trial.clone());
-        }
+        analytics.absorb(&theirs.enrolments.analytics);
         Some(both)
     }
 
@@ -67,17 +66,21 @@ impl Customer {
 
     /// What the last decision adds.
     pub fn facts(&self, before: &Before, decision: &Decision, library: &Library) -> Vec<Fact> {
-        let mut facts = Facts { customer: &self.id, library, all: Vec::new() };
+        let mut facts = Facts { customer: &self.id, library, all: decision.counted.clone() };
+        for Membership { segment, entered } in &decision.memberships {
+            let subject = Subject::unversioned(Scope::Segment(segment.clone()));
+            let figure = Figure::of(if *entered { Measure::Joined } else { Measure::Departed });
+            facts.all.push(Fact { subject, at: Some(decision.at), figure, amount: Amount::of(1) });
+        }
         if matches!(decision.answer, Answer::Erased(_)) {
             enrolments::recorded(&mut facts, &decision.records, &before.enrolments, &before.enrolments);
-            messages::erased(&mut facts, decision.at, &before.ledger, &before.enrolments.experiments.assignments);
+            messages::erased(&mut facts, decision.at, &before.ledger, &before.enrolments);
             self.change_gauges(&mut facts, before, SectionSet::ALL);
         } else if !decision.sections.is_empty() {
             let has_merged = decision.sections.contains(SectionSet::IDENTITY);
             let with_absorbed = if has_merged { before.with_absorbed(decision) } else { None };
             let counted = with_absorbed.as_ref().unwrap_or(before);
             enrolments::recorded(&mut facts, &decision.records, &counted.enrolments, &self.state.enrolments);
-            enrolments::experiments(&mut facts, &counted.enrolments, &self.state.enrolments);
             messages::decided(&mut facts, decision, &counted.ledger, &self.state);
             self.change_gauges(&mut facts, before, decision.sections);
         }
@@ -105,9 +108,13 @@ impl Customer {
             enrolments::standing(facts, &state.enrolments, assigned_alike.then_some(&before.enrolments), 1);
         }
         if changed.contains(SectionSet::LEDGER) || !assigned_alike {
-            let known = &before.enrolments.experiments.assignments;
-            messages::standing(facts, (&before.ledger, known), assigned_alike.then_some(&state.ledger), -1);
-            messages::standing(facts, (&state.ledger, assignments), assigned_alike.then_some(&before.ledger), 1);
+            messages::standing(
+                facts,
+                (&before.ledger, &before.enrolments),
+                assigned_alike.then_some(&state.ledger),
+                -1,
+            );
+            messages::standing(facts, (&state.ledger, &state.enrolments), assigned_alike.then_some(&before.ledger), 1);
         }
         if changed.contains(SectionSet::FAILURES) {
             for (failures, count) in [(&before.failures, -1), (&state.failures, 1)] {
@@ -141,6 +148,32 @@ struct Place<'p> {
     step: Option<&'p StepId>,
     /// The variants under which it is counted once more.
     variants: &'p [&'p Assignment],
+    /// The segments under which it is counted once more, unless it is a gauge.
+    segments: &'p [SegmentId],
+    /// The channel of its message, unless it is a gauge.
+    channel: Option<&'p ChannelId>,
+}
+
+impl<'p> Place<'p> {
+    fn of(journey: &'p JourneyId, version: DefinitionsVersion) -> Self {
+        Self { journey, version, step: None, variants: &[], segments: &[], channel: None }
+    }
+}
+
+impl Turn<'_> {
+    /// Adds to a statistic of a message's step and channel.
+    pub(crate) fn count_message(&mut self, send: SendId, at: Timestamp, measure: Measure, amount: Amount) {
+        let Some(send) = self.state.ledger.get(send) else { return };
+        let (library, enrolments) = (self.environment.library, &self.state.enrolments);
+        let mut facts = Facts { customer: self.id, library, all: std::mem::take(&mut self.output.counted) };
+        facts.add(
+            messages::place(&send, &messages::variants(&send, enrolments), enrolments),
+            Some(at),
+            measure,
+            amount,
+        );
+        self.output.counted = facts.all;
+    }
 }
 
 impl Facts<'_> {
@@ -151,7 +184,14 @@ impl Facts<'_> {
 
     fn add(&mut self, place: Place<'_>, at: Option<Timestamp>, measure: Measure, amount: Amount) {
         let subject = self.subject(place.journey, place.version);
-        let fact = Fact { subject, at, figure: Figure { variant: None, step: place.step.cloned(), measure }, amount };
+        let (segments, channel) = if measure.is_gauge() { (&[][..], None) } else { (place.segments, place.channel) };
+        let figure = Figure { step: place.step.cloned(), channel: channel.cloned(), ..Figure::of(measure) };
+        let fact = Fact { subject, at, figure, amount };
+        for segment in segments {
+            let mut again = fact.clone();
+            again.figure.segment = Some(segment.clone());
+            self.all.push(again);
+        }
         for assignment in place.variants {
             let mut again = fact.clone();
             again.figure.variant = Some(assignment.variant.clone());
@@ -161,11 +201,11 @@ impl Facts<'_> {
     }
 
     fn subject(&self, journey: &JourneyId, version: DefinitionsVersion) -> Subject {
-        Subject { journey: Some(journey.clone()), version: self.library.since(journey, version) }
+        Subject { scope: Scope::Journey(journey.clone()), version: self.library.since(journey, version) }
     }
 
     fn of_customers(&mut self, version: DefinitionsVersion, measure: Measure, count: i64) {
-        let (subject, figure) = (Subject { journey: None, version }, Figure { variant: None, step: None, measure });
+        let (subject, figure) = (Subject { scope: Scope::Customers, version }, Figure::of(measure));
         self.all.push(Fact { subject, at: None, figure, amount: Amount::of(count) });
     }
 }

@@ -6,10 +6,11 @@ use baton_journey::step::{Step, StepKind};
 use baton_model::decision::{SendFate, Verdict};
 use baton_model::ids::{EnrolmentId, Run, Visit};
 use baton_model::reason::ReasonCode;
+use jiff::Timestamp;
 
 use super::Customer;
 use crate::Environment;
-use crate::phases::entries;
+use crate::phases::{entries, invitations};
 use crate::turn::evaluate::View;
 
 /// What would become of a message, the best first. Reasons are the words of decision records.
@@ -26,6 +27,17 @@ pub enum Prospect {
 }
 
 impl Customer {
+    /// Whether a journey of the newest documents would admit the customer, by the rules that do not depend on an event.
+    pub fn is_eligible(&mut self, journey: &Journey, environment: &Environment<'_>) -> bool {
+        entries::standing_refusal(&mut self.turn_for_now(environment), journey).is_none()
+    }
+
+    /// When a scheduled journey is next due for the customer, unless that is outside its validity.
+    pub fn next_entry(&mut self, journey: &Journey, environment: &Environment<'_>) -> Option<Timestamp> {
+        let mut turn = self.turn_for_now(environment);
+        invitations::upcoming(&mut turn, journey).filter(|at| journey.valid.contains(*at, &turn.zone_for(journey)))
+    }
+
     /// For a message step of a journey of the newest documents; of several channels the best counts. All events must be in memory.
     pub fn prospect(&mut self, journey: &Journey, step: &Step, environment: &Environment<'_>) -> Prospect {
         let mut turn = self.turn_for_now(environment);

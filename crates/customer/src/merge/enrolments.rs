@@ -14,8 +14,9 @@ use jiff::Timestamp;
 
 use crate::phases::enrolments::in_order;
 use crate::phases::exits::{self, Ending};
+use crate::phases::goals::Signal;
 use crate::phases::pass::touched::Touched;
-use crate::phases::{entries, experiments, goals, waits};
+use crate::phases::{entries, goals, waits};
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 use crate::{Enrolment, Enrolments, Experiments, Exposure, Handover, RunCounts, Runs};
@@ -50,7 +51,7 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &Handov
 }
 
 fn is_watching(enrolments: &Enrolments) -> bool {
-    !(enrolments.live.is_empty() && enrolments.open_goals.is_empty() && enrolments.experiments.trials.is_empty())
+    !enrolments.live.is_empty() || !enrolments.open_goals.is_empty() || enrolments.experiments.trials().next().is_some()
 }
 
 fn replace(turn: &mut Turn<'_>, enrolments: Arc<Enrolments>) -> Arc<Enrolments> {
@@ -67,18 +68,18 @@ fn show(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>], own: &[Arc<StoredEvent
     let (order, untouched) = (in_order(turn), Touched::at_first(false, false));
     for event in missed {
         let (stimulus, at) = (Stimulus::Event(Arc::clone(event)), event.occurred_at);
+        let first_record = turn.output.records.len();
         for &id in &order {
             let began_earlier = |it: &&Enrolment| it.entered_at.min(it.event.occurred_at) <= at;
             let Some(enrolment) = turn.enrolment(id).filter(began_earlier) else { continue };
             let was_on_its_step = enrolment.position.entered_at <= at;
-            goals::reach(turn, id, &stimulus);
+            goals::reach(turn, id, Signal::Event(event));
             if exits::check(turn, id, &stimulus, &untouched).is_continue() && was_on_its_step {
                 waits::check_or_exit(turn, id, &stimulus, &untouched);
             }
         }
         if begun_by <= at {
-            goals::reach_after_exit(turn, event);
-            experiments::watch(turn, event);
+            goals::reach_others(turn, Signal::Event(event), first_record);
         }
     }
 }
@@ -157,9 +158,11 @@ fn unite_experiments(ours: &mut Enrolments, theirs: &Enrolments, secondary: &Cus
             ours.exposures.entry(Exposure { experiment: experiment.clone(), unit }).or_insert_with(|| variant.clone());
         }
     }
-    let Experiments { trials, assignments } = &mut ours.experiments;
-    for (journey, trial) in &theirs.experiments.trials {
-        trials.entry(journey.clone()).or_insert_with(|| trial.clone());
+    ours.analytics.absorb(&theirs.analytics);
+    let Experiments { holdouts, assignments } = &mut ours.experiments;
+    for (id, side) in theirs.experiments.holdouts.iter().take(Experiments::HOLDOUTS_MAX.saturating_sub(holdouts.len()))
+    {
+        holdouts.entry(id.clone()).or_insert_with(|| side.clone());
     }
     let room = Experiments::ASSIGNMENTS_MAX.saturating_sub(assignments.len());
     assignments.extend(theirs.experiments.assignments.iter().rev().take(room).rev().cloned());

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 
 use baton_model::ids::EnrolmentId;
 
+use super::goals::Signal;
 use super::{exits, goals, waits};
 use crate::phases::pass::touched::Touched;
 use crate::stimulus::Stimulus;
@@ -12,15 +13,17 @@ use crate::turn::Turn;
 
 /// Lets every live enrolment react.
 pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, touched: &Touched) {
+    let (signal, first_record) = (stimulus.event().map(|event| Signal::Event(event)), turn.output.records.len());
     for id in in_order(turn) {
-        goals::reach(turn, id, stimulus);
+        if let Some(signal) = signal {
+            goals::reach(turn, id, signal);
+        }
         if exits::check(turn, id, stimulus, touched).is_continue() {
             waits::check_or_exit(turn, id, stimulus, touched);
         }
     }
-    if let Some(event) = stimulus.event() {
-        goals::reach_after_exit(turn, event);
-        super::experiments::watch(turn, event);
+    if let Some(signal) = signal {
+        goals::reach_others(turn, signal, first_record);
     }
 }
 

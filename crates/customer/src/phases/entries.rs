@@ -70,7 +70,7 @@ fn let_in(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEven
             Err(reason) => {
                 if reason.code == ReasonCode::Holdout {
                     let key = patterns::key_of(turn, journey, event);
-                    experiments::begin_trial(turn, journey, event, key.as_ref(), true);
+                    experiments::take_side(turn, journey, event, key.as_ref(), true);
                 }
                 refuse(turn, journey, reason, checks);
             }
@@ -95,7 +95,7 @@ fn enter(turn: &mut Turn<'_>, journey: &Journey, event: &Arc<StoredEvent>, admit
         }
     }
     if admitted.live.is_none() {
-        experiments::begin_trial(turn, journey, event, admitted.key.as_ref(), false);
+        experiments::take_side(turn, journey, event, admitted.key.as_ref(), false);
     }
     begin(turn, journey, event, admitted, checks);
 }
@@ -148,6 +148,7 @@ fn begin(turn: &mut Turn<'_>, journey: &Journey, event: &Arc<StoredEvent>, admit
     let enrolled = enrolment.enrolled();
     Arc::make_mut(&mut turn.state.enrolments).live.insert(id, enrolment);
     turn.state.note_live_journeys();
+    experiments::note_cohort(turn, id, journey);
     turn.touched.journeys.insert(journey.id.clone());
     turn.record(Verdict::Entered(enrolled), checks, None);
     arrive(turn, id, journey, first.id.clone(), at);

@@ -152,7 +152,7 @@ pub(crate) fn follow_facts(turn: &mut Turn<'_>, touched: &Touched, stimulus: &St
 }
 
 /// The next time of the schedule for this customer, whether or not they are a candidate.
-pub(super) fn upcoming(turn: &mut Turn<'_>, journey: &Journey) -> Option<Timestamp> {
+pub(crate) fn upcoming(turn: &mut Turn<'_>, journey: &Journey) -> Option<Timestamp> {
     let noted = turn.state.enrolments.invitations.get(&journey.id).copied();
     noted.or_else(|| next(turn, journey, served_until(turn, journey, turn.at), turn.at))
 }

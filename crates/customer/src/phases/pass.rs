@@ -11,7 +11,7 @@ use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::SegmentId;
 
-use super::{enrolments, entries, exits, invitations, rounds, segments};
+use super::{enrolments, entries, exits, invitations, measures, rounds, segments};
 use crate::TimerKey;
 use crate::commands::ingest;
 use crate::stimulus::Stimulus;
@@ -101,6 +101,9 @@ fn pass(turn: &mut Turn<'_>, stimulus: Stimulus) {
     }
     if !turn.current.index.scheduled.is_empty() {
         invitations::follow_facts(turn, &touched, &stimulus);
+    }
+    if let Some(event) = stimulus.event() {
+        measures::observe(turn, event);
     }
     enrolments::react(turn, &stimulus, &touched);
     match &stimulus {

@@ -44,7 +44,12 @@ pub(super) fn matches_in(
 pub(crate) fn key_of(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Option<CorrelationKey> {
     let expression = journey.entry.key.as_ref()?;
     let view = View { journey: Some(journey), event: Some(event), ..View::default() };
-    match turn.value(expression, view)? {
+    as_key(turn.value(expression, view)?)
+}
+
+/// A value as a correlation key, if it is text or a number.
+pub(super) fn as_key(value: Value) -> Option<CorrelationKey> {
+    match value {
         Value::String(text) => CorrelationKey::new(&text).ok(),
         number @ (Value::Int(_) | Value::Double(_)) => CorrelationKey::new(&number.to_string()).ok(),
         _ => None,

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Run};
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::{CorrelationKey, JourneyId};
+use baton_model::value::Packed;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
-use crate::{ApprovalChange, Enrolment, Experiments, RunCounts, Waiting};
+use crate::{Analytics, ApprovalChange, Enrolment, Experiments, RunCounts, Waiting};
 
 /// The enrolments section of a customer.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -33,6 +34,8 @@ pub struct Enrolments {
     pub is_behind: bool,
     /// Where the customer is in experiments.
     pub experiments: Experiments,
+    /// What statistics remember.
+    pub analytics: Analytics,
 }
 
 /// What at most one live enrolment is allowed for.
@@ -63,7 +66,7 @@ pub struct Exposure {
 }
 
 /// A goal that an ended enrolment can still reach.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct OpenGoal {
     /// The enrolment.
     pub enrolment: EnrolmentId,
@@ -75,6 +78,8 @@ pub struct OpenGoal {
     pub key: Option<CorrelationKey>,
     /// The last instant that counts.
     pub until: Timestamp,
+    /// Its last context, if the goal reads it.
+    pub context: Option<Packed>,
 }
 
 impl Enrolments {

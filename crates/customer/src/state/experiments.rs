@@ -3,80 +3,134 @@
 use std::collections::BTreeMap;
 
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
-use baton_model::text_id::{CorrelationKey, JourneyId};
+use baton_model::text_id::{CorrelationKey, JourneyId, SegmentId};
 use baton_model::value::Packed;
 use baton_stats::Variant;
 use jiff::Timestamp;
 
-/// Nothing that is decided depends on this.
+/// The most bytes of the contexts that goals read: of all trials, and again of all ended enrolments.
+pub(crate) const CONTEXTS_WEIGHT_MAX: usize = 128 * 1024;
+
+/// The customer's arms. Only a merged customer's side of a hold-out is decided by this.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Experiments {
-    /// Of journeys with a hold-out and a goal.
-    pub trials: BTreeMap<JourneyId, Trial>,
+    /// By journey and seed.
+    pub holdouts: BTreeMap<(JourneyId, String), Side>,
     /// In the order in which they were given.
     pub assignments: Vec<Assignment>,
 }
 
 impl Experiments {
-    /// The most assignments; those of the oldest enrolments that have ended leave first.
+    /// The most hold-outs. A further one does not count the customer.
+    pub const HOLDOUTS_MAX: usize = 2_000;
+
+    /// The most assignments; those of the oldest enrolments that have ended and are no longer observed leave first.
     pub const ASSIGNMENTS_MAX: usize = 200;
 
-    /// The most bytes of the contexts of all trials. A further trial watches its goal without one.
-    const CONTEXTS_WEIGHT_MAX: usize = 64 * 1024;
+    /// Every trial, with the arm that it is counted in.
+    pub fn trials(&self) -> impl Iterator<Item = (Arm<'_>, &Trial)> {
+        let sides =
+            self.holdouts.iter().map(|((journey, _), side)| (Arm::of_side(journey, side.held_out), &side.trial));
+        sides.chain(self.assignments.iter().filter_map(|one| Some((one.arm(), one.trial.as_ref()?))))
+    }
+
+    /// The same trials in the same order.
+    pub(crate) fn trials_mut(&mut self) -> impl Iterator<Item = &mut Trial> {
+        let sides = self.holdouts.values_mut().map(|side| &mut side.trial);
+        sides.chain(self.assignments.iter_mut().filter_map(|one| one.trial.as_mut()))
+    }
 
     pub(crate) fn has_room_for(&self, context: &Packed) -> bool {
-        let weight = |trial: &Trial| {
-            if let TrialGoal::Watched { context: Some(context), .. } = &trial.goal { context.weight() } else { 0 }
+        let weight = |(_, trial): (_, &Trial)| match &trial.watch {
+            Watch::Goal { context: Some(context), .. } => context.weight(),
+            _ => 0,
         };
-        self.trials.values().map(weight).sum::<usize>() + context.weight() <= Self::CONTEXTS_WEIGHT_MAX
+        self.trials().map(weight).sum::<usize>() + context.weight() <= CONTEXTS_WEIGHT_MAX
     }
 }
 
 /// The first time that nothing but the hold-out could keep a customer out of a journey. Up to then both sides were treated alike, which
 /// does not hold for later entries.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Trial {
-    /// The documents of then.
-    pub version: DefinitionsVersion,
+pub struct Side {
     /// The customer was kept out.
     pub held_out: bool,
-    /// What has become of the goal.
-    pub goal: TrialGoal,
-}
-
-/// The goal of a trial.
-#[derive(Debug, Clone, PartialEq)]
-pub enum TrialGoal {
-    /// It can be reached.
-    Watched {
-        /// The last instant that counts, if there is one.
-        until: Option<Timestamp>,
-        /// The key of the entry.
-        key: Option<CorrelationKey>,
-        /// The properties of its event, if the goal asks for them.
-        context: Option<Packed>,
-    },
-    /// It was reached.
-    Reached,
-    /// Its time is over.
-    Missed,
+    /// What has followed.
+    pub trial: Trial,
 }
 
 /// An enrolment was given a variant.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Assignment {
     /// Which.
     pub enrolment: EnrolmentId,
     /// Its journey.
     pub journey: JourneyId,
-    /// The documents that it followed.
-    pub version: DefinitionsVersion,
     /// What it was given.
     pub variant: Variant,
     /// When.
     pub at: Timestamp,
-    /// It is the first exposure of its unit: only that counts in the experiment.
-    pub is_first: bool,
-    /// The enrolment has reached its goal since.
-    pub reached: bool,
+    /// What has followed, if this was the first exposure of its unit: only that counts in the experiment.
+    pub trial: Option<Trial>,
+}
+
+impl Assignment {
+    pub(crate) fn arm(&self) -> Arm<'_> {
+        Arm { variant: Some(&self.variant), enrolment: Some(self.enrolment), ..Arm::of_side(&self.journey, false) }
+    }
+}
+
+/// The group of an experiment that a trial belongs to.
+#[derive(Debug, Clone, Copy)]
+pub struct Arm<'a> {
+    pub(crate) journey: &'a JourneyId,
+    pub(crate) variant: Option<&'a Variant>,
+    pub(crate) enrolment: Option<EnrolmentId>,
+    pub(crate) held_out: bool,
+}
+
+impl<'a> Arm<'a> {
+    pub(crate) fn of_side(journey: &'a JourneyId, held_out: bool) -> Self {
+        Self { journey, variant: None, enrolment: None, held_out }
+    }
+}
+
+/// The observation of one unit of an experiment. It is fixed when the unit gets its arm, so nothing that the arm does can change it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Trial {
+    /// The documents whose goal and weights apply.
+    pub version: DefinitionsVersion,
+    /// The compared segments that the customer was in at entry.
+    pub segments: Vec<SegmentId>,
+    /// The unit has reached the goal.
+    pub converted: bool,
+    /// The total value of its conversions.
+    pub value: f64,
+    /// What can still convert it.
+    pub watch: Watch,
+}
+
+/// What can convert the unit of a trial.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Watch {
+    /// The journey's goal, whatever becomes of the enrolment.
+    Goal {
+        /// The last instant that counts, if there is one.
+        until: Option<Timestamp>,
+        /// The key of the entry.
+        key: Option<CorrelationKey>,
+        /// The context when the trial began, if the goal reads it.
+        context: Option<Packed>,
+    },
+    /// Its enrolment reaching a goal. This is for journeys whose only goals are exits, and for A/B tests before format 8.
+    Enrolment,
+    /// Nothing.
+    Closed,
+}
+
+impl Watch {
+    /// The end of its window, if it has one.
+    pub fn until(&self) -> Option<Timestamp> {
+        if let Self::Goal { until, .. } = self { *until } else { None }
+    }
 }

@@ -7,7 +7,7 @@ use baton_model::explain::Explain;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::profile::Profile;
-use baton_model::text_id::SegmentId;
+use baton_model::text_id::{MeasureId, SegmentId};
 use baton_model::value::{Packed, Value};
 use baton_rules::{Document, Expression, Facts, Outcome, Rule, Scope};
 use jiff::Timestamp;
@@ -24,6 +24,8 @@ pub(crate) struct View<'v> {
     pub journey: Option<&'v Journey>,
     /// The segment whose rule it is.
     pub segment: Option<&'v SegmentId>,
+    /// The measure whose rule or expression it is.
+    pub measure: Option<&'v MeasureId>,
     /// The enrolment, for its context.
     pub enrolment: Option<EnrolmentId>,
     /// The current event.
@@ -51,9 +53,10 @@ impl<'v> View<'v> {
     }
 
     fn document(self) -> Document<'v> {
-        match self.journey {
-            Some(journey) => Document { kind: "journey", id: journey.id.as_str() },
-            None => Document { kind: "segment", id: self.segment.map_or("", SegmentId::as_str) },
+        match (self.journey, self.measure) {
+            (Some(journey), _) => Document { kind: "journey", id: journey.id.as_str() },
+            (None, Some(measure)) => Document { kind: "measure", id: measure.as_str() },
+            (None, None) => Document { kind: "segment", id: self.segment.map_or("", SegmentId::as_str) },
         }
     }
 }

@@ -10,6 +10,8 @@ use baton_model::reason::Reason;
 use baton_model::text_id::StepId;
 use baton_rules::DecisionBudget;
 
+use baton_stats::{Amount, Measure};
+
 use super::Turn;
 use crate::state::State;
 
@@ -38,6 +40,7 @@ impl Turn<'_> {
             },
             zone: zone.get().unwrap_or(&settings.fallback_zone),
             zone_assumed: zone.get().is_none(),
+            cluster_zone: &settings.fallback_zone,
             erased: false,
             cluster: settings.lineage.unwrap_or(self.environment.cluster),
             epoch: self.environment.epoch,
@@ -58,6 +61,11 @@ impl Turn<'_> {
                 && self.environment.settings.format >= Format::UNKNOWN_COUNTED
             {
                 Arc::make_mut(&mut self.state.ledger).count_if_unknown(send);
+            }
+            if let Verdict::Send { send, .. } = decided.verdict {
+                for journey in decided.blocked_by {
+                    self.count_message(send, self.at, Measure::HeldBy(journey), Amount::of(1));
+                }
             }
             self.output.outbox.extend(decided.outbox);
             self.record(decided.verdict, decided.checks, decided.next);

@@ -78,6 +78,11 @@ impl AttemptOutcome {
         matches!(self, Self::Accepted | Self::Answered(_) | Self::Filed(_))
     }
 
+    /// Whether no attempt was made because the journey's budget is used up. The send then leaves the outbox for a while.
+    pub fn is_over_budget(&self) -> bool {
+        matches!(self, Self::NotAsked(reason) if reason.code == baton_model::reason::ReasonCode::Budget)
+    }
+
     /// Whether the permit is given back: no attempt was made with it.
     pub fn returns_permit(&self) -> bool {
         matches!(self, Self::NotAsked(_) | Self::Prepared(_))

@@ -136,6 +136,7 @@ impl Round<'_, '_> {
     /// Records that a message found no send to make.
     fn no_send(&mut self, intent: &Intent, reason: Reason, checks: Vec<Check>) {
         self.decided.push(Decided {
+            blocked_by: Vec::new(),
             enrolment: intent.enrolment,
             step: intent.step.clone(),
             visit: intent.visit,

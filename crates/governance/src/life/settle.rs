@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use baton_model::decision::SendFate;
 use baton_model::ids::SendId;
+use baton_model::reason::ReasonCode;
 use baton_model::send::{Engagement, Send, SendState};
 
 use super::attempts::{self, Attempts, Repeats};
@@ -11,6 +12,7 @@ use super::transition::{fate, transition_as};
 use super::{AttemptOutcome, alternate};
 use crate::decided::Decided;
 use crate::ledger::Ledger;
+use crate::pipeline::budget;
 use crate::world::World;
 
 /// Takes the end of an attempt. `None`: nothing to record, because the send is not known or has ended already, or because it
@@ -21,6 +23,7 @@ pub fn settle(id: SendId, outcome: AttemptOutcome, ledger: &mut Arc<Ledger>, wor
         AttemptOutcome::Exhausted { reason, .. } => Some(SendFate::Dead(reason.clone())),
         _ => None,
     };
+    let is_over_budget = outcome.is_over_budget();
     let next = if outcome.is_taken() {
         accepted(&send.state, world)
     } else {
@@ -38,7 +41,7 @@ pub fn settle(id: SendId, outcome: AttemptOutcome, ledger: &mut Arc<Ledger>, wor
     if send.state == before {
         return None;
     }
-    if let SendState::Attempting { .. } = send.state {
+    if matches!(send.state, SendState::Attempting { .. }) && !is_over_budget {
         Arc::make_mut(ledger).put(send);
         return None;
     }
@@ -88,6 +91,15 @@ fn ended(send: &Send, attempts: Attempts, outcome: AttemptOutcome, world: &World
         }
         AttemptOutcome::RenderError(reason) => {
             final_unless_in_doubt(&attempts.with_failure(), SendState::RenderError { at, reason })
+        }
+        AttemptOutcome::NotAsked(reason) if reason.code == ReasonCode::Budget => {
+            let (attempts, hold) = (attempts.with_permit_returned(), budget::hold(send, reason, world));
+            // Without an earlier attempt, it gives up its place under the caps while it waits.
+            if attempts.permitted == 0 {
+                SendState::Deferred { wake: hold.wake, reason: hold.reason }
+            } else {
+                attempts.state_with(Some(hold))
+            }
         }
         AttemptOutcome::NotAsked(_) | AttemptOutcome::Prepared(_) => attempts.with_permit_returned().into_state(),
         // At most once: none follows, and no operator may repeat it.

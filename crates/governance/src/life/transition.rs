@@ -38,6 +38,7 @@ pub(super) fn transition_as(
         _ => None,
     };
     let decided = Decided {
+        blocked_by: Vec::new(),
         enrolment: send.enrolment,
         step: send.kind.step.clone(),
         visit: send.visit,

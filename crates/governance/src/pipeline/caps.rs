@@ -9,7 +9,7 @@ use baton_model::decision::Check;
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, Send, SendState};
-use baton_model::text_id::PolicyId;
+use baton_model::text_id::{JourneyId, PolicyId};
 use jiff::Timestamp;
 
 use super::arbitration::{self, Contest};
@@ -118,6 +118,19 @@ pub fn cap_uses(ledger: &Ledger, world: &World<'_>) -> Vec<CapUse> {
         }
     }
     uses.into_iter().filter(|cap| cap.used > 0).collect()
+}
+
+/// The journeys whose messages have the places of the caps that are full, or have places kept for them.
+pub(super) fn blockers(subject: &Subject<'_>) -> Vec<JourneyId> {
+    let mut journeys = Vec::new();
+    for Standing { cap, holders, accepted, kept, .. } in standings(subject).iter().filter(|it| it.missing() > 0) {
+        let is_kept = |other: &&Send| {
+            !kept.is_empty() && other.kind.priority > subject.send.kind.priority && cap.joins(subject.send, other)
+        };
+        let others = holders.iter().copied().chain(accepted.iter().map(|(send, _)| send));
+        journeys.extend(others.chain(subject.ledger.pending().filter(is_kept)).map(|send| send.kind.journey.clone()));
+    }
+    journeys
 }
 
 /// Counts each cap that concerns the message.

@@ -1,10 +1,10 @@
-//! Row 1: nobody holds the message: no kill switch, no pause of the customer, the journey or the channel.
+//! Row 1: nobody holds the message: no kill switch, no pause of the customer, the journey or the channel, and no budget that is used up.
 
 use baton_model::decision::Check;
 use baton_model::profile::Pause;
 use baton_model::reason::{Reason, ReasonCode};
 
-use super::{Refusal, Subject, passed, refused};
+use super::{Refusal, Subject, budget, passed, refused};
 use crate::message::OnRefusal;
 
 const NAME: &str = "holds";
@@ -31,7 +31,8 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
         );
     }
     if refusal.is_none() {
-        checks.push(passed(NAME, ""));
+        refusal = budget::refusal(send, world);
+        checks.push(refusal.as_ref().map_or_else(|| passed(NAME, ""), |it| refused("budget", &it.reason.detail)));
     }
     refusal
 }

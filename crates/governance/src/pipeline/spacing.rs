@@ -3,6 +3,7 @@
 use baton_model::decision::Check;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Send;
+use baton_model::text_id::JourneyId;
 use jiff::Timestamp;
 
 use super::{Refusal, Subject, named, passed, refused};
@@ -42,6 +43,19 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
         }
     }
     refusal
+}
+
+/// The journeys whose messages are too close.
+pub(super) fn blockers(subject: &Subject<'_>) -> Vec<JourneyId> {
+    let blocker = |check: &PolicyCheck| match check {
+        PolicyCheck::Spacing(spacing) if spacing.concerns(subject.send) => match nearest(subject, spacing) {
+            Nearest::Clear => None,
+            Nearest::Pending(other) => Some(other.kind.journey.clone()),
+            Nearest::Sent { other, .. } => Some(other.kind.journey.clone()),
+        },
+        _ => None,
+    };
+    applicable(subject.world.policies, subject.message).flat_map(|policy| &policy.checks).filter_map(blocker).collect()
 }
 
 /// What stands in the way.

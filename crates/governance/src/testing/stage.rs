@@ -188,6 +188,7 @@ impl Stage {
     /// Calls `act` with the ledger in the world as it is now.
     pub fn with_world<T>(&mut self, act: impl FnOnce(&mut Arc<Ledger>, &World<'_>, &mut DecisionBudget) -> T) -> T {
         let world = World {
+            cluster_zone: &TimeZone::UTC,
             customer: &self.customer,
             profile: &self.profile,
             history: &self.history,

@@ -41,7 +41,10 @@ impl Display for Escaped<'_> {
 
 /// What the customer gets. `done` is what they have just asked for.
 pub(super) fn preferences(choices: &Choices, done: Option<&Wish>) -> String {
-    let Choices { topic, topics } = choices;
+    let Choices { topic, topics, why } = choices;
+    let why = why
+        .as_ref()
+        .map_or_else(String::new, |why| format!("<p>Why you received this message: {}</p>\n", Escaped(why)));
     let name = Escaped(&topic.name);
     let note = match done {
         None => String::new(),
@@ -62,7 +65,7 @@ pub(super) fn preferences(choices: &Choices, done: Option<&Wish>) -> String {
     // With one topic, its own button says it all.
     let topics = if topics.len() > 1 || !topic.subscribed { form(topics) } else { String::new() };
     let body = format!(
-        "{note}<h1>Your subscriptions</h1>\n{this}{topics}\
+        "{note}<h1>Your subscriptions</h1>\n{why}{this}{topics}\
          <p class=\"soft\">You will still receive essential messages, such as receipts.</p>"
     );
     page("Your subscriptions", &body)
@@ -135,7 +138,7 @@ pub(super) fn not_understood() -> String {
     )
 }
 
-fn page(title: &str, body: &str) -> String {
+pub(super) fn page(title: &str, body: &str) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<title>{title}</title>\n<style>{STYLE}</style>\n</head>\n\

@@ -41,7 +41,11 @@ impl Told {
         };
         let wished = !self.wishes.lock().unwrap().is_empty();
         let topics = vec![topic("a\"b", "Tea & <b>cake</b>", !wished), topic("news", "News", false)];
-        if link == "good" { Ok(Choices { topic: topics[0].clone(), topics }) } else { Err(PreferencesError::Link) }
+        if link == "good" {
+            Ok(Choices { topic: topics[0].clone(), topics, why: None })
+        } else {
+            Err(PreferencesError::Link)
+        }
     }
 }
 
@@ -53,6 +57,16 @@ impl Preferences for Told {
     fn change(&self, link: String, wish: Wish) -> BoxFuture<'_, Result<Choices, PreferencesError>> {
         self.answer(&link).is_ok().then(|| self.wishes.lock().unwrap().push(wish));
         async move { self.answer(&link) }.boxed()
+    }
+}
+
+impl Surveys for Told {
+    fn read(&self, _: &str) -> Option<u8> {
+        unreachable!("there is no survey here")
+    }
+
+    fn answer(&self, _: String, _: String) -> BoxFuture<'_, Result<baton_ports::surveys::Answered, PreferencesError>> {
+        unreachable!("there is no survey here")
     }
 }
 
@@ -104,6 +118,7 @@ fn start() -> (SocketAddr, Arc<Told>) {
         path: "/mail".to_owned(),
         request_max: Duration::MAX,
         preferences,
+        surveys: Arc::clone(&told) as _,
         tracker: Arc::clone(&told) as _,
         inboxes: Arc::clone(&told) as _,
         intake,

@@ -24,6 +24,7 @@ use baton_provider_recipe::{Keyword, Reply};
 use super::{ProviderCallbacks, retry};
 use crate::holders::holders;
 use crate::persist::persist;
+use crate::surveys;
 
 /// How much of a text and of a subject is kept: a mail may quote everything before it.
 const TEXT_BYTES_MAX: usize = 8_000;
@@ -82,15 +83,20 @@ impl ProviderCallbacks {
         let channels = library.current().taxonomy.channels.values().filter(|channel| answers && channel.kind == kind);
         let channels: Vec<ChannelId> = channels.map(|channel| channel.id.clone()).collect();
         // Before the event, to which a journey may answer with the next one.
-        let last = retry(|| self.calls.last_sent(&customer, &channels)).await?;
+        let sent = retry(|| self.calls.sent_messages(&customer)).await?;
+        let last = sent.into_iter().find(|one| channels.contains(&one.channel));
+        if let Some(last) = last.as_ref().filter(|_| kind != ChannelKind::Email) {
+            surveys::take_reply((&self.definitions, &self.calls), &customer, last, &event).await?;
+        }
         let at = event.timestamp;
         match persist(&self.calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
             Some(EventAnswer::Accepted(_)) => {}
             Some(EventAnswer::Duplicate | EventAnswer::Rejected { .. }) => return Ok(false),
             _ => return Err(OwnCallError { reason: "a reply has not been accepted yet".to_owned() }),
         }
-        if let Some(send) = last {
-            let report = OutcomeReport { customer, send, status: MessageStatus::Replied, at, detail: String::new() };
+        if let Some(last) = last {
+            let report =
+                OutcomeReport { customer, send: last.id, status: MessageStatus::Replied, at, detail: String::new() };
             retry(|| self.calls.report(report.clone())).await?;
         }
         Ok(true)

@@ -1,5 +1,6 @@
 //! `kind: Channel`.
 
+use baton_model::money::Money;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::ChannelId;
 
@@ -27,4 +28,7 @@ pub struct ChannelDocument {
     /// If `true`, a message whose outcome is unknown is not retried, so it may be lost. If `false`, it is retried, so
     /// it may arrive twice. By default it is retried, unless a provider's recipe has no idempotency key.
     pub at_most_once: Option<bool>,
+    /// The price of one message, such as `0.07`. All costs, budgets and goal values of a cluster share one currency.
+    #[serde(default)]
+    pub cost: Option<Money>,
 }

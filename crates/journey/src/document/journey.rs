@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::budget::Budget;
 use baton_model::send::Category;
 use baton_model::span::Span;
-use baton_model::text_id::{EventName, JourneyId, Owner, PolicyId, PurposeId, StepId, TopicId};
+use baton_model::text_id::{EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
 use baton_rules::{Moment, RuleDocument};
 use jiff::civil::DateTime;
 
 use crate::document::WORD_BYTES_MAX;
 use crate::document::clock_time::ClockTime;
+use crate::document::goal::{GoalDocument, HoldoutDocument};
 use crate::document::local_date_time::LocalDateTime;
 use crate::document::step::StepDocument;
 use crate::document::step::delay::Every;
@@ -22,6 +24,8 @@ pub(crate) const STEPS_MAX: usize = 200;
 pub(crate) const EXITS_MAX: usize = 32;
 /// The most policies a journey may name, because each is asked about every message.
 pub(crate) const POLICIES_MAX: usize = 32;
+/// The most segments that a journey compares, because each repeats its statistics.
+pub(crate) const COMPARED_MAX: usize = 8;
 /// The priority of a journey that names none: the middle.
 pub(crate) const PRIORITY_DEFAULT: i64 = 50;
 pub(crate) const PRIORITY_MAX: i64 = 100;
@@ -70,9 +74,21 @@ pub struct JourneyDocument {
     #[serde(default)]
     #[schemars(length(max = EXITS_MAX))]
     pub exit: Vec<ExitRuleDocument>,
-    /// The event that counts as a conversion.
+    /// The event or message status that counts as a conversion.
     #[serde(default)]
     pub goal: Option<GoalDocument>,
+    /// Segments to break down the statistics and experiments by. A customer's membership at entry counts.
+    #[serde(default)]
+    #[schemars(length(max = COMPARED_MAX))]
+    pub compare: Vec<SegmentId>,
+    /// The most that the journey's messages may cost. The newest version's budget applies to all enrolments.
+    #[serde(default)]
+    pub budget: Option<Budget>,
+    /// Tells recipients why they get the journey's messages, such as `You have not ordered for two months`. It is shown
+    /// on the preference page, and templates can use it as `message.why`.
+    #[serde(default)]
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
+    pub why: Option<String>,
     /// The policies that apply to this journey, in addition to those with `applies_to: all`.
     #[serde(default)]
     #[schemars(length(max = POLICIES_MAX))]
@@ -194,16 +210,6 @@ pub struct RunningDocument {
     pub drain_by: Option<Moment>,
 }
 
-/// A control group that is kept out of a journey. Customers stay in the group as long as its share does not shrink.
-#[derive(Debug, Clone, Default, serde::Deserialize, schemars::JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "Holdout")]
-pub struct HoldoutDocument {
-    /// The fraction of customers to keep out, such as `0.05` for 5%.
-    #[schemars(range(min = 0, max = 1))]
-    pub share: f64,
-}
-
 /// Whether and how often a customer can enter a journey again. If the entry has a `key`, each correlation key is
 /// treated separately.
 #[derive(Debug, Clone, Default, serde::Deserialize, schemars::JsonSchema)]
@@ -271,28 +277,6 @@ pub enum Matching {
 pub enum Meaning {
     /// The enrolment has reached the journey's goal.
     Goal,
-}
-
-/// The event that counts as a conversion. Reaching the goal does not end the enrolment: add an `exit` rule for that.
-#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "Goal")]
-pub struct GoalDocument {
-    /// The name of the event.
-    pub event: EventName,
-    /// A rule that the event must match.
-    #[serde(rename = "where", default)]
-    pub filter: Option<RuleDocument>,
-    /// Which of the customer's enrolments the event counts for. Required if the entry has a `key`.
-    #[serde(rename = "match", default)]
-    pub matching: Option<Matching>,
-    /// How long after entry the event counts, even if the enrolment has ended. By default it only counts while the
-    /// enrolment is active.
-    #[serde(default)]
-    pub within: Option<Span>,
-    /// A CEL expression for the value of the conversion, such as `event.properties.total`.
-    #[serde(default)]
-    pub value: Option<String>,
 }
 
 /// Limits on one enrolment. By default there are none.

@@ -32,7 +32,7 @@ pub(crate) fn check(steps: &[Step], max_visits: bool, cx: &mut CompileContext<'_
 }
 
 /// The steps that a step leads to. Every branch of a `wait_for` counts, also one that only starts the wait anew.
-pub(super) fn successors(step: &Step) -> Vec<usize> {
+pub(crate) fn successors(step: &Step) -> Vec<usize> {
     let mut targets: Vec<_> = step.edges().into_iter().map(|(_, target)| target).collect();
     if let StepKind::WaitFor(wait) = &step.kind {
         targets.extend(wait.branches.iter().map(|branch| branch.then));
@@ -45,7 +45,7 @@ pub(super) fn successors(step: &Step) -> Vec<usize> {
 }
 
 /// The steps that can be reached from `start`, which is one of them, without entering any of the `avoided` steps.
-pub(super) fn reach(edges: &[Vec<usize>], start: usize, avoided: &[usize]) -> BTreeSet<usize> {
+pub(crate) fn reach(edges: &[Vec<usize>], start: usize, avoided: &[usize]) -> BTreeSet<usize> {
     let mut reached = BTreeSet::new();
     let mut open = vec![start];
     while let Some(index) = open.pop() {

@@ -9,13 +9,13 @@ use jiff::tz::TimeZone;
 
 use crate::digest::Digest;
 use crate::document::journey::{
-    EXITS_MAX, ExitRuleDocument, GoalDocument, JourneyDocument, MAX_DEFER_DEFAULT, Meaning, POLICIES_MAX,
+    COMPARED_MAX, EXITS_MAX, ExitRuleDocument, JourneyDocument, MAX_DEFER_DEFAULT, Meaning, POLICIES_MAX,
     PRIORITY_DEFAULT, PRIORITY_MAX, STEPS_MAX,
 };
-use crate::journey::{ExitRule, ExitTrigger, Goal, Journey, Limits, Reentry, Validity};
+use crate::journey::{ExitRule, ExitTrigger, Journey, Limits, Reentry, Validity};
 use crate::publish::compile_context::{CompileContext, Faulted};
 use crate::publish::pattern::{self, Pattern};
-use crate::publish::{graph, step};
+use crate::publish::{goal, graph, step};
 use crate::text::path::Path;
 
 mod entry;
@@ -31,6 +31,7 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         return None;
     }
     check_head(body, cx);
+    let holdout = goal::holdout(body, cx);
     let entry = entry::compile(body, cx);
     let running = running::compile(body, cx);
     let audience = cx.rule_if(body.audience.as_ref(), RulePlace::ENTRY, &root.field("audience"));
@@ -40,7 +41,7 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         .enumerate()
         .map(|(index, exit)| exit_rule(exit, &root.field("exit").item(index), cx))
         .collect();
-    let goal = body.goal.as_ref().map(|goal| compile_goal(goal, cx).ok_or(Faulted)).transpose();
+    let goal = body.goal.as_ref().map(|goal| goal::compile(goal, cx).ok_or(Faulted)).transpose();
     let timezone = timezone(body.timezone.as_deref(), &root.field("timezone"), cx);
     let steps = step::compile_all(&body.steps, cx);
     let steps = steps.filter(|_| cx.faults() == before)?;
@@ -58,10 +59,13 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         priority: body.priority.unwrap_or(PRIORITY_DEFAULT).try_into().ok()?,
         entry: entry?,
         audience: audience.ok()?,
-        holdout: body.holdout.share,
+        holdout,
         reentry: reentry(body),
         exits: exits.into_iter().collect::<Option<_>>()?,
         goal: goal.ok()?,
+        compare: body.compare.clone(),
+        budget: body.budget.filter(|_| body.category != Category::Transactional),
+        why: body.why.clone(),
         policies: body.policies.clone(),
         limits: Limits { max_visits: body.limits.max_visits, max_age: body.limits.max_age },
         valid: Validity { from: body.valid.from, until: body.valid.until },
@@ -76,10 +80,6 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
 /// What the head says, apart from its rules.
 fn check_head(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
     let root = Path::root();
-    if !(0.0..=1.0).contains(&body.holdout.share) {
-        let message = format!("invalid share `{}`: expected a number from 0 to 1, such as 0.05", body.holdout.share);
-        cx.fault(&root.field("holdout").field("share"), message);
-    }
     if let Some(priority) = body.priority.filter(|priority| !(0..=PRIORITY_MAX).contains(priority)) {
         cx.fault(
             &root.field("priority"),
@@ -87,6 +87,9 @@ fn check_head(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
         );
     }
     check_names(body, cx);
+    if let Some(why) = &body.why {
+        cx.check_word(&root.field("why"), why);
+    }
     let spans = [
         ("reentry.min_interval", body.reentry.min_interval),
         ("limits.max_age", body.limits.max_age),
@@ -126,6 +129,13 @@ fn check_names(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
         if body.category != Category::Marketing {
             let message = "only marketing journeys check consent: set `category: marketing`, or remove `purpose`";
             cx.fault(&path, message);
+        }
+    }
+    cx.check_at_most(&root.field("compare"), body.compare.len(), "segments", COMPARED_MAX);
+    for (index, segment) in body.compare.iter().enumerate() {
+        let path = root.field("compare").item(index);
+        if cx.check_segment(segment, &path) && body.compare[..index].contains(segment) {
+            cx.fault(&path, format!("segment `{segment}` is listed twice: remove the duplicate"));
         }
     }
     cx.check_at_most(&root.field("policies"), body.policies.len(), "policies", POLICIES_MAX);
@@ -192,12 +202,4 @@ fn exit_rule(exit: &ExitRuleDocument, path: &Path, cx: &mut CompileContext<'_>) 
     };
     let reason = exit.reason.as_deref().unwrap_or(if goal { "goal" } else { name });
     Some(ExitRule { trigger, reason: reason.to_owned(), goal })
-}
-
-fn compile_goal(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Option<Goal> {
-    let path = Path::root().field("goal");
-    let pattern = Pattern { event: &goal.event, filter: goal.filter.as_ref(), matching: goal.matching, path: &path };
-    let pattern = pattern::compile(&pattern, cx);
-    let value = cx.expression_if(goal.value.as_deref(), RulePlace::WHERE, &path.field("value"));
-    Some(Goal { pattern: pattern?, within: goal.within, value: value.ok()? })
 }

@@ -5,17 +5,34 @@ use baton_model::format::Format;
 use baton_model::send::MessageStatus;
 use baton_model::taxonomy::ChannelKind;
 
-use crate::document::{Body, Document};
+use crate::document::{Body, Document, Kind};
 use crate::error::{DocumentError, Faults};
 use crate::publish::reporter;
 use crate::text::node::Node;
 use crate::text::path::Path;
+
+/// Fields of a journey, or of one of its steps, each with the format that brought it.
+const JOURNEY_FIELDS: [(&str, Format); 12] = [
+    ("budget", Format::BUDGETS),
+    ("compare", Format::ANALYTICS),
+    ("goal.message", Format::TRIALS),
+    ("goal.outcome", Format::TRIALS),
+    ("goal.status", Format::TRIALS),
+    ("holdout.experiment", Format::TRIALS),
+    ("holdout.seed", Format::TRIALS),
+    ("message.ask", Format::SURVEYS),
+    ("message.cost", Format::ANALYTICS),
+    ("message.devices", Format::DEVICES),
+    ("split.winner", Format::TRIALS),
+    ("why", Format::SURVEYS),
+];
 
 /// Checks documents that are to be published in a cluster whose nodes read that format.
 pub fn check_format(documents: &[Document], format: Format) -> Result<(), Vec<DocumentError>> {
     let mut faults = Faults::default();
     for document in documents {
         let in_body = newest_word(&document.body).filter(|(_, since)| format < *since);
+        let in_body = in_body.or_else(|| journey_field(document, format));
         if let Some((path, since)) = in_body.or_else(|| nested_word(&document.tree, &Path::root(), format)) {
             let message = format!(
                 "this feature needs data format {since}, which nodes of an earlier release cannot read: publish it \
@@ -39,12 +56,26 @@ fn newest_word(body: &Body) -> Option<(Path, Format)> {
             Some((Path::root().field(field), Format::TOPIC_TEXTS))
         }
         Body::Template(template) => template.newest_field(),
+        Body::Channel(channel) if channel.cost.is_some() => Some((Path::root().field("cost"), Format::ANALYTICS)),
+        Body::Measure(_) => Some((Path::root().field("kind"), Format::ANALYTICS)),
         Body::Channel(channel) => matches!(channel.address, ChannelKind::Chat | ChannelKind::Inbox)
             .then(|| (Path::root().field("type"), Format::CHATS)),
         Body::Catalog(_) => Some((Path::root().field("kind"), Format::CATALOGS)),
         Body::Source(_) => Some((Path::root().field("kind"), Format::SOURCES)),
         _ => None,
     }
+}
+
+/// Where a journey has one of the [`JOURNEY_FIELDS`] that is too new for `format`.
+fn journey_field(document: &Document, format: Format) -> Option<(Path, Format)> {
+    let journey = Some(&document.tree).filter(|_| document.kind == Kind::Journey)?;
+    let steps = journey.get("steps").map(Node::items).unwrap_or_default().iter().enumerate();
+    let steps = steps.map(|(index, step)| (Path::root().field("steps").item(index), step));
+    [(Path::root(), journey)].into_iter().chain(steps).find_map(|(path, node)| {
+        let has = |field: &str| field.split('.').try_fold(node, Node::get).is_some();
+        let (field, since) = JOURNEY_FIELDS.into_iter().find(|(field, since)| format < *since && has(field))?;
+        Some((path.join(field), since))
+    })
 }
 
 /// Where a step, a rule or a wait, however deeply it is nested, has a word that is too new for `format`.
@@ -57,9 +88,6 @@ fn nested_word(node: &Node, path: &Path, format: Format) -> Option<(Path, Format
         let newer = [MessageStatus::Undelivered, MessageStatus::Unsubscribed].map(MessageStatus::name);
         if format < Format::PROVIDER_OUTCOMES && words.any(|word| newer.contains(&word)) {
             return Some((path.field("message"), Format::PROVIDER_OUTCOMES));
-        }
-        if format < Format::DEVICES && message.get("devices").is_some() {
-            return Some((path.field("message").field("devices"), Format::DEVICES));
         }
     }
     let in_fields = node.fields().iter().find_map(|field| nested_word(&field.value, &path.field(&field.name), format));
@@ -109,6 +137,9 @@ mod tests {
         let journey = format!("{{kind: Journey, id: a, category: service, entry: {{event: A}}, steps: [{push}]}}");
         check(&journey, 7, Some("steps[0].message.devices"));
         check(&journey, 8, None);
+        check(&journey.replace("steps", "goal: {status: clicked}, steps"), 7, Some("goal.status"));
+        check("{kind: Channel, id: a, type: sms, cost: 0.07}", 7, Some("cost"));
+        check("{kind: Measure, id: a, event: A}", 7, Some("kind"));
         let source = "{kind: Source, id: a, webhook: {}, format: cloudevents}";
         check(source, 5, Some("kind"));
         check(source, 6, None);

@@ -4,10 +4,13 @@
 
 use std::collections::BTreeSet;
 
+use baton_model::money::Money;
+
 use crate::definitions::Definitions;
 use crate::document::step::StepDocument;
 use crate::document::{Body, Document};
 use crate::error::{DocumentError, Faults, Reporter};
+use crate::journey::Journey;
 use crate::publish::graph::{reach, successors};
 use crate::publish::reporter;
 use crate::step::{Step, StepKind, Target};
@@ -28,6 +31,10 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
                 ignored_fields(&document.tree, &mut reporter);
                 if let Some(journey) = next.journeys.get(&body.id) {
                     merging_variants(&journey.steps, &body.steps, &mut reporter);
+                    experiments_without_verdict(journey, &mut reporter);
+                    if body.budget.is_some() {
+                        budget_without_effect(journey, next, &mut reporter);
+                    }
                 }
             }
             Body::Policy(_) => empty_scopes(&document.tree, &mut reporter),
@@ -35,6 +42,51 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
         }
     }
     warnings.finish(()).err().unwrap_or_default()
+}
+
+/// Reports a `budget` that can hold back no message.
+fn budget_without_effect(journey: &Journey, set: &Definitions, reporter: &mut Reporter<'_>) {
+    let is_priced = |channel| set.taxonomy.channels.get(channel).is_some_and(|channel| channel.cost > Money::ZERO);
+    let has_cost = journey.steps.iter().any(|step| {
+        matches!(&step.kind, StepKind::Message(message) if message.cost > Money::ZERO || message.channels.iter().any(is_priced))
+    });
+    let reason = match (journey.budget, has_cost) {
+        (None, _) => "transactional messages are exempt: remove it",
+        (Some(_), false) => "the journey's messages cost nothing: add `cost` to their channels or steps",
+        (Some(_), true) => return,
+    };
+    reporter.add(&Path::root().field("budget"), format!("the budget has no effect, because {reason}"));
+}
+
+/// Reports a hold-out or an A/B test whose arms cannot be compared.
+fn experiments_without_verdict(journey: &Journey, reporter: &mut Reporter<'_>) {
+    let no_window = |what: &str| {
+        let advice = if journey.goal.is_some() { "add `within` to the `goal`" } else { "add a `goal` with `within`" };
+        format!(
+            "{what} gets no verdict, because its groups are not observed for the same time: {advice}, such as `within: 14d`"
+        )
+    };
+    let holdout = Path::root().field("holdout");
+    if journey.holdout.share > 0.0 && journey.goal.is_some() && !journey.has_event_goal() {
+        let message = "the hold-out gets no verdict, because its customers get no message whose status could be the \
+             goal: use a goal with `event`";
+        reporter.add(&holdout, message);
+    } else if journey.holdout.share > 0.0 && journey.window().is_none() {
+        reporter.add(&holdout, no_window("the hold-out"));
+    }
+    for (index, step) in journey.steps.iter().enumerate() {
+        let StepKind::Split(split) = &step.kind else { continue };
+        let (path, name) = (Path::root().field("steps").item(index).field("split"), &split.experiment);
+        if journey.window().is_none() {
+            reporter.add(&path, no_window(&format!("the experiment `{name}`")));
+        } else if split.has_shared_units() {
+            let message = format!(
+                "the experiment `{name}` gets no verdict, because customers who share a unit do not behave \
+                 independently: use `unit: customer` or `unit: enrolment` if you need one"
+            );
+            reporter.add(&path.field("unit"), message);
+        }
+    }
 }
 
 /// Reports a variant of an A/B test that sends a message and then runs into the messages of another variant, only

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use baton_governance::Devices;
 pub use baton_governance::Strategy;
+use baton_model::money::Money;
 use baton_model::span::Span;
+use baton_model::survey::Question;
 use baton_model::text_id::{ChannelId, TemplateId, TopicId};
 use baton_rules::Rule;
 
@@ -34,6 +36,10 @@ pub struct Message {
     pub send_within: Option<Span>,
     /// Whom to ask for delivery; those of the channel if there is none.
     pub providers: Vec<String>,
+    /// What it costs beyond the price of its channels.
+    pub cost: Money,
+    /// The survey question that it asks.
+    pub ask: Option<Question>,
     /// When the enrolment goes on.
     pub advance: Advance,
     /// When a cap, spacing, quiet hours or a message of higher priority refuses.

@@ -23,6 +23,8 @@ pub struct Split {
     pub coverage: f64,
     /// The variant of those that do not take part: an index of `variants`.
     pub control: usize,
+    /// The variant that is rolled out, as an index of `variants`. Their weights are then those of the roll-out.
+    pub winner: Option<usize>,
     /// What the hash starts from; the experiment's name, unless the document says otherwise.
     pub seed: String,
     /// How the hash is computed.

@@ -4,12 +4,14 @@
 //! line that starts with `---` or `...` is a document marker wherever it stands, also within quotes and block texts.
 
 use std::fmt;
+use std::ops::Range;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::{Error, Location, Spanned};
 
 use crate::text::digits::names_something;
 use crate::text::node::{Data, Field, Node};
+use crate::text::path::{Part, Path};
 use crate::text::{Position, Source};
 
 mod words;
@@ -71,6 +73,19 @@ pub fn parse(document: &Source) -> Result<Node, SyntaxError> {
     let parsed = serde_saphyr::from_str_with_options::<Spanned<Raw>>(&document.text, options());
     let tree = parsed.map_err(|error| syntax_error(document, &error))?;
     Ok(node(document, tree))
+}
+
+/// The bytes of a document's text that spell the scalar at `path`.
+pub(super) fn scalar_range(document: &Source, path: &Path) -> Option<Range<usize>> {
+    let tree = serde_saphyr::from_str_with_options::<Spanned<Raw>>(&document.text, options()).ok()?;
+    let found = path.parts().try_fold(&tree, |raw, part| match (&raw.value, part) {
+        (Raw::Map(fields), Part::Field(name)) => {
+            fields.iter().find(|(key, _)| key.value == name).map(|(_, value)| value)
+        }
+        (Raw::List(items), Part::Item(index)) => items.get(index),
+        _ => None,
+    })?;
+    byte_range(found.referenced)
 }
 
 /// YAML 1.2 as the standard has it (`yes` and `on` are texts), bounded, without tags that name types of some program.
@@ -136,11 +151,13 @@ fn node(document: &Source, raw: Spanned<Raw>) -> Node {
 
 /// A scalar as it is written.
 fn spelled(document: &Source, at: Location) -> &str {
+    byte_range(at).and_then(|range| document.text.get(range)).unwrap_or_default().trim()
+}
+
+fn byte_range(at: Location) -> Option<Range<usize>> {
     let span = at.span();
-    let start = span.byte_offset().and_then(|start| usize::try_from(start).ok());
-    let length = span.byte_len().and_then(|length| usize::try_from(length).ok());
-    let range = start.zip(length).map(|(start, length)| start..start.saturating_add(length));
-    range.and_then(|range| document.text.get(range)).unwrap_or_default().trim()
+    let (start, length) = (usize::try_from(span.byte_offset()?).ok()?, usize::try_from(span.byte_len()?).ok()?);
+    Some(start..start.saturating_add(length))
 }
 
 impl<'de> Deserialize<'de> for Raw {

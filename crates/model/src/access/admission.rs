@@ -160,11 +160,6 @@ impl Keyring {
 }
 
 impl Principal {
-    /// Whether an answer may speak of customers.
-    pub fn may_read(&self) -> bool {
-        !matches!(self, Self::Key(key) if !key.has(Role::Read))
-    }
-
     /// What records and the audit log say beside the name that the caller gives.
     pub fn credential(&self) -> Option<String> {
         match self {

@@ -36,6 +36,8 @@ pub struct Method {
 const INGEST: Need = Need::OneOf(&[Role::Ingest]);
 const READ: Need = Need::OneOf(&[Role::Read]);
 const AUTHOR: Need = Need::OneOf(&[Role::Author]);
+const STATISTICS: Need = Need::OneOf(&[Role::Read, Role::Proposer]);
+const DRAFTS: Need = Need::OneOf(&[Role::Proposer, Role::Author]);
 const APPROVER: Need = Need::OneOf(&[Role::Approver]);
 const OPERATOR: Need = Need::OneOf(&[Role::Operator]);
 const PRIVACY: Need = Need::OneOf(&[Role::Privacy]);
@@ -83,21 +85,32 @@ pub const METHODS: &[Method] = &[
     unary("/baton.v1.InboxService/Update", Need::Nothing),
     unary("/baton.v1.CatalogService/Upload", Need::OneOf(&[Role::Ingest, Role::Author])),
     unary("/baton.v1.CatalogService/List", READ),
-    unary("/baton.v1.JourneyService/List", READ),
-    unary("/baton.v1.JourneyService/Stats", READ),
+    unary("/baton.v1.JourneyService/List", STATISTICS),
+    unary("/baton.v1.JourneyService/Stats", STATISTICS),
     unary("/baton.v1.JourneyService/GetStats", READ),
     unary("/baton.v1.JourneyService/GetAudience", READ),
-    unary("/baton.v1.JourneyService/Simulate", AUTHOR),
-    unary("/baton.v1.JourneyService/Preview", AUTHOR),
+    unary("/baton.v1.JourneyService/Simulate", DRAFTS),
+    unary("/baton.v1.JourneyService/Preview", DRAFTS),
     unary("/baton.v1.JourneyService/EndJourney", SUPPORT),
+    unary("/baton.v1.InsightService/GetInsights", STATISTICS),
+    unary("/baton.v1.InsightService/GetMeasures", STATISTICS),
+    unary("/baton.v1.InsightService/GetSegmentHistory", STATISTICS),
+    unary("/baton.v1.InsightService/GetConflicts", STATISTICS),
+    unary("/baton.v1.ProposalService/List", STATISTICS),
+    unary("/baton.v1.ProposalService/Get", STATISTICS),
+    unary("/baton.v1.ProposalService/Create", DRAFTS),
+    unary("/baton.v1.ProposalService/Approve", AUTHOR),
+    unary("/baton.v1.ProposalService/Reject", AUTHOR),
+    unary("/baton.v1.ProposalService/Review", AUTHOR),
     unary("/baton.v1.ApprovalService/List", READ),
     unary("/baton.v1.ApprovalService/Decide", APPROVER),
-    unary("/baton.v1.DefinitionService/Get", READ),
-    unary("/baton.v1.DefinitionService/List", READ),
+    unary("/baton.v1.DefinitionService/Get", STATISTICS),
+    unary("/baton.v1.DefinitionService/List", STATISTICS),
     unary("/baton.v1.DefinitionService/PreviewTemplate", READ),
-    unary("/baton.v1.DefinitionService/Validate", AUTHOR),
+    unary("/baton.v1.DefinitionService/Validate", DRAFTS),
     unary("/baton.v1.DefinitionService/Apply", AUTHOR),
     unary("/baton.v1.DefinitionService/Delete", AUTHOR),
+    unary("/baton.v1.DefinitionService/RollOut", AUTHOR),
     unary("/baton.v1.DefinitionService/SendTest", AUTHOR),
     unary("/baton.v1.SourceService/List", READ),
     unary("/baton.v1.SourceService/Try", AUTHOR),
@@ -148,6 +161,7 @@ pub const METHODS: &[Method] = &[
     // What a page shows or does needs what its calls of the API need.
     unary("/console/{page}", READ),
     unary("/unsubscribe/{link}", Need::Nothing),
+    unary("/survey/{link}", Need::Nothing),
     unary("/track/{link}", Need::Nothing),
     unary("/inbox", Need::Nothing),
     unary("/providers/{provider}", Need::Nothing),
@@ -182,7 +196,7 @@ impl Need {
 
     /// Whether it takes more than sending events and reading.
     pub fn is_privileged(self) -> bool {
-        self.roles().iter().any(|role| !matches!(role, Role::Ingest | Role::Read))
+        self.roles().iter().any(|role| !matches!(role, Role::Ingest | Role::Read | Role::Proposer))
     }
 }
 

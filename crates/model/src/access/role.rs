@@ -10,6 +10,8 @@ pub enum Role {
     Ingest,
     /// Reads customers, messages and documents.
     Read,
+    /// Reads documents and statistics, and proposes changes. Reads no customer.
+    Proposer,
     /// Publishes documents.
     Author,
     /// Decides about single customers and messages.
@@ -24,19 +26,28 @@ pub enum Role {
 
 /// A word that names no role.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown role `{0}`: expected ingest, read, author, approver, operator, privacy or admin")]
+#[error("unknown role `{0}`: expected ingest, read, proposer, author, approver, operator, privacy or admin")]
 pub struct UnknownRole(String);
 
 impl Role {
     /// Every role.
-    pub const ALL: [Self; 7] =
-        [Self::Ingest, Self::Read, Self::Author, Self::Approver, Self::Operator, Self::Privacy, Self::Admin];
+    pub const ALL: [Self; 8] = [
+        Self::Ingest,
+        Self::Read,
+        Self::Proposer,
+        Self::Author,
+        Self::Approver,
+        Self::Operator,
+        Self::Privacy,
+        Self::Admin,
+    ];
 
     /// As people write it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ingest => "ingest",
             Self::Read => "read",
+            Self::Proposer => "proposer",
             Self::Author => "author",
             Self::Approver => "approver",
             Self::Operator => "operator",
@@ -47,7 +58,7 @@ impl Role {
 
     /// Whether this role may do all that `other` may. Whoever changes something has to see it.
     pub fn includes(self, other: Self) -> bool {
-        self == other || self == Self::Admin || (other == Self::Read && self != Self::Ingest)
+        self == other || self == Self::Admin || (other == Self::Read && !matches!(self, Self::Ingest | Self::Proposer))
     }
 
     /// Some roles in a sentence.

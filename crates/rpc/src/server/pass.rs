@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use baton_model::access::{Principal, Refusal};
+use baton_model::access::{Principal, Refusal, Role};
+use baton_model::text_id::KeyName;
 use baton_ports::gatekeeper::{Gatekeeper, Visit};
 use http_body::Frame;
 use tokio::sync::OwnedSemaphorePermit;
@@ -36,6 +37,14 @@ impl Pass {
     /// The secret of the API key by which the call was admitted.
     pub fn secret(&self) -> Option<&str> {
         self.visit.key.as_deref().filter(|_| matches!(self.principal, Principal::Key(_)))
+    }
+
+    /// The API key of a call whose caller may not read customers.
+    pub fn key_without_read<Q>(request: &tonic::Request<Q>) -> Option<KeyName> {
+        match &request.extensions().get::<Arc<Self>>()?.principal {
+            Principal::Key(key) if !key.has(Role::Read) => Some(key.name.clone()),
+            _ => None,
+        }
     }
 
     /// Waits until the caller's rate has room for one more message of a stream.

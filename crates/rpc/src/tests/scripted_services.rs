@@ -172,6 +172,7 @@ service! {
     change_suppressions(peer::SuppressionChanges) -> peer::SuppressionEffects;
     report_scrub(peer::ReportScrubRequest) -> peer::ScrubReport;
     merge(peer::MergeCall) -> peer::MergeReply;
+    draw_budget(peer::BudgetDraw) -> peer::BudgetGrant;
     send_test(peer::TestMessage) -> pb::SendTestResponse;
 }
 

@@ -24,13 +24,16 @@ pub fn offset_rows() -> KeyRange {
 }
 
 /// What every shard decides under, and what signs its links: the key of links, the published documents, the numbers that said stop, the
-/// items of catalogs, the restore and the kill switches, in the system group. These come last: they count with the last piece of a backup.
-pub fn shared_rows() -> [KeyRange; 6] {
+/// items of catalogs, what budgets have spent, proposals, the restore and the kill switches, in the system group. These come last: they count with the last piece of a backup.
+pub fn shared_rows() -> [KeyRange; 9] {
     [
         key::Kind::LinkKey,
         key::Kind::Document,
         key::Kind::OptOut,
         key::Kind::Item,
+        key::Kind::Budget,
+        key::Kind::Proposal,
+        key::Kind::ProposalDetails,
         key::Kind::Restoration,
         key::Kind::KillSwitches,
     ]

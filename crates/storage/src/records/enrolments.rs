@@ -1,10 +1,12 @@
 //! The enrolments section: live runs through journeys, and how many there were.
 //!
 //! Key: customer rows, section 4. At most one per customer. Layout version 2 adds up to where schedules have let the customer in, and
-//! whether rules have seen everything; version 3 adds experiments. The oldest is written that holds what there is to say.
+//! whether rules have seen everything; version 3 adds experiments. Version 4 has another layout of those, and adds the contexts of open
+//! goals and what statistics remember. The oldest is written that holds what there is to say.
 
 use baton_customer::{
-    Departure, Enrolment, Enrolments, Experiments, Exposure, OpenGoal, Position, RunCounts, RunKey, Runs, Waiting,
+    Analytics, Departure, Enrolment, Enrolments, Experiments, Exposure, OpenGoal, Position, RunCounts, RunKey, Runs,
+    Waiting,
 };
 use baton_model::encoding::{put_text, put_u64};
 use baton_model::format::Format;
@@ -14,17 +16,26 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
+use super::experiments::Version3;
 use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row, read_row_by, row, row_by};
 
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 4;
 /// The newest layout.
-pub(crate) const VERSION: u8 = 3;
+pub(crate) const VERSION: u8 = 4;
 
 /// The section for nodes that read that format.
 pub(crate) fn write(enrolments: &Enrolments, format: Format) -> Bytes {
-    if enrolments.experiments != Experiments::default() && format >= Format::FIGURES {
+    let has_experiments = enrolments.experiments != Experiments::default();
+    let has_contexts = enrolments.open_goals.iter().any(|goal| goal.context.is_some());
+    if format >= Format::TRIALS && (has_experiments || has_contexts || enrolments.analytics != Analytics::default()) {
         return row(VERSION, enrolments);
+    }
+    if has_experiments && format >= Format::FIGURES {
+        return row_by(3, |out| {
+            put_version_2(enrolments, out);
+            Version3::from(&enrolments.experiments).put(out);
+        });
     }
     let says_more = !enrolments.served.is_empty() || enrolments.is_behind;
     if says_more && format >= Format::SERVED_SCHEDULES {
@@ -38,6 +49,10 @@ pub(crate) fn read(row: &[u8]) -> Result<Enrolments, Malformed> {
     match row.first() {
         Some(1) => read_row_by(1, row, take_version_1),
         Some(2) => read_row_by(2, row, take_version_2),
+        Some(3) => read_row_by(3, row, |input| {
+            let enrolments = take_version_2(input)?;
+            Ok(Enrolments { experiments: Version3::take(input)?.into(), ..enrolments })
+        }),
         _ => read_row(VERSION, row),
     }
 }
@@ -45,12 +60,19 @@ pub(crate) fn read(row: &[u8]) -> Result<Enrolments, Malformed> {
 impl Layout for Enrolments {
     fn put(&self, out: &mut Vec<u8>) {
         put_version_2(self, out);
+        for goal in &self.open_goals {
+            goal.context.put(out);
+        }
         self.experiments.put(out);
+        self.analytics.put(out);
     }
 
     fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
-        let enrolments = take_version_2(input)?;
-        Ok(Self { experiments: Layout::take(input)?, ..enrolments })
+        let mut enrolments = take_version_2(input)?;
+        for goal in &mut enrolments.open_goals {
+            goal.context = Layout::take(input)?;
+        }
+        Ok(Self { experiments: Layout::take(input)?, analytics: Layout::take(input)?, ..enrolments })
     }
 }
 
@@ -103,6 +125,7 @@ impl super::tests::made_up::MadeUp for Enrolments {
             served: MadeUp::make_up(choices),
             is_behind: MadeUp::make_up(choices),
             experiments: MadeUp::make_up(choices),
+            analytics: MadeUp::make_up(choices),
         }
     }
 }
@@ -175,7 +198,29 @@ impl super::tests::made_up::MadeUp for RunCounts {
 layout_struct!(RunKey { journey, key });
 layout_struct!(Runs { last, last_entry });
 layout_struct!(Exposure { experiment, unit });
-layout_struct!(OpenGoal { enrolment, journey, version, key, until });
+
+/// Without its context, which only the newest layout has, further on.
+impl Layout for OpenGoal {
+    fn put(&self, out: &mut Vec<u8>) {
+        let Self { enrolment, journey, version, key, until, context: _ } = self;
+        ((*enrolment, journey.clone()), (*version, (key.clone(), *until))).put(out);
+    }
+
+    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        let ((enrolment, journey), (version, (key, until))) = Layout::take(input)?;
+        Ok(Self { enrolment, journey, version, key, until, context: None })
+    }
+}
+
+#[cfg(test)]
+impl super::tests::made_up::MadeUp for OpenGoal {
+    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
+        let ((enrolment, journey), (version, ((key, until), context))) =
+            super::tests::made_up::MadeUp::make_up(choices);
+        Self { enrolment, journey, version, key, until, context }
+    }
+}
+
 layout_enum!(Waiting {
     1 => Arriving,
     2 => Until { deadline },

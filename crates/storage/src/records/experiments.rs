@@ -1,10 +1,109 @@
-//! The layouts of where a customer is in experiments, a part of the enrolments section.
+//! The layouts of where a customer is in experiments, and of what statistics remember: parts of the enrolments section.
 
-use baton_customer::{Assignment, Experiments, Trial, TrialGoal};
+use std::collections::BTreeMap;
+
+use baton_customer::{Analytics, Assignment, Experiments, Side, Stopwatch, Trial, Watch};
+use baton_model::bucket::holdout_seed;
+use baton_model::ids::{DefinitionsVersion, EnrolmentId};
+use baton_model::text_id::{CorrelationKey, JourneyId};
+use baton_model::value::Packed;
+use baton_stats::Variant;
+use jiff::Timestamp;
 
 use super::layout::{layout_enum, layout_struct};
 
-layout_struct!(Experiments { trials, assignments });
-layout_struct!(Trial { version, held_out, goal });
+layout_struct!(Experiments { holdouts, assignments });
+layout_struct!(Side { held_out, trial });
+layout_struct!(Assignment { enrolment, journey, variant, at, trial });
+layout_struct!(Trial { version, segments, converted, value, watch });
+layout_enum!(Watch { 1 => Goal { until, key, context }, 2 => Enrolment, 3 => Closed });
+layout_struct!(Analytics { cohorts, stopwatches, clicks });
+layout_struct!(Stopwatch { started_at, is_completed });
+
+/// Experiments in version 3 of the section. It has no seeds, values or segments, and its A/B tests watch only the enrolment.
+#[derive(Debug)]
+pub(super) struct Version3 {
+    trials: BTreeMap<JourneyId, OldTrial>,
+    assignments: Vec<OldAssignment>,
+}
+
+#[derive(Debug)]
+struct OldTrial {
+    version: DefinitionsVersion,
+    held_out: bool,
+    goal: TrialGoal,
+}
+
+#[derive(Debug)]
+enum TrialGoal {
+    Watched { until: Option<Timestamp>, key: Option<CorrelationKey>, context: Option<Packed> },
+    Reached,
+    Missed,
+}
+
+#[derive(Debug)]
+struct OldAssignment {
+    enrolment: EnrolmentId,
+    journey: JourneyId,
+    version: DefinitionsVersion,
+    variant: Variant,
+    at: Timestamp,
+    is_first: bool,
+    reached: bool,
+}
+
+layout_struct!(Version3 { trials, assignments });
+layout_struct!(OldTrial { version, held_out, goal });
 layout_enum!(TrialGoal { 1 => Watched { until, key, context }, 2 => Reached, 3 => Missed });
-layout_struct!(Assignment { enrolment, journey, version, variant, at, is_first, reached });
+layout_struct!(OldAssignment { enrolment, journey, version, variant, at, is_first, reached });
+
+impl From<&Experiments> for Version3 {
+    fn from(Experiments { holdouts, assignments }: &Experiments) -> Self {
+        let trial = |((journey, _), Side { held_out, trial }): (&(JourneyId, String), &Side)| {
+            let goal = match trial.watch.clone() {
+                _ if trial.converted => TrialGoal::Reached,
+                Watch::Goal { until, key, context } => TrialGoal::Watched { until, key, context },
+                Watch::Enrolment | Watch::Closed => TrialGoal::Missed,
+            };
+            (journey.clone(), OldTrial { version: trial.version, held_out: *held_out, goal })
+        };
+        let assignment = |Assignment { enrolment, journey, variant, at, trial }| OldAssignment {
+            enrolment,
+            journey,
+            version: trial.as_ref().map_or(DefinitionsVersion(0), |trial| trial.version),
+            variant,
+            at,
+            is_first: trial.is_some(),
+            reached: trial.is_some_and(|trial| trial.converted),
+        };
+        Self {
+            trials: holdouts.iter().map(trial).collect(),
+            assignments: assignments.iter().cloned().map(assignment).collect(),
+        }
+    }
+}
+
+impl From<Version3> for Experiments {
+    fn from(Version3 { trials, assignments }: Version3) -> Self {
+        let trial = |version, converted, watch| Trial { version, segments: Vec::new(), converted, value: 0.0, watch };
+        let side = |(journey, OldTrial { version, held_out, goal })| {
+            let trial = match goal {
+                TrialGoal::Watched { until, key, context } => {
+                    trial(version, false, Watch::Goal { until, key, context })
+                }
+                TrialGoal::Reached => trial(version, true, Watch::Closed),
+                TrialGoal::Missed => trial(version, false, Watch::Closed),
+            };
+            let seed = holdout_seed(&journey);
+            ((journey, seed), Side { held_out, trial })
+        };
+        let assignment = |OldAssignment { enrolment, journey, version, variant, at, is_first, reached }| {
+            let watch = if reached { Watch::Closed } else { Watch::Enrolment };
+            Assignment { enrolment, journey, variant, at, trial: is_first.then(|| trial(version, reached, watch)) }
+        };
+        Self {
+            holdouts: trials.into_iter().map(side).collect(),
+            assignments: assignments.into_iter().map(assignment).collect(),
+        }
+    }
+}

@@ -4,6 +4,7 @@
 //! the pages and the journal of one instant. Kind 0x3d alone says whether the gauges have the customers who were there before.
 
 mod keys;
+mod layouts;
 mod merging;
 mod reading;
 mod recount;
@@ -14,14 +15,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_ports::record_store::{Records, Row};
 use baton_shard_protocol::entry::RowWrite;
-use baton_stats::{
-    Amount, Calendar, Counts, Depth, Figure, Grain, JournalEntry, Measure, Page, Subject, Variant, pages,
-};
+use baton_stats::{Calendar, Counts, Depth, Grain, JournalEntry, Page, pages};
 use bytes::Bytes;
 
 use super::cluster::{one, write};
 use super::key::{self, Kind};
-use super::layout::{Layout, layout_enum, layout_struct, read_row, row};
+use super::layout::{Layout, layout_enum, read_row, row};
 use super::{ReadError, has_customer};
 pub(super) use merging::merge_figures;
 pub use reading::{Figures, Whose};
@@ -35,17 +34,6 @@ const FOLD_BYTES: usize = 256 * 1024;
 
 /// The most pages that are removed at once.
 const AT_ONCE: usize = 1_024;
-
-layout_struct!(Subject { journey, version });
-layout_struct!(Variant { split, id });
-layout_struct!(Figure { variant, step, measure });
-layout_struct!(Amount { count, value, last });
-layout_enum!(Measure {
-    1 => Entered, 2 => Refused(reason), 3 => Arrived, 4 => Left { by, to }, 5 => Exited(reason), 6 => Goal,
-    7 => Message(status), 8 => Held(reason), 9 => NotSent(reason), 10 => Units { held_out }, 11 => Converted { held_out },
-    12 => Waiting, 13 => Stuck, 14 => Asking, 15 => HeldNow(reason), 16 => Underway, 17 => Dead, 18 => Parked, 19 => Customers,
-    20 => Unknown,
-});
 
 /// Whom the gauges of a shard have. From when there is such a row, every decision is counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -135,15 +123,15 @@ pub fn fold(records: &dyn Records, calendar: &Calendar) -> Result<Fold, ReadErro
 
 /// Removes some of the days and hours that are no longer kept; nothing if there are none.
 pub fn old_pages(records: &dyn Records, calendar: &Calendar) -> Result<Vec<RowWrite>, ReadError> {
-    let (mut journeys, mut old) = (BTreeSet::new(), Vec::new());
+    let (mut scopes, mut old) = (BTreeSet::new(), Vec::new());
     for total in records.range(keys::totals(Depth::Steps, Whose::All)) {
-        journeys.extend(keys::read_page(&total?.key)?.subject.journey);
+        scopes.insert(keys::read_page(&total?.key)?.subject.scope);
     }
-    for journey in &journeys {
+    for scope in &scopes {
         for (depth, grain) in
             [Depth::Journey, Depth::Steps].into_iter().flat_map(|depth| [(depth, Grain::Day), (depth, Grain::Hour)])
         {
-            for page in records.range(keys::before(depth, journey, calendar.oldest(grain))).take(AT_ONCE - old.len()) {
+            for page in records.range(keys::before(depth, scope, calendar.oldest(grain))).take(AT_ONCE - old.len()) {
                 old.push(RowWrite { key: page?.key, value: None });
             }
         }

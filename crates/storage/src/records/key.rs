@@ -116,6 +116,12 @@ pub(crate) enum Kind {
     MergeSettings = 0x5a,
     /// When silent customers are erased, in the system group.
     Retention = 0x5b,
+    /// What nodes have drawn from a journey's budget, in the system group.
+    Budget = 0x5c,
+    /// A proposal, in the system group.
+    Proposal = 0x5d,
+    /// Its changes and evidence.
+    ProposalDetails = 0x5e,
 }
 
 /// Under a customer, what comes before this byte is a section, and what it begins tells of events.

@@ -47,7 +47,9 @@ impl Books {
             return Err(format!("the gauges lack {lacking:?}"));
         }
         let counted = |is_it: &dyn Fn(&Measure) -> bool| -> i64 {
-            let facts = self.facts.iter().filter(|fact| fact.figure.variant.is_none() && is_it(&fact.figure.measure));
+            let facts = self.facts.iter().filter(|fact| {
+                fact.figure.variant.is_none() && fact.figure.segment.is_none() && is_it(&fact.figure.measure)
+            });
             facts.map(|fact| fact.amount.count).sum()
         };
         let status = |status| counted(&|measure| *measure == Measure::Message(status));

@@ -1,10 +1,15 @@
 //! The unary methods of the API for callers who speak JSON: requests become protobuf, answers and errors JSON, all by the descriptors.
 
+use bytes::Bytes;
 use prost_reflect::{DynamicMessage, MethodDescriptor};
 use serde_json::{Value, json};
-use tonic::Status;
+use tonic::body::Body;
+use tonic::client::{Grpc, GrpcService};
+use tonic::codegen::{Body as HttpBody, StdError};
+use tonic::{Request, Response, Status};
 
 use super::{CONTRACT, PEER_PACKAGE, from_dynamic, request, shown};
+use crate::unary::BytesCodec;
 
 /// A method of the API.
 #[derive(Debug, Clone)]
@@ -47,6 +52,22 @@ impl JsonMethod {
             return Ok(Vec::new());
         }
         request::encode(&self.0.input(), body)
+    }
+
+    /// Calls the method with an encoded request.
+    pub async fn call<T>(&self, mut client: Grpc<T>, request: Request<Vec<u8>>) -> Result<Response<Value>, Status>
+    where
+        T: GrpcService<Body>,
+        T::ResponseBody: HttpBody + Send + 'static,
+        <T::ResponseBody as HttpBody>::Error: Into<StdError>,
+    {
+        let path = format!("/{}/{}", self.0.parent_service().full_name(), self.0.name());
+        let path = path.parse().map_err(|_| Status::internal("the method has no valid path"))?;
+        client.ready().await.map_err(|error| Status::unknown(format!("Service was not ready: {}", error.into())))?;
+        let response = client.unary(request.map(Bytes::from), path, BytesCodec).await?;
+        let answer =
+            self.answer(response.get_ref()).ok_or_else(|| Status::internal("the response cannot be decoded"))?;
+        Ok(response.map(|_| answer))
     }
 
     /// An encoded answer as JSON; `None` if it is none of this method.

@@ -40,6 +40,24 @@ pub fn openapi() -> Value {
     })
 }
 
+impl JsonMethod {
+    /// What the method does, from its comment.
+    pub fn description(&self) -> String {
+        comment(&self.0.parent_file(), self.0.path())
+    }
+
+    /// The JSON Schema of its request, with the nested messages under `$defs`.
+    pub fn request_schema(&self) -> Value {
+        let mut schemas = Schemas::default();
+        schemas.message(&self.0.input());
+        let mut schema = schemas.0.remove(self.0.input().full_name()).unwrap_or_default();
+        if !schemas.0.is_empty() {
+            schema["$defs"] = json!(schemas.0);
+        }
+        serde_json::from_str(&schema.to_string().replace("\"#/components/schemas/", "\"#/$defs/")).unwrap_or(schema)
+    }
+}
+
 fn path(method: &MethodDescriptor, schemas: &mut Schemas) -> (String, Value) {
     let service = method.parent_service();
     let path = format!("/{}/{}", service.full_name(), method.name());

@@ -23,6 +23,7 @@ pub(super) fn why(reason: &Reason, checks: &[Check]) -> String {
             None => "too soon after another message".to_owned(),
         },
         ReasonCode::Outranked => "displaced by a message with a higher priority".to_owned(),
+        ReasonCode::Budget => reason.detail.clone(),
         ReasonCode::SuppressWhile => suppressed(reason, check),
         ReasonCode::Consent => format!("no consent to {}", quoted(seen)),
         ReasonCode::Unsubscribed if seen.starts_with('`') => format!("not subscribed to {}", quoted(seen)),

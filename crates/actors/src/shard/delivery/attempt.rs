@@ -15,8 +15,9 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::suppression::{Destination, Subject};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{ChannelId, CustomerId};
-use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Delivery, Form, Note, Outcome, RenderError, RenderRequest, Rendered, Request, Variables};
+use baton_model::value::Value;
+use baton_ports::budgets::BudgetError;
+use baton_ports::channel::{Delivery, Note, Outcome, RenderError, RenderRequest, Rendered, Request};
 use baton_ports::clock::MachineTime;
 use baton_ports::courier::{self, Admission, BRIEFLY, Obstacle, Screening};
 use baton_ports::items::ItemsError;
@@ -24,6 +25,7 @@ use tokio::time::timeout;
 
 use super::admissions::Admitted;
 use super::outbox::WaitingSend;
+use super::rendering::rendering;
 use super::settling::AttemptEnd;
 use crate::ports::ShardPorts;
 use crate::shard::ShardActor;
@@ -76,6 +78,7 @@ impl ShardActor {
         waiting.waits_for = provider.or(waiting.waits_for);
         let is_asked = !matches!(outcome, AttemptOutcome::NotAsked(_));
         let outcome = match outcome {
+            outcome if outcome.is_over_budget() => outcome,
             // A stepped clock stands still until every send of its instant has ended, so there this must come to an end, too. One that began
             // before gives its permit back first.
             AttemptOutcome::NotAsked(reason) if self.walk.is_some() && waiting.permit.is_some() => {
@@ -143,11 +146,28 @@ struct Job {
 }
 
 impl Job {
-    async fn run(self, permitted: Permitted, admission: Option<&mut Box<dyn Admission>>) -> Attempted {
-        let Self { ports, .. } = &self;
+    async fn run(self, mut permitted: Permitted, admission: Option<&mut Box<dyn Admission>>) -> Attempted {
         if permitted.lacks_items {
-            return prepare(ports, &permitted).await.into();
+            return prepare(&self.ports, &permitted).await.into();
         }
+        let Some(charge) = permitted.charge.take() else { return self.send(permitted, admission).await };
+        let refusal = match self.ports.budgets.take(&charge).await {
+            Ok(()) => None,
+            Err(BudgetError::UsedUp) => Some(Reason::new(ReasonCode::Budget, charge.budget.used_up())),
+            Err(error) => Some(provider(error.to_string())),
+        };
+        if let Some(reason) = refusal {
+            return AttemptOutcome::NotAsked(reason).into();
+        }
+        let attempted = Box::pin(self.send(permitted, admission)).await;
+        if !attempted.outcome.is_taken() && !matches!(attempted.outcome, AttemptOutcome::InDoubt(_)) {
+            self.ports.budgets.refund(&charge).await;
+        }
+        attempted
+    }
+
+    async fn send(&self, permitted: Permitted, admission: Option<&mut Box<dyn Admission>>) -> Attempted {
+        let Self { ports, .. } = self;
         let (route, screening) = (route(&permitted), self.screening(&permitted));
         let delivery = match self.delivery(permitted, screening.destination.as_ref()) {
             Ok(delivery) => delivery,
@@ -190,7 +210,11 @@ impl Job {
             let unsubscribe =
                 permitted.topic.as_ref().and_then(|topic| ports.links.link(customer, topic, send_id, address));
             permitted.address = destination.and_then(|known| known.corrected.clone()).unwrap_or(permitted.address);
-            ports.renderer.render(&RenderRequest { unsubscribe, ..rendering(customer, *kind, permitted) })
+            let library = Arc::clone(&ports.library.read().unwrap_or_else(PoisonError::into_inner));
+            let answer_link = |answer| ports.links.answer_link(customer, send_id, answer);
+            ports
+                .renderer
+                .render(&RenderRequest { unsubscribe, ..rendering(customer, *kind, permitted, &library, answer_link) })
         };
         let message = match rendered {
             Ok(Rendered::Note(note)) if *kind == Some(ChannelKind::Inbox) => {
@@ -326,36 +350,4 @@ fn kind(documents: &Definitions, channel: &ChannelId) -> Option<ChannelKind> {
 
 fn provider(reason: String) -> Reason {
     Reason::new(ReasonCode::Provider, reason)
-}
-
-/// What the message of a permit is rendered from, on a channel of that type.
-pub fn rendering(customer: &CustomerId, kind: Option<ChannelKind>, permitted: Permitted) -> RenderRequest {
-    let text = |text: &str| Value::from(text);
-    let message: Fields = [
-        ("id", text(&permitted.send.to_string())),
-        ("channel", text(permitted.channel.as_str())),
-        ("journey", text(permitted.journey.as_str())),
-        ("step", text(permitted.step.as_str())),
-        ("time", text(&permitted.at.to_string())),
-    ]
-    .into_iter()
-    .map(|(name, value)| (name.to_owned(), value))
-    .collect();
-    let mut customer_fields = permitted.customer;
-    customer_fields.entry("id".to_owned()).or_insert_with(|| text(customer.as_str()));
-    RenderRequest {
-        version: permitted.version,
-        template: permitted.template,
-        form: if kind == Some(ChannelKind::Email) { Form::Email { from: None } } else { Form::Note },
-        to: permitted.address,
-        language: permitted.language,
-        unsubscribe: None,
-        variables: Variables {
-            customer: customer_fields,
-            event: permitted.event,
-            context: permitted.context,
-            vars: permitted.vars,
-            message,
-        },
-    }
 }

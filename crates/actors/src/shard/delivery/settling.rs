@@ -65,7 +65,8 @@ impl AttemptEnd {
 
     /// Whether another attempt follows.
     fn comes_again(&self) -> bool {
-        self.outcome.returns_permit() || matches!(self.outcome, AttemptOutcome::Failed(_) | AttemptOutcome::InDoubt(_))
+        (self.outcome.returns_permit() && !self.outcome.is_over_budget())
+            || matches!(self.outcome, AttemptOutcome::Failed(_) | AttemptOutcome::InDoubt(_))
     }
 
     /// Whether the customer did not listen for so long that nobody is to wait for it.

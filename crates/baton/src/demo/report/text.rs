@@ -57,17 +57,15 @@ impl Report {
             "A conversion is an order that meets a journey's goal. One order can count for several journeys.",
             "The orders are historical, so no message can have caused them and any lift is due to chance.",
         ];
-        if findings.iter().any(|finding| matches!(*finding, "unclear" | "better" | "worse")) {
-            notes.push("Margins are 95% confidence intervals. \"Unclear\" means that the interval includes zero.");
-        }
-        if findings.contains(&"too_early") {
-            notes.push("\"Too early\" means that there is not enough data to estimate the lift.");
+        if !findings.is_empty() {
+            notes
+                .push("Margins are 95% intervals: \"unclear\" ones include zero. \"Too early\" means too little data.");
         }
         lines.extend(notes.into_iter().map(str::to_owned));
         lines.join("\n")
     }
 
-    /// What happened to the visitors and the messages, and whether the checks passed.
+    /// What happened to the visitors and the messages, what the daily review proposes, and whether the checks passed.
     fn delivery(&self) -> String {
         let mut lines = vec![
             format!(
@@ -79,6 +77,10 @@ impl Report {
             format!("Deferred  {}", most_frequent(&self.held)),
             format!("Not sent  {}", most_frequent(&self.dropped)),
         ];
+        if let Some((first, others)) = self.results.proposals.split_first() {
+            let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
+            lines.push(format!("Proposed  {first}{more}"));
+        }
         if self.is_sound() {
             let passed = "passed: no event lost or applied twice, no message lost or sent without consent";
             lines.push(format!("Checks    {passed}"));

@@ -1,10 +1,11 @@
 //! What the hold-out and the splits of a journey have found.
 
 use baton_wire::pb::v1 as pb;
+use baton_wire::summary::experiment_notes;
 use maud::{Markup, html};
 
 use crate::parts::scan::table_with_numbers;
-use crate::parts::text::{decimal, number, percent, spaced};
+use crate::parts::text::{decimal, number, percent, prose, real, spaced};
 
 /// The lift over the hold-out, as one of the page's large figures.
 pub(super) fn headline(experiments: &[pb::Experiment]) -> Option<(String, &'static str)> {
@@ -15,32 +16,48 @@ pub(super) fn headline(experiments: &[pb::Experiment]) -> Option<(String, &'stat
 pub(super) fn of(journey: &pb::Journey, experiments: &[pb::Experiment]) -> Markup {
     let has_split = journey.steps.iter().any(|step| step.kind == "split");
     html! {
-        @for experiment in experiments { section.sheet {
-            h2 { @if experiment.split.is_empty() { "Hold-out comparison" } @else { "A/B test: " bdi { (experiment.split) } } }
-            (table_with_numbers(&["Arm", "Size", "Reached the goal", "Lift", "Finding"], 1..4, &html! { @for arm in &experiment.arms { (row(arm, experiment.split.is_empty())) } }))
-            p.soft.onward {
-                "Each participant is counted once, starting from version " (experiment.since_version) ". "
-                "Margins are 95 % confidence intervals, and remain valid however often you check them."
-            }
-            @if experiment.arms.iter().any(|arm| arm.finding == "mismatch") {
-                p.note.wait {
-                    "Mismatch: the group sizes do not match their configured shares. Something other than chance "
-                    "affected the assignment, so the groups cannot be compared."
-                }
-            }
-        } }
+        @for experiment in experiments { section.sheet { h2 { (title(experiment)) } (results(experiment)) } }
         @if journey.holdout > 0.0 && journey.goal.is_empty() { p.note.now { "To compare with the hold-out, give the journey a " code { "goal" } "." } }
         @else if has_split && experiments.is_empty() { p.note.now { "To compare variants, give the journey a " code { "goal" } "." } }
     }
 }
 
-fn row(arm: &pb::ExperimentArm, is_holdout: bool) -> Markup {
+pub(in crate::pages) fn title(experiment: &pb::Experiment) -> Markup {
+    html! {
+        @if experiment.split.is_empty() { "Hold-out comparison" } @else { "A/B test: " bdi { (experiment.split) } }
+        @if !experiment.segment.is_empty() { " in the segment " bdi { (experiment.segment) } }
+    }
+}
+
+/// The table of its arms, and what a reader must know about it.
+pub(in crate::pages) fn results(experiment: &pb::Experiment) -> Markup {
+    let has_value = experiment.arms.iter().any(|arm| arm.value != 0.0);
+    let values = ["Value per unit", "Lift in value"].into_iter().filter(|_| has_value);
+    let heading: Vec<_> =
+        ["Arm", "Size", "Reached the goal", "Lift"].into_iter().chain(values).chain(["Finding"]).collect();
+    let rows = html! { @for arm in &experiment.arms { (row(arm, experiment.split.is_empty(), has_value)) } };
+    let is_blocked = !experiment.obstacle.is_empty() || experiment.arms.iter().any(|arm| arm.finding == "mismatch");
+    html! {
+        (table_with_numbers(&heading, 1..heading.len() - 1, &rows))
+        p.soft.onward {
+            "Each participant is counted once, starting from version " (experiment.since_version) ". "
+            "Margins are 95 % confidence intervals, and remain valid however often you check them."
+        }
+        @for note in experiment_notes(experiment) { p class=(if is_blocked { "note wait" } else { "soft" }) { (prose(&note)) } }
+    }
+}
+
+fn row(arm: &pb::ExperimentArm, is_holdout: bool, has_value: bool) -> Markup {
     let (word, tone, meaning) = finding(arm);
     html! { tr {
         td { bdi { (if is_holdout { spaced(&arm.name) } else { arm.name.clone() }) } }
         td.num { (number(arm.units)) }
         td.num { (number(arm.goals)) " · " (percent(arm.goals, arm.units)) }
         td.num { (lift(arm).unwrap_or_default()) }
+        @if has_value {
+            td.num { (decimal(arm.value / real(arm.units.max(1)), 2)) }
+            td.num { @if let Some((lift, margin)) = arm.value_lift.zip(arm.value_margin) { @if lift > 0.0 { "+" } (decimal(lift, 2)) " ± " (decimal(margin, 2)) } }
+        }
         td { span class={ "pill " (tone) } title=[meaning] { (word) } }
     } }
 }
@@ -63,7 +80,7 @@ fn finding(arm: &pb::ExperimentArm) -> (String, &'static str, Option<&'static st
         "unclear" => ("now", Some("No significant difference from the control so far")),
         "better" => ("good", Some("Significantly better than the control")),
         "worse" => ("bad", Some("Significantly worse than the control")),
-        "mismatch" => ("wait", Some("The groups cannot be compared")),
+        "mismatch" | "no_window" | "shared_units" => ("wait", Some("The groups cannot be compared")),
         _ => ("off", None),
     };
     (spaced(&arm.finding), tone, meaning)

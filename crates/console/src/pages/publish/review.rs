@@ -85,7 +85,10 @@ async fn meanwhile(api: &Api, published: &pb::Definition, edited: u64) -> Markup
     } }
 }
 
-fn customers(preview: Result<&pb::PreviewResponse, &Status>, changes: &[pb::DocumentChange]) -> Markup {
+pub(in crate::pages) fn customers(
+    preview: Result<&pb::PreviewResponse, &Status>,
+    changes: &[pb::DocumentChange],
+) -> Markup {
     let journeys = match preview {
         Ok(preview) => &preview.journeys,
         Err(status) => {

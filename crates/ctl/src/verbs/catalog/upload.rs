@@ -145,6 +145,9 @@ impl Tally {
             "taken": taken, "rejected": rejected, "removed": removed, "item_count": count, "problems": problems,
             "warnings": self.warning.as_slice(),
         });
-        Answer { value, text, exit: if rejected > 0 || keeps_others { Exit::Refused } else { Exit::Done } }
+        Answer {
+            exit: if rejected > 0 || keeps_others { Exit::Refused } else { Exit::Done },
+            ..Answer::new(value, text)
+        }
     }
 }

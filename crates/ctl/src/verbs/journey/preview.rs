@@ -3,6 +3,7 @@
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
+use super::conflicts::forecast;
 use crate::verbs::documents::DocumentPaths;
 use crate::{Answer, Connection, Failure, table};
 
@@ -15,17 +16,29 @@ pub struct Preview {
 
 impl Preview {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let request = pb::PreviewRequest { files: self.sources.read()? };
+        let files = self.sources.read()?;
         let call = async |node: baton_client::Node, request| node.journeys().preview(request).await;
-        let preview = connection.client().ask(request, call).await?;
-        let row = |of: &pb::JourneyPreview| {
-            let pb::JourneyPreview { journey, stay, r#move, exit, enter, send } = of;
-            let counts = [stay, r#move, exit, enter, send].map(ToString::to_string);
-            let [stay, go_on, exit, enter, send] = counts;
-            [journey.clone(), stay, go_on, exit, enter, send]
-        };
-        let heading = ["JOURNEY", "STAY", "MOVE", "EXIT", "ENTER", "SEND NOW"];
-        let text = table(heading, preview.journeys.iter().map(row));
-        Ok(Answer::new(json::from_pb(&preview), text))
+        let preview = connection.client().ask(pb::PreviewRequest { files: files.clone() }, call).await?;
+        let (mut value, mut text) = (json::from_pb(&preview), effects(&preview));
+        let call = async |node: baton_client::Node, request| node.insights().get_conflicts(request).await;
+        match connection.client().ask(pb::GetConflictsRequest { files, ..Default::default() }, call).await {
+            Ok(conflicts) => {
+                value["conflicts"] = json::from_pb(&conflicts);
+                text = format!("{text}\n\n{}", forecast(&conflicts));
+            }
+            // Such as a cluster of an earlier release. The preview is still of use.
+            Err(status) => text = format!("{text}\n\nno forecast of conflicts: {}", status.message()),
+        }
+        Ok(Answer::new(value, text))
     }
+}
+
+pub(in crate::verbs) fn effects(preview: &pb::PreviewResponse) -> String {
+    let row = |of: &pb::JourneyPreview| {
+        let pb::JourneyPreview { journey, stay, r#move, exit, enter, send } = of;
+        let counts = [stay, r#move, exit, enter, send].map(ToString::to_string);
+        let [stay, go_on, exit, enter, send] = counts;
+        [journey.clone(), stay, go_on, exit, enter, send]
+    };
+    table(["JOURNEY", "STAY", "MOVE", "EXIT", "ENTER", "SEND NOW"], preview.journeys.iter().map(row))
 }

@@ -1,16 +1,18 @@
 //! `baton journey stats`
 
+pub(in crate::verbs) mod experiments;
 mod figures;
 mod order;
 
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
+use baton_wire::spreadsheet::csv;
 use serde_json::Value;
 use tonic::Code;
 
-use self::figures::filled;
 use self::order::StepOrder;
-use crate::verbs::length::days;
+use crate::table::filled;
+use crate::verbs::length::positive_days;
 use crate::verbs::outline::unknown_journey;
 use crate::{Answer, Connection, Failure};
 
@@ -37,6 +39,21 @@ pub struct Stats {
     /// Only enrolments that this split step assigned to this variant
     #[arg(long, num_args = 2, value_names = ["STEP", "VARIANT"])]
     variant: Vec<String>,
+    /// Only customers who were in this segment at entry; the journey must list it under `compare`
+    #[arg(long, value_name = "ID")]
+    segment: Option<String>,
+    /// Only messages on this channel
+    #[arg(long, value_name = "ID")]
+    channel: Option<String>,
+    /// Print the statistics or the experiments as CSV
+    #[arg(long, value_name = "TABLE", num_args = 0..=1, require_equals = true, default_missing_value = "statistics")]
+    csv: Option<CsvTable>,
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+enum CsvTable {
+    Statistics,
+    Experiments,
 }
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
@@ -44,15 +61,10 @@ enum By {
     Version,
     Step,
     Variant,
+    Channel,
+    Segment,
     Day,
     Hour,
-}
-
-fn positive_days(text: &str) -> Result<u32, String> {
-    match days(text)? {
-        0 => Err("expected at least 1 day".to_owned()),
-        count => Ok(count),
-    }
 }
 
 impl Stats {
@@ -64,6 +76,14 @@ impl Stats {
             let call = async |node: baton_client::Node, request| node.journeys().stats(request).await;
             connection.client().ask(request, call).await
         };
+        if let Some(table) = self.csv {
+            let stats: pb::StatsResponse = ask(request).await?;
+            let text = match table {
+                CsvTable::Statistics => csv(&stats.rows),
+                CsvTable::Experiments => experiments::as_csv(&stats.experiments),
+            };
+            return Ok(Answer::new(json::from_pb(&stats), text));
+        }
         if request != (pb::StatsRequest { journey: journey.clone(), ..Default::default() }) {
             let mut stats: pb::StatsResponse = ask(request).await?;
             let value = json::from_pb(&stats);
@@ -101,12 +121,13 @@ impl Stats {
             By::Version => pb::Dimension::Version,
             By::Step => pb::Dimension::Step,
             By::Variant => pb::Dimension::Variant,
+            By::Channel => pb::Dimension::Channel,
+            By::Segment => pb::Dimension::Segment,
             By::Day => pb::Dimension::Day,
             By::Hour => pb::Dimension::Hour,
         };
         let [split, variant] = [0, 1].map(|place| self.variant.get(place).cloned().unwrap_or_default());
         pb::StatsRequest {
-            workspace: 0,
             journey: self.journey.clone(),
             version: self.at_version.unwrap_or_default(),
             split,
@@ -114,6 +135,9 @@ impl Stats {
             days: self.days.unwrap_or_default(),
             last_day: self.until.clone().unwrap_or_default(),
             by: self.by.iter().map(|by| dimension(by).into()).collect(),
+            segment: self.segment.clone().unwrap_or_default(),
+            channel: self.channel.clone().unwrap_or_default(),
+            ..Default::default()
         }
     }
 }

@@ -5,13 +5,11 @@ use std::path::{Path, PathBuf};
 use baton_model::plural::counted;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
+use baton_wire::spreadsheet::FORMULA_STARTS;
 use serde_json::json;
 
 use super::{By, EntryFilter};
 use crate::{Answer, Connection, Failure};
-
-/// What makes a spreadsheet run a cell as a formula.
-pub(super) const FORMULA_STARTS: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
 /// Write entries to a file.
 #[derive(Debug, clap::Args)]

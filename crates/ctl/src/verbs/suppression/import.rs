@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use baton_wire::instant;
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
+use baton_wire::spreadsheet::FORMULA_STARTS;
 
 use jiff::Timestamp;
 
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::Xxh3;
 
-use super::export::FORMULA_STARTS;
 use super::{By, CAUSES, TYPES, new_id};
 use crate::import::{self, FileOptions, ImportedItem, Mapping, OpenError, Options};
 
@@ -187,7 +187,7 @@ impl Tally {
         let problems: Vec<_> =
             problems.iter().map(|(line, message)| json!({"line": line, "message": message})).collect();
         let value = json!({"accepted": accepted, "changed": changed, "rejected": rejected, "problems": problems});
-        Answer { value, text: lines.join("\n"), exit: if rejected > 0 { Exit::Refused } else { Exit::Done } }
+        Answer { exit: if rejected > 0 { Exit::Refused } else { Exit::Done }, ..Answer::new(value, lines.join("\n")) }
     }
 }
 

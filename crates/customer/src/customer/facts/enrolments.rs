@@ -1,14 +1,14 @@
-//! The facts of enrolments: where they came and went, where they stand, and what they add to experiments.
+//! The facts of enrolments: where they came and went, for how long they waited, and where they stand.
 
 use baton_model::decision::{DecisionRecord, Enrolled, Verdict};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::send::MessageStatus;
-use baton_model::text_id::{JourneyId, StepId};
-use baton_model::value::Value;
-use baton_stats::{Amount, Fact, Figure, Measure, Variant};
+use baton_model::text_id::StepId;
+use baton_stats::{Amount, Bound, DURATION_BOUNDS, Fact, Figure, Measure};
 
 use super::{Facts, Place};
-use crate::{Assignment, Enrolment, Enrolments, TrialGoal, Waiting};
+use crate::phases::goals::worth;
+use crate::{Assignment, Enrolment, Enrolments, Waiting};
 
 /// The way by which a publish takes an enrolment from a step of one version to a step of another.
 const MOVED: &str = "moved";
@@ -17,13 +17,23 @@ const MOVED: &str = "moved";
 pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before: &Enrolments, after: &Enrolments) {
     for (number, DecisionRecord { verdict, at, definitions_version, .. }) in records.iter().enumerate() {
         if let Verdict::EntryRefused { journey, reason } = verdict {
-            let place = Place { journey, version: *definitions_version, step: None, variants: &[] };
+            let place = Place::of(journey, *definitions_version);
             facts.happened(place, *at, Measure::Refused(reason.name().to_owned()), 0.0);
         }
         let Some(Enrolled { enrolment, journey, version }) = verdict.enrolled() else { continue };
         let (earlier, library) = (&records[..number], facts.library);
         let variants = variants(*enrolment, earlier, before, after);
-        let place = Place { journey, version: *version, step: None, variants: &variants };
+        let segments = after.analytics.segments_of(*enrolment);
+        let place = Place { variants: &variants, segments, ..Place::of(journey, *version) };
+        if let Verdict::StepLeft { step, .. } | Verdict::Exited { step: Some(step), .. } = verdict
+            && let Some(since) = waiting_since(*enrolment, earlier, before).filter(|since| since < at)
+        {
+            // In whole seconds, so that a delay of an hour whose timer is a moment late counts as an hour.
+            let seconds = at.duration_since(since).as_secs_f64().floor();
+            let (stayed, amount) =
+                (Measure::Stayed(Bound::of(seconds, &DURATION_BOUNDS)), Amount { value: seconds, ..Amount::of(1) });
+            facts.add(Place { step: Some(step), ..place }, Some(*at), stayed, amount);
+        }
         let mut count = |place: Place<'_>, step: Option<&StepId>, measure| {
             facts.happened(Place { step, ..place }, *at, measure, 0.0);
         };
@@ -31,11 +41,7 @@ pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before
             Verdict::Entered(_) => {
                 let entered = library.version(*version).and_then(|definitions| definitions.journeys.get(journey));
                 count(place, None, Measure::Entered);
-                count(
-                    place,
-                    entered.and_then(|entered| entered.steps.first()).map(|first| &first.id),
-                    Measure::Arrived,
-                );
+                count(place, entered.and_then(|it| it.steps.first()).map(|first| &first.id), Measure::Arrived);
             }
             Verdict::StepLeft { step, to, by, .. } => {
                 // What follows the word may have values of the customer.
@@ -68,7 +74,9 @@ pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before
                 count(place, Some(step), Measure::Message(MessageStatus::Decided));
                 count(place, Some(step), Measure::NotSent(reason.name().to_owned()));
             }
-            Verdict::GoalReached { value, .. } => facts.happened(place, *at, Measure::Goal, worth(value.as_ref())),
+            Verdict::GoalReached { value, .. } => {
+                facts.happened(place, *at, Measure::Goal, worth(value.as_ref()).unwrap_or_default());
+            }
             _ => {}
         }
     }
@@ -82,7 +90,7 @@ impl Facts<'_> {
         self.all.push(Fact {
             subject,
             at: Some(at),
-            figure: Figure { variant, step: None, measure: Measure::Entered },
+            figure: Figure { variant, ..Figure::of(Measure::Entered) },
             amount,
         });
     }
@@ -124,38 +132,10 @@ fn has_reached(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolments)
     before.live.get(&id).is_some_and(|live| live.goal_reached) || records.iter().any(is_it)
 }
 
-/// Shops also send prices as text.
-fn worth(value: Option<&Value>) -> f64 {
-    let number = value.and_then(|value| value.as_number().or_else(|| value.as_str()?.trim().parse().ok()));
-    number.filter(|number| number.is_finite()).unwrap_or_default()
-}
-
-/// Units that are new, and those that have reached their goal.
-pub(super) fn experiments(facts: &mut Facts<'_>, before: &Enrolments, after: &Enrolments) {
-    if std::ptr::eq(before, after) {
-        return;
-    }
-    let mut unit = |journey: &JourneyId,
-                    version: DefinitionsVersion,
-                    variant: Option<&Variant>,
-                    held_out,
-                    was: Option<bool>,
-                    is: bool| {
-        let converted = (is && was != Some(true)).then_some(Measure::Converted { held_out });
-        for measure in was.is_none().then_some(Measure::Units { held_out }).into_iter().chain(converted) {
-            let figure = Figure { variant: variant.cloned(), step: None, measure };
-            facts.all.push(Fact { subject: facts.subject(journey, version), at: None, figure, amount: Amount::of(1) });
-        }
-    };
-    for (journey, trial) in &after.experiments.trials {
-        let was = before.experiments.trials.get(journey).map(|known| known.goal == TrialGoal::Reached);
-        unit(journey, trial.version, None, trial.held_out, was, trial.goal == TrialGoal::Reached);
-    }
-    for one in after.experiments.assignments.iter().filter(|assignment| assignment.is_first) {
-        let was =
-            assignments(before, one.enrolment).find(|known| known.variant == one.variant).map(|known| known.reached);
-        unit(&one.journey, one.version, Some(&one.variant), false, was, one.reached);
-    }
+/// When an enrolment came to the step that it is on after those records, unless that was in this decision.
+fn waiting_since(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolments) -> Option<jiff::Timestamp> {
+    let moves = |record: &DecisionRecord| matches!(&record.verdict, Verdict::StepLeft { enrolled, .. } if enrolled.enrolment == id);
+    before.live.get(&id).filter(|_| !records.iter().any(moves)).map(|live| live.position.entered_at)
 }
 
 /// Counts each live enrolment where it stands, but those that stand alike in `others`.
@@ -169,7 +149,7 @@ pub(super) fn standing(facts: &mut Facts<'_>, enrolments: &Enrolments, others: O
         let variants: Vec<_> = assignments(enrolments, live.id).collect();
         for measure in [Measure::Waiting].into_iter().chain(trouble) {
             facts.add(
-                Place { journey: &live.journey, version, step: Some(step), variants: &variants },
+                Place { step: Some(step), variants: &variants, ..Place::of(&live.journey, version) },
                 None,
                 measure,
                 Amount::of(count),

@@ -3,6 +3,7 @@
 use baton_governance::Ledger;
 use baton_journey::step::call::CALL;
 use baton_model::decision::Verdict;
+use baton_model::money::Money;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, Send, SendState};
 use baton_stats::{Amount, Measure};
@@ -10,7 +11,7 @@ use jiff::Timestamp;
 
 use super::{Facts, Place};
 use crate::state::State;
-use crate::{Assignment, Decision, Input, SectionSet};
+use crate::{Assignment, Decision, Enrolments, Input, SectionSet};
 
 /// What is true of the decision's messages now and was not, and the reverse. Calls are no messages.
 pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledger, after: &State) {
@@ -28,16 +29,22 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
     let mut ids: Vec<_> = recorded.chain(reported).collect();
     ids.sort_unstable();
     ids.dedup();
+    let mut charged = Vec::new();
     for send in ids.into_iter().filter_map(|id| after.ledger.get(id)).filter(|send| send.kind.channel.as_str() != CALL)
     {
-        let (known, variants) = (before.get(send.id), variants(&send, &after.enrolments.experiments.assignments));
+        let (known, variants) = (before.get(send.id), variants(&send, &after.enrolments));
         let was = known.as_ref().map(|known| outcomes(known, before)).unwrap_or_default();
-        let (is, place) = (outcomes(&send, &after.ledger), place(&send, &variants));
+        let (is, place) = (outcomes(&send, &after.ledger), place(&send, &variants, &after.enrolments));
         for (at, measure) in was.iter().filter(|outcome| !is.contains(outcome)) {
             facts.add(place, Some(*at), measure.clone(), Amount::of(-1));
         }
         for (at, measure) in is.into_iter().filter(|outcome| !was.contains(outcome)) {
             facts.happened(place, at, measure, 0.0);
+        }
+        if let Some(at) =
+            charged_at(&send, &after.ledger).filter(|_| known.as_ref().and_then(|it| charged_at(it, before)).is_none())
+        {
+            charge(facts, place, at, &send, (before, &mut charged));
         }
         if let Some(reason) = held_by(&send).filter(|reason| known.as_ref().and_then(held_by) != Some(reason)) {
             facts.happened(place, decision.at, Measure::Held(reason.to_owned()), 0.0);
@@ -45,13 +52,46 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
     }
 }
 
+/// When a message began to cost money: a provider has accepted it, or may have.
+fn charged_at(send: &Send, ledger: &Ledger) -> Option<Timestamp> {
+    send.counted_at().or_else(|| ledger.unknown().get(&send.id).copied())
+}
+
+/// Counts the cost of a message. That of its step counts only for the first send of a visit: none was charged before this decision, and
+/// none is among those `charged` in it.
+fn charge(
+    facts: &mut Facts<'_>,
+    place: Place<'_>,
+    at: Timestamp,
+    send: &Send,
+    (before, charged): (&Ledger, &mut Vec<Send>),
+) {
+    let (sending, mut step) = facts.library.costs(&send.kind);
+    if step > Money::ZERO {
+        let is_sibling = |other: &Send| {
+            (other.enrolment, &other.kind.step, other.visit) == (send.enrolment, &send.kind.step, send.visit)
+        };
+        let mut earlier =
+            before.sends().of_enrolment(send.enrolment).filter(|other| charged_at(other, before).is_some());
+        if earlier.any(|other| is_sibling(&other)) || charged.iter().any(is_sibling) {
+            step = Money::ZERO;
+        }
+        charged.push(send.clone());
+    }
+    for (measure, cost) in [(Measure::SendingCost, sending), (Measure::StepCost, step)] {
+        if cost > Money::ZERO {
+            facts.add(place, Some(at), measure, Amount::of(cost.0.try_into().unwrap_or(i64::MAX)));
+        }
+    }
+}
+
 /// The pending messages of a customer who is erased are not sent, but an attempt that has begun may still arrive.
-pub(super) fn erased(facts: &mut Facts<'_>, at: Timestamp, ledger: &Ledger, assignments: &[Assignment]) {
+pub(super) fn erased(facts: &mut Facts<'_>, at: Timestamp, ledger: &Ledger, enrolments: &Enrolments) {
     for send in ledger.pending().filter(|send| send.kind.channel.as_str() != CALL) {
         let is_attempted = matches!(send.state, SendState::Attempting { .. });
         let end =
             if is_attempted { Measure::Unknown } else { Measure::NotSent(ReasonCode::Erased.as_str().to_owned()) };
-        facts.happened(place(send, &variants(send, assignments)), at, end, 0.0);
+        facts.happened(place(send, &variants(send, enrolments), enrolments), at, end, 0.0);
     }
 }
 
@@ -86,7 +126,7 @@ fn outcomes(send: &Send, ledger: &Ledger) -> Vec<(Timestamp, Measure)> {
 /// Counts each pending message by what it waits for, but those that wait alike in `others`.
 pub(super) fn standing(
     facts: &mut Facts<'_>,
-    (ledger, assignments): (&Ledger, &[Assignment]),
+    (ledger, enrolments): (&Ledger, &Enrolments),
     others: Option<&Ledger>,
     count: i64,
 ) {
@@ -102,7 +142,7 @@ pub(super) fn standing(
             (false, Some(reason)) => Measure::HeldNow(reason.to_owned()),
             (false, None) => Measure::Underway,
         };
-        facts.add(place(send, &variants(send, assignments)), None, measure, Amount::of(count));
+        facts.add(place(send, &variants(send, enrolments), enrolments), None, measure, Amount::of(count));
     }
 }
 
@@ -115,13 +155,22 @@ fn held_by(send: &Send) -> Option<&str> {
     send.state.reason().filter(|_| !send.is_final()).map(Reason::name)
 }
 
-fn variants<'a>(send: &Send, assignments: &'a [Assignment]) -> Vec<&'a Assignment> {
-    assignments
+pub(super) fn variants<'a>(send: &Send, enrolments: &'a Enrolments) -> Vec<&'a Assignment> {
+    enrolments
+        .experiments
+        .assignments
         .iter()
         .filter(|assignment| assignment.enrolment == send.enrolment && assignment.at <= send.decided_at)
         .collect()
 }
 
-fn place<'p>(send: &'p Send, variants: &'p [&'p Assignment]) -> Place<'p> {
-    Place { journey: &send.kind.journey, version: send.kind.version, step: Some(&send.kind.step), variants }
+pub(super) fn place<'p>(send: &'p Send, variants: &'p [&'p Assignment], enrolments: &'p Enrolments) -> Place<'p> {
+    let (kind, segments) = (&*send.kind, enrolments.analytics.segments_of(send.enrolment));
+    Place {
+        step: Some(&kind.step),
+        variants,
+        segments,
+        channel: Some(&kind.channel),
+        ..Place::of(&kind.journey, kind.version)
+    }
 }

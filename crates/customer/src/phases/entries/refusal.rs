@@ -91,12 +91,18 @@ pub(super) fn admit(
 
 /// The side of the hold-out follows from the id, unless the customer has had a side under an id that was merged into it.
 pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
-    if journey.holdout > 0.0 && !turn.state.identity.aliases.is_empty() {
-        let enrolments = &turn.state.enrolments;
-        let trial = enrolments.experiments.trials.get(&journey.id).map(|trial| trial.held_out);
-        return trial.unwrap_or_else(|| !enrolments.runs.has(&journey.id) && journey.holds_out(turn.id));
+    let (holdout, enrolments) = (&journey.holdout, &turn.state.enrolments);
+    if holdout.share > 0.0 && !turn.state.identity.aliases.is_empty() {
+        let sides = &enrolments.experiments.holdouts;
+        if let Some(side) = sides.get(&(journey.id.clone(), holdout.seed.clone())) {
+            return side.held_out;
+        }
+        // Entries under another seed say nothing about this one.
+        if enrolments.runs.has(&journey.id) && sides.keys().all(|(known, _)| *known != journey.id) {
+            return false;
+        }
     }
-    journey.holds_out(turn.id)
+    holdout.contains(turn.id)
 }
 
 /// Why an enrolment of a merged customer cannot run beside the live ones.

@@ -8,6 +8,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Send, SendState};
 
 use super::Round;
+use crate::decided::Decided;
 use crate::devices;
 use crate::intent::Intent;
 use crate::life::end::end;
@@ -15,6 +16,7 @@ use crate::life::transition::transition;
 use crate::life::{alternate, expiry};
 use crate::message::{Message, OnRefusal, Strategy};
 use crate::pipeline::caps::{Place, reserve};
+use crate::pipeline::conflicts::blockers;
 use crate::pipeline::{Refusal, Row, Subject, first_refusal};
 
 impl Round<'_, '_> {
@@ -187,8 +189,9 @@ impl Round<'_, '_> {
             (None, _) => false,
         };
         if !unchanged {
+            let blocked_by = blockers(&send, before.as_ref(), self.ledger, self.world);
             let decided = transition(send, before.as_ref(), checks, self.ledger, self.world);
-            self.decided.push(decided);
+            self.decided.push(Decided { blocked_by, ..decided });
         } else if self.ledger.get(send.id).as_ref() != Some(&send) {
             Arc::make_mut(self.ledger).put(send);
         }

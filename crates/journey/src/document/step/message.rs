@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use baton_governance::Devices;
+use baton_model::money::Money;
 use baton_model::span::Span;
+use baton_model::survey::Question;
 use baton_model::text_id::{ChannelId, StepId, TemplateId, TopicId};
 use baton_rules::RuleDocument;
 
@@ -60,6 +62,13 @@ pub struct MessageDocument {
     /// The providers to try, in order. Defaults to the channel's providers.
     #[serde(default)]
     pub providers: Vec<String>,
+    /// What the message costs in addition to the price of its channel, such as the expected cost of a voucher. It counts
+    /// once, even if the message goes to several channels or devices.
+    #[serde(default)]
+    pub cost: Option<Money>,
+    /// A survey question that the message asks.
+    #[serde(default)]
+    pub ask: Option<Question>,
     /// When the enrolment continues at the next step.
     #[serde(default)]
     #[schemars(extend("default" = AdvanceDocument::default()))]

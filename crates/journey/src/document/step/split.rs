@@ -21,7 +21,7 @@ const CUSTOMER: &str = "customer";
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "SplitStep")]
 pub struct SplitDocument {
-    /// The name of the experiment, as shown in the statistics.
+    /// The name of the experiment. Together with `seed`, it identifies the results across versions of the journey.
     #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub experiment: String,
     /// The variants. Their weights must add up to 1.
@@ -42,6 +42,15 @@ pub struct SplitDocument {
     /// The id of the control variant, which units that do not take part also follow. Defaults to the first variant.
     #[serde(default)]
     pub control: Option<String>,
+    /// The id of the variant to roll out. It overrides the weights, also for enrolments of earlier versions that have
+    /// not reached the split yet.
+    #[serde(default)]
+    pub winner: Option<String>,
+    /// The fraction of participants who keep getting the control variant, so that the experiment continues. Requires
+    /// `winner`.
+    #[serde(default)]
+    #[schemars(range(min = 0, max = 1), extend("default" = 0))]
+    pub keep_control: Option<f64>,
     /// The seed of the hash. Defaults to the name of the experiment.
     #[serde(default)]
     pub seed: Option<String>,

@@ -2,6 +2,7 @@
 
 use baton_model::send::Category;
 use baton_model::span::Span;
+use baton_model::survey::Question;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{ChannelId, TemplateId, TopicId};
 use baton_rules::RulePlace;
@@ -57,12 +58,25 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
         guard: guard.ok()?,
         send_within: send_within(document, path, cx),
         providers: document.providers.clone(),
+        cost: document.cost.unwrap_or_default(),
+        ask: document.ask.as_ref().map(|ask| question(ask, &path.field("ask"), cx)),
         advance: advance(document, path, cx),
         on_capped,
         on_suppressed,
         on_unreachable,
         on_failed,
     })
+}
+
+fn question(ask: &Question, path: &Path, cx: &mut CompileContext<'_>) -> Question {
+    cx.check_word(&path.field("question"), &ask.question);
+    if !matches!(ask.scale[..], [lowest, highest] if lowest < highest && highest <= Question::ANSWER_MAX) {
+        let highest = Question::ANSWER_MAX;
+        let message =
+            format!("invalid scale: expected the lowest and the highest answer, from 0 to {highest}, such as `[1, 7]`");
+        cx.fault(&path.field("scale"), message);
+    }
+    ask.clone()
 }
 
 /// The channels that the message names, each with its path.

@@ -36,6 +36,7 @@ pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileCon
         let then = cx.target(&variant.then, &list.item(index).field("then"));
         variants.push(Variant { id: variant.id.clone(), weight: variant.weight, then });
     }
+    let winner = roll_out(document, control, &mut variants, path, cx);
     let unit = match &document.unit {
         UnitDocument::Customer => Unit::Customer,
         UnitDocument::Enrolment => Unit::Enrolment,
@@ -45,7 +46,7 @@ pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileCon
     };
     let seed = document.seed.as_ref().unwrap_or(&document.experiment).clone();
     let experiment = document.experiment.clone();
-    Some(Split { experiment, variants, unit, namespace, coverage, control, seed, hash_version })
+    Some(Split { experiment, variants, unit, namespace, coverage, control, winner, seed, hash_version })
 }
 
 /// Two variants or more, each with an id of its own and a share, and the shares sum to 1.
@@ -83,6 +84,40 @@ fn control(document: &SplitDocument, path: &Path, cx: &mut CompileContext<'_>) -
         cx.unknown(&path.field("control"), "variant", control, known);
     }
     place.unwrap_or(0)
+}
+
+/// The index of the `winner`, if there is one. Gives the variants the weights of its roll-out.
+fn roll_out(
+    document: &SplitDocument,
+    control: usize,
+    variants: &mut [Variant],
+    path: &Path,
+    cx: &mut CompileContext<'_>,
+) -> Option<usize> {
+    let (kept, kept_at) = (document.keep_control.unwrap_or_default(), path.field("keep_control"));
+    let Some(id) = &document.winner else {
+        if document.keep_control.is_some() {
+            cx.fault(&kept_at, "`keep_control` can only be used with `winner`: add `winner`, or remove it");
+        }
+        return None;
+    };
+    let Some(winner) = variants.iter().position(|variant| variant.id == *id) else {
+        cx.unknown(&path.field("winner"), "variant", id, variants.iter().map(|variant| variant.id.as_str()));
+        return None;
+    };
+    if !(0.0..1.0).contains(&kept) {
+        cx.fault(&kept_at, format!("invalid share `{kept}`: expected a number from 0 to less than 1, such as 0.1"));
+    } else if kept > 0.0 && winner == control {
+        cx.fault(&kept_at, format!("the winner `{id}` is the control, so there is nothing to compare: use 0"));
+    }
+    for (index, variant) in variants.iter_mut().enumerate() {
+        variant.weight = match index {
+            _ if index == winner => 1.0 - kept,
+            _ if index == control => kept,
+            _ => 0.0,
+        };
+    }
+    Some(winner)
 }
 
 /// `namespace`.

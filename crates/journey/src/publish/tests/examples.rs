@@ -6,6 +6,7 @@ use crate::journey::Trigger;
 /// The files of the folder, compiled in so that the test reads nothing else.
 pub(super) const FILES: &[(&str, &str)] = &[
     ("catalogue.yaml", include_str!("../../../../../journeys/catalogue.yaml")),
+    ("measures.yaml", include_str!("../../../../../journeys/measures.yaml")),
     ("policies.yaml", include_str!("../../../../../journeys/policies.yaml")),
     ("segments.yaml", include_str!("../../../../../journeys/segments.yaml")),
     ("welcome.yaml", include_str!("../../../../../journeys/welcome.yaml")),

@@ -22,7 +22,7 @@ fn check(text: &str, expected: Option<&str>) {
 
 fn journey(steps: &str) -> String {
     let head = "kind: Journey, id: a, category: marketing, topic: news, purpose: marketing, entry: {event: E}";
-    format!("{{{head}, steps: [{steps}]}}")
+    format!("{{{head}, goal: {{event: G, within: 7d}}, steps: [{steps}]}}")
 }
 
 #[test]

@@ -16,7 +16,7 @@ impl Namespace {
 impl Split {
     /// The variant of a unit that has none yet.
     pub fn assign(&self, unit: &str) -> Assignment {
-        let outside = Assignment { variant: self.control, exposed: false };
+        let outside = Assignment { variant: self.winner.unwrap_or(self.control), exposed: false };
         if self.namespace.as_ref().is_some_and(|namespace| !namespace.contains(unit)) {
             return outside;
         }

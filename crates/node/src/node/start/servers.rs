@@ -11,6 +11,7 @@ use baton_ingress::callbacks::ProviderCallbacks;
 use baton_ingress::intake::LibraryIntake;
 use baton_ingress::preferences::CustomerPreferences;
 use baton_ingress::sources::Sources;
+use baton_ingress::surveys::SurveyAnswers;
 use baton_ingress::tracking::LinkTracker;
 use baton_rpc::peer::server::{PeerServer, PeerServices};
 use baton_rpc::server::routes::Services;
@@ -80,6 +81,11 @@ fn world(context: &Context, api: &Api, sources: &Arc<Sources>) -> Result<Option<
         path: public.path().to_owned(),
         request_max: Duration::from_secs(context.config.limits.request_seconds),
         preferences: Arc::new(preferences),
+        surveys: Arc::new(SurveyAnswers {
+            links: api.links.clone(),
+            definitions: definitions(),
+            calls: api.own_calls(),
+        }),
         tracker: Arc::new(LinkTracker::new(api.links.clone(), api.own_calls())),
         inboxes: Arc::new(api.own_calls()),
         intake: Arc::new(LibraryIntake {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use baton_actors::MergeWork;
 use baton_actors::{Arbiters, CustomerMemory, ShardPorts};
 use baton_config::Config;
+use baton_control::budgets::NodeBudgets;
 use baton_control::definitions::DefinitionStore;
 use baton_control::rule_health::FailingRules;
 use baton_control::settings::{SettingsKeeper, SharedSettings};
@@ -40,6 +41,7 @@ pub(super) struct StartedShards {
     pub(super) arbiters: Arc<Arbiters>,
     pub(super) settings: Arc<SettingsKeeper>,
     pub(super) items: Arc<CatalogItems>,
+    pub(super) budgets: Arc<NodeBudgets>,
     pub(super) courier: NodeCourier,
     pub(super) merges: Receiver<MergeWork>,
 }
@@ -58,7 +60,6 @@ pub(super) async fn start(
     let (capabilities, accounts) = (providers.capabilities(), providers.accounts.clone());
     let country = config.delivery.default_country.clone();
     let keeper = Arc::new(SettingsKeeper::new(Arc::clone(system), capabilities, country));
-    let settings = Arc::clone(&keeper.shared);
     definitions.update_before_loading(&keeper);
     context.background.spawn(Arc::clone(&keeper).run());
     let links = Arc::new(Links { system: Arc::clone(system), url: config.public.url.clone() });
@@ -84,12 +85,15 @@ pub(super) async fn start(
         shard_count: context.identity.shard_count,
     }));
     let (merge_work, merges) = channel(MERGE_WORK_MAX);
+    let budgets = NodeBudgets::new(Arc::clone(system), raft.peers.clone());
+    context.background.spawn(Arc::clone(&budgets).keep_returning());
     let world = World {
+        budgets: Arc::clone(&budgets),
         merge_work,
         node: context.node(),
         cluster: context.cluster(),
         clock: context.clock(),
-        settings,
+        settings: Arc::clone(&keeper.shared),
         definitions: Arc::clone(definitions),
         items: Arc::clone(&items),
         courier: Arc::new(courier.clone()),
@@ -110,7 +114,7 @@ pub(super) async fn start(
         world: Box::new(move |shard| world.ports(shard)),
     });
     shards.match_topology(&system.topology()).await?;
-    Ok(StartedShards { shards, arbiters, settings: keeper, items, courier, merges })
+    Ok(StartedShards { shards, arbiters, settings: keeper, items, budgets, courier, merges })
 }
 
 fn threads(config: &Config) -> usize {
@@ -131,6 +135,7 @@ struct World {
     items: Arc<CatalogItems>,
     links: Arc<dyn UnsubscribeLinks>,
     list: Arc<SuppressionList>,
+    budgets: Arc<NodeBudgets>,
     courier: Arc<dyn Courier>,
     memory: Arc<CustomerMemory>,
     neighbours: Neighbours,
@@ -150,6 +155,7 @@ impl World {
             links: Arc::clone(&self.links),
             erasure_ids: Arc::clone(&self.list) as _,
             merges: self.merge_work.clone(),
+            budgets: Arc::clone(&self.budgets) as _,
             courier: Arc::clone(&self.courier),
             library: self.definitions.library(),
             settings: Arc::clone(&self.settings),

@@ -1,10 +1,10 @@
 //! Figures as they are: the pages, and what the journal adds to them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
-use baton_model::text_id::JourneyId;
 use baton_ports::record_store::{KeyRange, Records};
-use baton_stats::{Calendar, Counts, Depth, JournalEntry, Page, Period, Query, Subject, Table, pages};
+use baton_stats::{Calendar, Counts, Depth, JournalEntry, Page, Period, Query, Scope, Subject, Table, pages};
 
 use super::{folded, journal, keys, read};
 use crate::records::ReadError;
@@ -14,10 +14,8 @@ use crate::records::ReadError;
 pub enum Whose<'w> {
     /// Those of every subject.
     All,
-    /// Those that are of no journey.
-    Customers,
-    /// Those of a journey.
-    Journey(&'w JourneyId),
+    /// Those of all versions of one scope.
+    Of(&'w Scope),
 }
 
 /// The figures of one shard at one instant.
@@ -39,8 +37,7 @@ impl<'r> Figures<'r> {
         for ((subject, _), more) in &self.journal.0 {
             let is_wanted = match whose {
                 Whose::All => true,
-                Whose::Customers => subject.journey.is_none(),
-                Whose::Journey(journey) => subject.journey.as_ref() == Some(journey),
+                Whose::Of(scope) => subject.scope == *scope,
             };
             if is_wanted {
                 Page { depth, period: Period::Total, subject: subject.clone() }
@@ -50,12 +47,33 @@ impl<'r> Figures<'r> {
         Ok(totals)
     }
 
+    /// The pages of some days of one scope, in full depth.
+    pub fn days(
+        &self,
+        scope: &Scope,
+        days: &Range<Period>,
+        calendar: &Calendar,
+    ) -> Result<BTreeMap<Page, Counts>, ReadError> {
+        let mut found = BTreeMap::new();
+        if !days.is_empty() {
+            self.each_page(keys::within(Depth::Steps, scope, days), |page, counts| drop(found.insert(page, counts)))?;
+        }
+        for ((subject, at), more) in self.journal.0.iter().filter(|((subject, _), _)| subject.scope == *scope) {
+            if let Some(period) = at.map(|at| Period::Day(calendar.day(at))).filter(|day| days.contains(day)) {
+                let page = Page { depth: Depth::Steps, period, subject: subject.clone() };
+                page.add(found.entry(page.clone()).or_default(), more);
+            }
+        }
+        Ok(found)
+    }
+
     /// What a query asks for.
     pub fn table(&self, query: &Query, calendar: &Calendar) -> Result<Table, ReadError> {
         let (depth, periods, mut table, mut journeys) =
             (query.depth(), query.periods(calendar), Table::default(), BTreeSet::new());
-        for (subject, counts) in self.totals(depth, query.journey.as_ref().map_or(Whose::All, Whose::Journey))? {
-            journeys.extend(subject.journey.clone());
+        let only = query.journey.clone().map(Scope::Journey);
+        for (subject, counts) in self.totals(depth, only.as_ref().map_or(Whose::All, Whose::Of))? {
+            journeys.extend(subject.scope.journey().cloned().map(Scope::Journey));
             table.add(query, periods.as_ref(), &Page { depth, period: Period::Total, subject }, &counts);
         }
         let Some(periods) = periods.filter(|periods| !periods.is_empty()) else { return Ok(table) };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordStore};
-use baton_stats::{By, Fact, Period, Query, Table};
+use baton_stats::{Amount, By, Fact, Figure, Measure, Period, Query, Scope, Subject, Table};
 use jiff::{SignedDuration, Timestamp};
 
 use super::*;
@@ -25,14 +25,14 @@ impl Shard {
 
     /// One batch: so many come to a step, under that version, and wait there.
     fn counts(&self, at: Timestamp, version: u64, count: i64) {
-        let subject = Subject { journey: Some("cart".parse().unwrap()), version: DefinitionsVersion(version) };
+        let subject = Subject { scope: Scope::Journey("cart".parse().unwrap()), version: DefinitionsVersion(version) };
         let mut entry = JournalEntry::default();
         for (at, step, measure) in [
             (Some(at), None, Measure::Entered),
             (Some(at), Some("a"), Measure::Arrived),
             (None, Some("a"), Measure::Waiting),
         ] {
-            let figure = Figure { variant: None, step: step.map(|step| step.parse().unwrap()), measure };
+            let figure = Figure { step: step.map(|step| step.parse().unwrap()), ..Figure::of(measure) };
             entry.add(Fact { subject: subject.clone(), at, figure, amount: Amount::of(count) });
         }
         self.rows.write(&[journal_write(journal_place(&*self.rows).unwrap().written + 1, &entry)]).unwrap();
@@ -83,7 +83,7 @@ fn answers_are_the_same_whenever_the_journal_is_folded() {
     for (time, days, step) in
         [None, Some(Grain::Day), Some(Grain::Hour)].into_iter().flat_map(|time| [(time, 0, true), (time, 3, false)])
     {
-        let query = Query { by: By { step, version: step, time, variant: false }, ..by(time, days) };
+        let query = Query { by: By { step, version: step, time, variant: false, ..By::default() }, ..by(time, days) };
         assert_eq!(folded.table(&query, &calendar), unfolded.table(&query, &calendar), "{query:?}");
     }
 }

@@ -2,8 +2,8 @@
 
 use baton_model::encoding::put_text;
 use baton_model::text_id::{
-    ChannelId, CorrelationKey, CustomerId, EventName, JourneyId, KeyName, MessageId, Owner, PolicyId, PurposeId,
-    SegmentId, SourceId, StepId, TemplateId, TextIdError, TicketId, TopicId,
+    ChannelId, CorrelationKey, CustomerId, EventName, JourneyId, KeyName, MeasureId, MessageId, Owner, PolicyId,
+    PurposeId, SegmentId, SourceId, StepId, TemplateId, TextIdError, TicketId, TopicId,
 };
 
 use super::latest::Latest;
@@ -56,7 +56,7 @@ macro_rules! text_ids {
 }
 
 text_ids!(new: CorrelationKey, CustomerId, KeyName, MessageId, Owner, SourceId, TicketId);
-text_ids!(shared: ChannelId, EventName, JourneyId, PolicyId, PurposeId, SegmentId, StepId, TemplateId, TopicId);
+text_ids!(shared: ChannelId, EventName, JourneyId, MeasureId, PolicyId, PurposeId, SegmentId, StepId, TemplateId, TopicId);
 
 fn invalid(error: &TextIdError) -> Malformed {
     Malformed::InvalidText { reason: error.to_string() }

@@ -45,7 +45,8 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["serde-saphyr"],                                         &["baton-journey", "baton-importer", "baton-ctl"]),
     row(&["chrono", "cronexpr", "rrule"],                          &["baton-journey"]),
     row(&["html5gum", "mrml"],                                     &["baton-templates"]),
-    row(&["age", "csv"],                                           &["baton-ctl"]),
+    row(&["age"],                                                  &["baton-ctl"]),
+    row(&["csv"],                                                  &["baton-wire", "baton-ctl"]),
     row(&["prometheus-client", "tracing-subscriber"],              &["baton-telemetry"]),
     // Chance enters through the real ports; a client invents the ids of the messages it sends, and jitters.
     row(&["rand"],                                                 &["baton-client", "baton-ctl", "baton", "baton-testkit"]),

@@ -13,7 +13,7 @@ use crate::demo::results::Results;
 fn experiment(split: &str, [control, arm]: [&str; 2], finding: &str, lift: Option<f64>) -> pb::Experiment {
     let named = |name: &str| pb::ExperimentArm { name: name.to_owned(), ..pb::ExperimentArm::default() };
     let arm = pb::ExperimentArm { finding: finding.to_owned(), lift, margin: lift.and(Some(0.103)), ..named(arm) };
-    pb::Experiment { split: split.to_owned(), since_version: 1, arms: vec![named(control), arm] }
+    pb::Experiment { split: split.to_owned(), since_version: 1, arms: vec![named(control), arm], ..Default::default() }
 }
 
 fn journey(id: &str, experiments: &[pb::Experiment]) -> JourneyResult {
@@ -39,7 +39,12 @@ fn report() -> Report {
         journey("welcome", &[]),
         journey("win-back", &experiments),
     ];
-    let results = Results { orders: 69_659, customers: 23_570, journeys };
+    let results = Results {
+        orders: 69_659,
+        customers: 23_570,
+        journeys,
+        proposals: vec!["Add a 10% hold-out to post-purchase".to_owned(); 2],
+    };
     let reasons = ["consent", "frequency_cap", "guard_false", "quiet_hours", "suppression_list"];
     let reasons: BTreeMap<String, u64> = reasons.map(str::to_owned).into_iter().zip(10_001..).collect();
     let findings = Findings { held: reasons.clone(), dropped: reasons, ..Findings::default() };

@@ -4,7 +4,9 @@ use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use jiff::tz::TimeZone;
 
-use crate::table;
+use super::experiments;
+use crate::table::filled;
+use crate::verbs::amounts::{duration, money};
 
 /// A heading, and the number below it.
 type Column = (&'static str, fn(&pb::Figures) -> u64);
@@ -49,6 +51,8 @@ pub(super) fn text(stats: &pb::StatsResponse) -> Option<String> {
             ("exited", &row.exited),
             ("deferred now", &row.held_now),
             ("not sent", &row.not_sent),
+            ("held back by", &row.held_by),
+            ("clicked", &row.links),
         ];
         all.into_iter().flat_map(move |(what, counts)| {
             counts.iter().map(move |one| {
@@ -61,14 +65,31 @@ pub(super) fn text(stats: &pb::StatsResponse) -> Option<String> {
         filled(["GROUP", "ENTERED", "WAITING", "EXITED", "GOALS", "VALUE"], enrolments),
         filled(after(&"GROUP", &MESSAGE_COLUMNS.map(|(heading, _)| heading)), messages),
         filled(["GROUP", "OUTCOME", "REASON OR BRANCH", "COUNT"], reasons),
+        filled(["GROUP", "SENDING COST", "STEP COST"], rows.iter().filter_map(|(name, row)| costs(name, row))),
         filled(
-            ["EXPERIMENT", "ARM", "UNITS", "GOALS", "LIFT IN POINTS", "FINDING"],
-            stats.experiments.iter().flat_map(arms),
+            ["GROUP", "WAITED", "MEAN TIME", "HALF WITHIN", "90% WITHIN"],
+            rows.iter().filter_map(|(name, row)| time_spent(name, row)),
         ),
+        experiments::text(&stats.experiments),
         stats.is_partial.then(|| "waiting enrolments are still being counted".to_owned()),
     ];
     let text = tables.into_iter().flatten().collect::<Vec<_>>().join("\n\n");
     (!text.is_empty()).then_some(text)
+}
+
+fn costs(name: &str, row: &pb::Figures) -> Option<[String; 3]> {
+    (row.sending_cost + row.step_cost > 0.0).then(|| [name.to_owned(), money(row.sending_cost), money(row.step_cost)])
+}
+
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+fn time_spent(name: &str, row: &pb::Figures) -> Option<[String; 5]> {
+    let count = row.time_spent.last()?.cumulative_count;
+    let mean = row.time_spent.iter().map(|bucket| bucket.sum).sum::<f64>() / count as f64;
+    let [half, most] = [50, 90].map(|percent| {
+        let bucket = row.time_spent.iter().find(|bucket| bucket.cumulative_count * 100 >= count * percent);
+        bucket.and_then(|bucket| bucket.up_to).map_or_else(|| "over a year".to_owned(), duration)
+    });
+    Some([name.to_owned(), count.to_string(), duration(mean), half, most])
 }
 
 fn total(counts: &[pb::Count]) -> u64 {
@@ -85,15 +106,6 @@ fn cell(number: u64) -> String {
     if number == 0 { "-".to_owned() } else { number.to_string() }
 }
 
-/// A table, unless it has no rows.
-pub(super) fn filled<const COLUMNS: usize>(
-    heading: [&str; COLUMNS],
-    rows: impl Iterator<Item = [String; COLUMNS]>,
-) -> Option<String> {
-    let mut rows = rows.peekable();
-    rows.peek().is_some().then(|| table(heading, rows))
-}
-
 /// All that the row tells apart: `cart v3 tone=warm remind 2024-03-31 09:00`.
 fn name(row: &pb::Figures, zone: &TimeZone) -> String {
     let start = row.start_time.and_then(|start| instant::from_pb(start).ok());
@@ -101,25 +113,10 @@ fn name(row: &pb::Figures, zone: &TimeZone) -> String {
         Some(row.journey.clone()),
         (row.version > 0).then(|| format!("v{}", row.version)),
         (!row.variant.is_empty()).then(|| format!("{}={}", row.split, row.variant)),
+        (!row.segment.is_empty()).then(|| format!("in {}", row.segment)),
         (!row.step.is_empty()).then(|| row.step.clone()),
+        (!row.channel.is_empty()).then(|| format!("by {}", row.channel)),
         start.map(|start| zone.to_datetime(start).strftime("%Y-%m-%d %H:%M").to_string()),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
-}
-
-fn arms(experiment: &pb::Experiment) -> impl Iterator<Item = [String; 6]> {
-    let name = if experiment.split.is_empty() { "hold-out" } else { &experiment.split };
-    experiment.arms.iter().map(move |arm| {
-        let lift =
-            arm.lift.zip(arm.margin).map(|(lift, margin)| format!("{:+.1} ± {:.1}", lift * 100.0, margin * 100.0));
-        let finding = if arm.finding.is_empty() { "control".to_owned() } else { arm.finding.replace('_', " ") };
-        [
-            name.to_owned(),
-            arm.name.clone(),
-            arm.units.to_string(),
-            arm.goals.to_string(),
-            lift.unwrap_or_default(),
-            finding,
-        ]
-    })
 }

@@ -38,6 +38,7 @@ fn split(coverage: f64, namespace: Option<Namespace>) -> Split {
         namespace,
         coverage,
         control: 2,
+        winner: None,
         seed: "e".to_owned(),
         hash_version: HashVersion::V2,
     }

@@ -1,0 +1,51 @@
+//! The variables that a permit gives its template.
+
+use baton_customer::Permitted;
+use baton_journey::library::Library;
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::CustomerId;
+use baton_model::value::{Fields, Value};
+use baton_ports::channel::{Form, RenderRequest, Variables};
+
+/// What the message of a permit is rendered from, on a channel of that type. `answer_link` gives the link for an answer to its survey.
+pub fn rendering(
+    customer: &CustomerId,
+    kind: Option<ChannelKind>,
+    permitted: Permitted,
+    library: &Library,
+    answer_link: impl Fn(u8) -> Option<String>,
+) -> RenderRequest {
+    let text = |text: &str| Value::from(text);
+    let mut message: Fields = [
+        ("id", text(&permitted.send.to_string())),
+        ("channel", text(permitted.channel.as_str())),
+        ("journey", text(permitted.journey.as_str())),
+        ("step", text(permitted.step.as_str())),
+        ("time", text(&permitted.at.to_string())),
+    ]
+    .into_iter()
+    .map(|(name, value)| (name.to_owned(), value))
+    .collect();
+    if let Ok(Some(documents)) = library.load(permitted.version)
+        && let Some(journey) = documents.journeys.get(&permitted.journey)
+    {
+        message.extend(journey.message_fields(&permitted.step, answer_link));
+    }
+    let mut customer_fields = permitted.customer;
+    customer_fields.entry("id".to_owned()).or_insert_with(|| text(customer.as_str()));
+    RenderRequest {
+        version: permitted.version,
+        template: permitted.template,
+        form: if kind == Some(ChannelKind::Email) { Form::Email { from: None } } else { Form::Note },
+        to: permitted.address,
+        language: permitted.language,
+        unsubscribe: None,
+        variables: Variables {
+            customer: customer_fields,
+            event: permitted.event,
+            context: permitted.context,
+            vars: permitted.vars,
+            message,
+        },
+    }
+}

@@ -1,0 +1,40 @@
+//! Rolls out the winner of an A/B test, by publishing a changed journey.
+
+use baton_control::definitions::requests::ApplyRequest;
+use baton_journey::changes::{RollOutError, roll_out};
+use baton_journey::document::Kind;
+use baton_model::text_id::JourneyId;
+use baton_rpc::request::{check_workspace, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::pb::v1 as pb;
+
+use super::{DefinitionService, author, report_to_pb, required};
+use crate::missing::no_journey;
+use crate::patch::patch;
+
+impl DefinitionService {
+    /// Only for the leader of the system group.
+    pub(super) async fn roll_out_here(&self, request: pb::RollOutRequest) -> Result<pb::RollOutResponse, Failure> {
+        let pb::RollOutRequest { workspace, journey, experiment, variant, keep_control, dry_run, by } = request;
+        check_workspace(workspace)?;
+        required("variant", &variant, "`voucher`")?;
+        if !(0.0..1.0).contains(&keep_control) {
+            return Err(
+                wrong("keep_control", "is invalid: expected a number from 0 to less than 1, such as 0.1").into()
+            );
+        }
+        let (id, library) =
+            (JourneyId::new(&journey).map_err(|error| wrong("journey", error))?, self.definitions.newest());
+        let compiled = library.current().journeys.get(&id).ok_or_else(|| no_journey(&library, &id))?;
+        let edited = Some(library.current().version);
+        let published = self.definitions.view(Kind::Journey.name().to_owned(), journey, edited).await?;
+        let text =
+            roll_out(&published.text, compiled, &experiment, &variant, keep_control).map_err(|error| match error {
+                RollOutError::UnknownExperiment(_) => wrong("experiment", error),
+                RollOutError::NotEditable(_) => wrong("journey", error),
+            })?;
+        let (patch, sources) = (patch(&[(&published, &text)]), vec![published.with_text(&text)]);
+        let request = ApplyRequest { sources, dry_run, wait: true, by: author(by)?, edited, ..ApplyRequest::default() };
+        Ok(pb::RollOutResponse { applied: Some(report_to_pb(self.publish(request).await?)), patch })
+    }
+}

@@ -1,0 +1,60 @@
+//! `baton.v1.InsightService`: reports that are computed from the statistics of all shards.
+
+mod budgets;
+pub(crate) mod conflicts;
+pub(crate) mod earnings;
+mod measures;
+mod segment_history;
+
+use baton_model::format::Format;
+use baton_rpc::deadline::{Deadline, WALK_MAX};
+use baton_rpc::request::check_workspace;
+use baton_rpc::status::{Failure, answer};
+use baton_wire::pb::v1 as pb;
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Response, Status};
+
+use crate::journeys::JourneyService;
+
+pub(crate) struct InsightService(pub(crate) JourneyService);
+
+#[tonic::async_trait]
+impl pb::insight_service_server::InsightService for InsightService {
+    async fn get_insights(&self, request: Request<pb::GetInsightsRequest>) -> Result<Response<pb::Insights>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        answer(async { self.earnings(self.begin(&metadata, request.workspace)?, &request).await }).await
+    }
+
+    async fn get_measures(
+        &self,
+        request: Request<pb::GetMeasuresRequest>,
+    ) -> Result<Response<pb::GetMeasuresResponse>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        answer(async { self.measures(self.begin(&metadata, request.workspace)?, &request).await }).await
+    }
+
+    async fn get_segment_history(
+        &self,
+        request: Request<pb::GetSegmentHistoryRequest>,
+    ) -> Result<Response<pb::SegmentHistory>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        answer(async { self.segment_history(self.begin(&metadata, request.workspace)?, &request).await }).await
+    }
+
+    async fn get_conflicts(
+        &self,
+        request: Request<pb::GetConflictsRequest>,
+    ) -> Result<Response<pb::Conflicts>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        answer(async { self.conflicts(self.begin(&metadata, request.workspace)?, &request).await }).await
+    }
+}
+
+impl InsightService {
+    /// Checks what all methods need, and gives the call's deadline.
+    fn begin(&self, metadata: &MetadataMap, workspace: u32) -> Result<Deadline, Failure> {
+        check_workspace(workspace)?;
+        self.0.system.check_format(Format::ANALYTICS)?;
+        self.0.forwarder.deadline_as_leader(metadata, WALK_MAX)
+    }
+}

@@ -1,0 +1,37 @@
+//! How much of each journey's budget is used.
+
+use baton_model::reason::ReasonCode;
+use baton_ports::errors::AskError;
+use baton_storage::records::budgets::drawn;
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+
+use super::InsightService;
+
+impl InsightService {
+    /// As this node's replica of the system group has them. `rows` are the statistics of all journeys.
+    pub(crate) async fn budgets(&self, rows: &[pb::Figures]) -> Result<Vec<pb::BudgetUse>, AskError> {
+        let (library, calendar, mut all) = (self.0.definitions.newest(), self.0.calendar(), Vec::new());
+        for (id, budget) in library.current().journeys.iter().filter_map(|(id, journey)| Some((id, journey.budget?))) {
+            let (account, times) =
+                (budget.account(id, calendar.now, &calendar.zone), budget.period(calendar.now, &calendar.zone));
+            let held = rows.iter().filter(|row| row.journey == id.as_str()).flat_map(|row| &row.held_now);
+            all.push(pb::BudgetUse {
+                journey: id.to_string(),
+                amount: budget.amount.amount(),
+                period: account.period.clone(),
+                start_time: times.as_ref().map(|times| instant::to_pb(times.start)),
+                end_time: times.map(|times| instant::to_pb(times.end)),
+                waiting: held.filter(|held| held.name == ReasonCode::Budget.as_str()).map(|held| held.count).sum(),
+                used: self
+                    .0
+                    .system
+                    .read(move |records| drawn(records, &account))
+                    .await
+                    .map_err(AskError::internal)?
+                    .amount(),
+            });
+        }
+        Ok(all)
+    }
+}

@@ -1,0 +1,165 @@
+//! The results of `Measure` documents.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use baton_journey::measure::{EventMeasure, Quantity};
+use baton_model::text_id::MeasureId;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::Deadline;
+use baton_rpc::request::{optional, wrong};
+use baton_rpc::status::Failure;
+use baton_stats::{Calendar, Counts, Depth, Grain, LABELS_MAX, Measure, OTHER_LABELS, Period, Query, Scope};
+use baton_storage::records::{Figures, ReadError, Whose};
+use baton_wire::instant;
+use baton_wire::limits::RESPONSE_BYTES_MAX;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
+
+use super::InsightService;
+use crate::journeys::rows::{add_buckets, bucket};
+use crate::journeys::stats::{check_size, parse_period};
+use crate::missing::unknown;
+
+impl InsightService {
+    pub(super) async fn measures(
+        &self,
+        deadline: Deadline,
+        request: &pb::GetMeasuresRequest,
+    ) -> Result<pb::GetMeasuresResponse, Failure> {
+        let (only, mut query) =
+            (optional("measure", &request.measure, MeasureId::new)?, parse_period(request.days, &request.last_day)?);
+        if request.by_day && only.is_none() {
+            return Err(wrong("measure", "is required for results by day").into());
+        }
+        query.by.time = request.by_day.then_some(Grain::Day);
+        let there = |channel, request| async move {
+            InsightServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX).get_measures(request).await
+        };
+        let merge = |parts: Vec<pb::GetMeasuresResponse>| {
+            let zone = parts[0].zone.clone();
+            let rows = sum(with_few_groups(sum(parts.into_iter().flat_map(|part| part.rows))));
+            check_size(rows.len())?;
+            Ok(pb::GetMeasuresResponse { rows, zone })
+        };
+        self.0.forwarder.ask_leaders(deadline, request, self.measures_here(only, query), there, merge).await
+    }
+
+    async fn measures_here(&self, only: Option<MeasureId>, query: Query) -> Result<pb::GetMeasuresResponse, Failure> {
+        let (library, calendar) = (self.0.definitions.newest(), self.0.calendar());
+        let all = &library.current().measures;
+        let measures: Vec<_> =
+            all.values().filter(|measure| only.as_ref().is_none_or(|only| *only == measure.id)).cloned().collect();
+        if let Some(only) = only.as_ref().filter(|_| measures.is_empty()) {
+            return Err(
+                unknown("measure", only.as_str(), &all.keys().map(MeasureId::as_str).collect::<Vec<_>>()).into()
+            );
+        }
+        let mut rows: Vec<_> = measures.iter().filter(|_| query.by.time.is_none()).map(|it| empty_row(it)).collect();
+        for served in self.0.customers.led() {
+            let (measures, query, calendar, has_groups) =
+                (measures.clone(), query.clone(), calendar.clone(), only.is_some());
+            let more = served.read(move |records| read(records, &measures, &query, &calendar, has_groups)).await?;
+            rows = sum(rows.into_iter().chain(more));
+        }
+        Ok(pb::GetMeasuresResponse { rows, zone: calendar.zone.iana_name().unwrap_or("UTC").to_owned() })
+    }
+}
+
+fn read(
+    records: &dyn Records,
+    measures: &[Arc<EventMeasure>],
+    query: &Query,
+    calendar: &Calendar,
+    has_groups: bool,
+) -> Result<Vec<pb::MeasureResult>, ReadError> {
+    let (figures, mut rows) = (Figures::of(records)?, Vec::new());
+    for measure in measures {
+        let scope = Scope::Measure(measure.id.clone());
+        let pages: Vec<(Period, Counts)> = match query.periods(calendar) {
+            Some(days) => {
+                figures.days(&scope, &days, calendar)?.into_iter().map(|(page, it)| (page.period, it)).collect()
+            }
+            None => {
+                figures.totals(Depth::Steps, Whose::Of(&scope))?.into_values().map(|it| (Period::Total, it)).collect()
+            }
+        };
+        for (period, counts) in pages {
+            let start_time = calendar.start(period).filter(|_| query.by.time.is_some()).map(instant::to_pb);
+            let empty = pb::MeasureResult { start_time, ..empty_row(measure) };
+            let (mut all, mut completed) = (empty.clone(), 0);
+            for (figure, amount) in counts {
+                let count = amount.count.try_into().unwrap_or(0);
+                match figure.measure {
+                    Measure::Started => all.started = count,
+                    Measure::Completed => completed = count,
+                    Measure::Observed { group, up_to } => {
+                        let buckets = vec![bucket(up_to, count, amount.value)];
+                        all.buckets.extend(&buckets);
+                        if has_groups && measure.by.is_some() {
+                            rows.push(pb::MeasureResult { group: Some(group), buckets, ..empty.clone() });
+                        }
+                    }
+                    _ => {}
+                }
+            }
+            // After a merge, a duration can start in one shard and end in another. So a part may be negative, and wraps until all are added.
+            rows.push(pb::MeasureResult { not_arrived: all.started.wrapping_sub(completed), ..all });
+        }
+    }
+    Ok(sum(rows))
+}
+
+fn empty_row(measure: &EventMeasure) -> pb::MeasureResult {
+    let unit = match measure.quantity {
+        Quantity::Count => "count",
+        Quantity::Value(_) => "value",
+        Quantity::Duration { .. } => "seconds",
+    };
+    pb::MeasureResult { measure: measure.id.to_string(), unit: unit.to_owned(), ..Default::default() }
+}
+
+/// One row for each measure, day and group, in order, with what follows from its buckets.
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+fn sum(rows: impl IntoIterator<Item = pb::MeasureResult>) -> Vec<pb::MeasureResult> {
+    let mut sums = BTreeMap::new();
+    for pb::MeasureResult { measure, start_time, group, unit, started, not_arrived, buckets, .. } in rows {
+        let key = (measure.clone(), start_time.map(|start| start.seconds), group.clone());
+        let row =
+            sums.entry(key).or_insert(pb::MeasureResult { measure, start_time, group, unit, ..Default::default() });
+        (row.started, row.not_arrived) = (row.started + started, row.not_arrived.wrapping_add(not_arrived));
+        add_buckets(&mut row.buckets, buckets);
+    }
+    let complete = |mut row: pb::MeasureResult| {
+        row.count = row.buckets.last().map_or(0, |last| last.cumulative_count);
+        row.sum = row.buckets.iter().fold(0.0, |sum, bucket| sum + bucket.sum);
+        let middle =
+            row.buckets.iter().find(|bucket| 2 * bucket.cumulative_count >= row.count).filter(|_| row.unit != "count");
+        (row.mean, row.median) =
+            middle.map(|middle| (row.sum / row.count as f64, middle.sum / middle.count as f64)).unzip();
+        row
+    };
+    sums.into_values().map(complete).collect()
+}
+
+/// Renames all groups but the most frequent ones. Each shard has kept its own first groups apart, so together they may have more.
+fn with_few_groups(mut rows: Vec<pb::MeasureResult>) -> Vec<pb::MeasureResult> {
+    let mut counts = BTreeMap::<String, u64>::new();
+    for (group, count) in
+        rows.iter().filter_map(|row| Some((row.group.clone().filter(|it| it != OTHER_LABELS)?, row.count)))
+    {
+        *counts.entry(group).or_default() += count;
+    }
+    let mut groups: Vec<_> = counts.into_iter().collect();
+    groups.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    groups.truncate(LABELS_MAX);
+    for row in &mut rows {
+        if let Some(group) = row.group.as_mut().filter(|group| groups.iter().all(|(kept, _)| kept != *group)) {
+            OTHER_LABELS.clone_into(group);
+        }
+        if row.not_arrived > row.started {
+            row.not_arrived = 0;
+        }
+    }
+    rows
+}

@@ -1,0 +1,87 @@
+//! The size of a segment on past days: its size now, less the changes since then.
+
+use std::collections::BTreeMap;
+
+use baton_model::text_id::SegmentId;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::Deadline;
+use baton_rpc::method;
+use baton_rpc::request::wrong;
+use baton_rpc::status::Failure;
+use baton_stats::{Calendar, Figure, Grain, Measure, Period, Scope};
+use baton_storage::records::{Figures, ReadError, segment_sizes};
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
+
+use super::InsightService;
+use crate::missing::check_segment;
+
+const DAYS_DEFAULT: usize = 30;
+
+impl InsightService {
+    pub(super) async fn segment_history(
+        &self,
+        deadline: Deadline,
+        request: &pb::GetSegmentHistoryRequest,
+    ) -> Result<pb::SegmentHistory, Failure> {
+        let segment = SegmentId::new(&request.segment).map_err(|error| wrong("segment", error))?;
+        check_segment(&self.0.definitions.newest(), &segment)?;
+        let (days, calendar) =
+            (if request.days == 0 { DAYS_DEFAULT } else { request.days as usize }, self.0.calendar());
+        let zone = calendar.zone.iana_name().unwrap_or("UTC");
+        let here = async {
+            let mut parts = Vec::new();
+            for served in self.0.customers.led() {
+                let (segment, calendar) = (segment.clone(), calendar.clone());
+                parts.extend(served.read(move |records| read(records, segment, days, &calendar)).await?);
+            }
+            Ok(sum(parts, zone))
+        };
+        let merge = |parts: Vec<pb::SegmentHistory>| {
+            let mut history = sum(parts.into_iter().flat_map(|part| part.days), zone);
+            history.days.iter_mut().for_each(|day| day.members = day.members.cast_signed().max(0).cast_unsigned());
+            Ok(history)
+        };
+        self.0
+            .forwarder
+            .ask_leaders(deadline, request, here, method!(InsightServiceClient::get_segment_history), merge)
+            .await
+    }
+}
+
+/// One shard's part of the last `count` days, newest first.
+fn read(
+    records: &dyn Records,
+    segment: SegmentId,
+    count: usize,
+    calendar: &Calendar,
+) -> Result<Vec<pb::SegmentDay>, ReadError> {
+    let mut members = segment_sizes(records)?.into_iter().find(|(id, _)| *id == segment).map_or(0, |(_, size)| size);
+    let (today, oldest) = (calendar.day(calendar.now), calendar.oldest(Grain::Day));
+    let days = std::iter::successors(Some(today), |day| day.yesterday().ok());
+    let days: Vec<_> = days.take(count).take_while(|day| Period::Day(*day) >= oldest).collect();
+    let since = Calendar::from_day(days.last().copied().unwrap_or(today));
+    let pages = Figures::of(records)?.days(&Scope::Segment(segment), &since, calendar)?;
+    let pages: BTreeMap<_, _> = pages.into_iter().map(|(page, counts)| (page.period, counts)).collect();
+    let of_day = |day| {
+        let [entered, left] = [Measure::Joined, Measure::Departed].map(|measure| {
+            let amount = pages.get(&Period::Day(day)).and_then(|counts| counts.get(&Figure::of(measure)));
+            amount.map_or(0, |amount| amount.count.unsigned_abs())
+        });
+        let at_its_end = members;
+        // A restore into other shards moves members and their counts separately. So a part may be negative, and wraps until all are added.
+        members = members.wrapping_add(left).wrapping_sub(entered);
+        pb::SegmentDay { day: day.to_string(), members: at_its_end, entered, left }
+    };
+    Ok(days.into_iter().map(of_day).collect())
+}
+
+fn sum(parts: impl IntoIterator<Item = pb::SegmentDay>, zone: &str) -> pb::SegmentHistory {
+    let mut days = BTreeMap::new();
+    for pb::SegmentDay { day, members, entered, left } in parts {
+        let sum = days.entry(day.clone()).or_insert(pb::SegmentDay { day, ..Default::default() });
+        (sum.members, sum.entered, sum.left) =
+            (sum.members.wrapping_add(members), sum.entered + entered, sum.left + left);
+    }
+    pb::SegmentHistory { days: days.into_values().collect(), zone: zone.to_owned() }
+}

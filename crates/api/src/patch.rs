@@ -1,0 +1,49 @@
+//! Changes of published documents as a unified diff that `git apply` accepts for the files that they came from.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use baton_control::definitions::requests::DocumentView;
+use similar::TextDiff;
+
+/// The diff from each published document to its new text.
+///
+/// Each hunk has its whole document as context. Its line numbers may be out of date, and `git apply` must not take a similar document for it.
+///
+/// Baton stores documents, not files, so it does not know what follows a document. `git apply` takes a hunk that ends with a changed line
+/// for the end of the file, so such a change to a document in the middle of a file needs `--unidiff-zero`.
+pub(crate) fn patch(changes: &[(&DocumentView, &str)]) -> String {
+    let mut files = BTreeMap::<&str, Vec<_>>::new();
+    for change in changes.iter().filter(|(published, text)| published.text != *text) {
+        files.entry(change.0.file.trim_start_matches("./").trim_start_matches('/')).or_default().push(*change);
+    }
+    let mut patch = String::new();
+    for (file, mut changes) in files {
+        changes.sort_by_key(|(published, _)| published.first_line);
+        let _ = writeln!(
+            patch,
+            "--- {}\n+++ b/{file}",
+            if changes[0].0.text.is_empty() { "/dev/null".to_owned() } else { format!("a/{file}") }
+        );
+        let mut added = 0;
+        for (published, text) in changes {
+            let diff = TextDiff::from_lines(published.text.as_str(), text);
+            let before = (published.first_line as usize).saturating_sub(1);
+            for hunk in diff.unified_diff().context_radius(published.text.len()).iter_hunks() {
+                let (Some(first), Some(last)) = (hunk.ops().first(), hunk.ops().last()) else { continue };
+                let old = range(before + first.old_range().start, last.old_range().end - first.old_range().start);
+                let new_start = (before + first.new_range().start).saturating_add_signed(added);
+                let new = range(new_start, last.new_range().end - first.new_range().start);
+                let lines = hunk.to_string();
+                let _ = write!(patch, "@@ -{old} +{new} @@\n{}", lines.split_once('\n').map_or("", |(_, lines)| lines));
+            }
+            added += text.lines().count().cast_signed() - published.text.lines().count().cast_signed();
+        }
+    }
+    patch
+}
+
+/// So many lines after those `before`, as the header of a hunk names them.
+fn range(before: usize, lines: usize) -> String {
+    format!("{},{lines}", before + usize::from(lines > 0))
+}

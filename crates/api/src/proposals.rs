@@ -1,0 +1,180 @@
+//! `baton.v1.ProposalService`. The leader of the system group answers all calls.
+
+mod drafting;
+mod findings;
+mod review;
+
+use std::sync::Arc;
+
+use baton_control::definitions::DefinitionStore;
+use baton_model::format::Format;
+use baton_model::ids::DefinitionsVersion;
+use baton_ports::errors::DefinitionsError;
+use baton_rpc::deadline::{Deadline, WALK_MAX};
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, check_workspace, who, wrong};
+use baton_rpc::status::faults::fault_to_pb;
+use baton_rpc::status::{Failure, answer};
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::proposal_service_client::ProposalServiceClient;
+use baton_wire::proposal::{APPROVED, OPEN, STATES};
+use tokio::sync::Mutex;
+use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
+
+use crate::definitions::{DefinitionService, sources};
+use crate::insights::InsightService;
+
+const TITLE_MAX: usize = 200;
+const REASON_MAX: usize = 4_000;
+const COMMENT_MAX: usize = 1_000;
+
+pub(crate) struct ProposalService {
+    pub(crate) publisher: DefinitionService,
+    /// Asks all nodes, also for a call that was forwarded to this one.
+    pub(crate) insights: InsightService,
+    /// Held during a review, because two at once would both add a finding.
+    pub(crate) reviewing: Arc<Mutex<()>>,
+}
+
+#[tonic::async_trait]
+impl pb::proposal_service_server::ProposalService for ProposalService {
+    async fn create(&self, request: Request<pb::CreateProposalRequest>) -> Result<Response<pb::Proposal>, Status> {
+        let here = |deadline, request| self.create_here(deadline, request);
+        self.at_leader(request.get_ref().workspace, request, here, method!(ProposalServiceClient::create)).await
+    }
+
+    async fn list(
+        &self,
+        request: Request<pb::ListProposalsRequest>,
+    ) -> Result<Response<pb::ListProposalsResponse>, Status> {
+        let here = |_, pb::ListProposalsRequest { state, .. }| async move {
+            if !state.is_empty() && !STATES.contains(&state.as_str()) {
+                return Err(
+                    wrong("state", format!("`{state}` is unknown: expected one of {}", STATES.join(", "))).into()
+                );
+            }
+            let mut proposals = self.store().proposals().await?;
+            proposals.retain(|proposal| state.is_empty() || proposal.state == state);
+            Ok(pb::ListProposalsResponse { proposals })
+        };
+        self.at_leader(request.get_ref().workspace, request, here, method!(ProposalServiceClient::list)).await
+    }
+
+    async fn get(&self, request: Request<pb::GetProposalRequest>) -> Result<Response<pb::Proposal>, Status> {
+        let here = |deadline, request: pb::GetProposalRequest| self.get_here(deadline, request.number);
+        self.at_leader(request.get_ref().workspace, request, here, method!(ProposalServiceClient::get)).await
+    }
+
+    async fn approve(&self, request: Request<pb::DecideProposalRequest>) -> Result<Response<pb::Proposal>, Status> {
+        let here = |_, pb::DecideProposalRequest { number, by, comment, .. }| async move {
+            self.publisher.check_disk()?;
+            let approved = self.store().approve(number, who(by)?, bounded("comment", &comment, COMMENT_MAX)?).await?;
+            self.publisher.adopt(DefinitionsVersion(approved.published_version), true).await;
+            Ok(approved)
+        };
+        self.at_leader(request.get_ref().workspace, request, here, method!(ProposalServiceClient::approve)).await
+    }
+
+    async fn reject(&self, request: Request<pb::DecideProposalRequest>) -> Result<Response<pb::Proposal>, Status> {
+        let here = |_, pb::DecideProposalRequest { number, by, comment, .. }| async move {
+            let comment = bounded("comment", &comment, COMMENT_MAX)?;
+            if comment.is_empty() && !self.store().proposal(number).await?.is_note {
+                return Err(wrong("comment", "is required: tell the author why you reject the proposal").into());
+            }
+            Ok(self.store().reject(number, who(by)?, comment).await?)
+        };
+        self.at_leader(request.get_ref().workspace, request, here, method!(ProposalServiceClient::reject)).await
+    }
+
+    async fn review(&self, request: Request<pb::ReviewRequest>) -> Result<Response<pb::ListProposalsResponse>, Status> {
+        let here =
+            |deadline, _| async move { Ok(pb::ListProposalsResponse { proposals: self.review_here(deadline).await? }) };
+        self.at_leader(request.get_ref().workspace, request, here, method!(ProposalServiceClient::review)).await
+    }
+}
+
+impl ProposalService {
+    fn store(&self) -> &Arc<DefinitionStore> {
+        &self.publisher.definitions
+    }
+
+    async fn at_leader<Q, A, H, P>(
+        &self,
+        workspace: u32,
+        request: Request<Q>,
+        here: impl FnOnce(Deadline, Q) -> H,
+        there: impl FnOnce(Channel, Request<Q>) -> P,
+    ) -> Result<Response<A>, Status>
+    where
+        H: Future<Output = Result<A, Failure>>,
+        P: Future<Output = Result<Response<A>, Status>>,
+    {
+        answer(async {
+            check_workspace(workspace)?;
+            self.publisher.system.check_format(Format::ANALYTICS)?;
+            let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+            let here = |request| here(deadline, request);
+            self.publisher.forwarder.ask_system(deadline, request.into_inner(), here, there).await
+        })
+        .await
+    }
+
+    async fn create_here(
+        &self,
+        deadline: Deadline,
+        request: pb::CreateProposalRequest,
+    ) -> Result<pb::Proposal, Failure> {
+        let pb::CreateProposalRequest { files, title, reason, evidence, by, edited_version, .. } = request;
+        let title = bounded("title", &title.split_whitespace().collect::<Vec<_>>().join(" "), TITLE_MAX)?;
+        let (reason, evidence) = (bounded("reason", &reason, REASON_MAX)?, bounded("evidence", &evidence, REASON_MAX)?);
+        if title.is_empty() {
+            return Err(wrong("title", "is required: say in one line what you propose").into());
+        }
+        if reason.is_empty() {
+            return Err(wrong("reason", "is required: tell the reviewer why you propose it").into());
+        }
+        let proposal = pb::Proposal {
+            title,
+            author: who(by)?,
+            base_version: edited_version.unwrap_or(u64::MAX).min(self.store().version().0),
+            details: Some(pb::ProposalDetails { reason, evidence, ..Default::default() }),
+            ..Default::default()
+        };
+        self.file(deadline, proposal, sources(files)?).await
+    }
+
+    /// Adds what is not stored: whether an open proposal can be published now, or what followed an approved one.
+    async fn get_here(&self, deadline: Deadline, number: u64) -> Result<pb::Proposal, Failure> {
+        let mut proposal = self.store().proposal(number).await?;
+        let details = proposal.details.get_or_insert_default();
+        if proposal.state == OPEN && !proposal.is_note {
+            match self.validate(self.store().files_of(&details.changes).await?, None).await {
+                Ok(report) => details.warnings = report.warnings,
+                Err(DefinitionsError::Invalid { faults }) => details.errors = faults.iter().map(fault_to_pb).collect(),
+                Err(other) => return Err(other.into()),
+            }
+            let others = self.store().proposals().await?.into_iter().filter(|other| {
+                let shares_a_document = other.documents.iter().any(|name| proposal.documents.contains(name));
+                other.number != number && other.state == OPEN && !other.is_note && shares_a_document
+            });
+            details.competing = others.map(|other| other.number).collect();
+        } else if proposal.state == APPROVED {
+            let calendar = self.insights.0.calendar();
+            let approved = calendar.day(instant::from_pb(proposal.review_time.unwrap_or_default()).unwrap_or_default());
+            let days = u32::try_from((calendar.day(calendar.now) - approved).get_days()).unwrap_or(0) + 1;
+            (details.insights_since, details.experiments_since) =
+                self.results(deadline, &proposal.documents, days).await?;
+        }
+        Ok(proposal)
+    }
+}
+
+/// The text without surrounding space, if it has at most `max` characters.
+fn bounded(field: &'static str, text: &str, max: usize) -> Result<String, RequestError> {
+    if text.trim().chars().count() > max {
+        return Err(wrong(field, format!("is too long: expected at most {max} characters")));
+    }
+    Ok(text.trim().to_owned())
+}

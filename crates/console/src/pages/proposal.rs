@@ -1,0 +1,152 @@
+//! One proposal: its reason, changes, evidence and effect, with the form that approves or rejects it.
+
+use baton_wire::pb::v1 as pb;
+use baton_wire::proposal::{APPROVED, OPEN, OUTDATED};
+use maud::{Markup, html};
+
+use super::journey::experiments;
+use super::proposals::{address, state};
+use super::publish::review::customers;
+use super::{Page, Section};
+use crate::acts::Act;
+use crate::address::Address;
+use crate::parts::clock::Clock;
+use crate::parts::diff::side_by_side;
+use crate::parts::earnings::{by_journey, interval, money, tiles};
+use crate::parts::forms::Forms;
+use crate::parts::text::{decimal, number, prose};
+use crate::problem::Problem;
+
+pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
+    let mut proposal = forms.visitor.api.proposal(forms.page.number("id")).await?;
+    let details = proposal.details.take().unwrap_or_default();
+    let body = html! { div.with-side {
+        div {
+            section.sheet {
+                h2 { @if proposal.finding.is_some() { "Suggested by Baton’s daily review" } @else { "Proposed by " bdi { (proposal.author) } } }
+                p.lead.typed { bdi { (details.reason) } }
+                p.soft { "For " @for name in &proposal.documents { (document(name)) ", " } "as of version " (proposal.base_version) }
+            }
+            (figures(&proposal, &details))
+            @if proposal.state == APPROVED && !details.insights_since.is_empty() { section.sheet {
+                h2 { "Since its approval" }
+                (results(&details.insights_since, &details.experiments_since))
+                p.soft.onward { "Only a difference from a control group is an effect. The other figures merely followed the change." }
+            } }
+            @for change in &details.changes { section.sheet {
+                h2 { "What changes in " bdi { (change.name) } }
+                (side_by_side(("Published", change.published.as_ref().map_or("", |it| &it.text)), ("Proposed", &change.text)))
+                details.before.onward { summary { "The complete YAML" } p.letter.typed { code { (change.text) } } }
+            } }
+            @if !proposal.is_note || !details.insights.is_empty() { section.sheet {
+                h2 { "Evidence" }
+                p.typed { bdi { (details.evidence) } }
+                (results(&details.insights, &details.experiments))
+                @if details.evidence.is_empty() && details.insights.is_empty() { p.soft { "None was given, and there are no statistics yet." } }
+            } }
+            @if !proposal.is_note { section.sheet {
+                div.apart { h2 { "Who is affected" } span.soft { "counted on " (Clock::UTC.full(proposal.create_time)) } }
+                @if let Some(preview) = &details.preview { (customers(Ok(preview), &details.changes)) }
+                @else { p.soft { "The customers could not be counted. " code { "baton journey preview" } " counts them now." } }
+            } }
+        }
+        aside aria-label="Review" {
+            @if [OPEN, OUTDATED].contains(&proposal.state.as_str()) { section.sheet { h2 { "Your review" } (review(forms, &proposal, &details)) } }
+            section.sheet { h2 { "Activity" } (activity(&proposal)) }
+        }
+    } };
+    let about = html! { p.soft {
+        (state(&proposal)) " Proposal " (proposal.number)
+        @if !proposal.is_note { " · " a href=(Address::of("patch").with("id", &proposal.number.to_string())) download { "Download patch" } }
+    } };
+    Ok(Page { about, ..Page::new(Section::Proposals, &proposal.title, body) })
+}
+
+fn document(name: &str) -> Markup {
+    let (kind, id) = name.split_once('/').unwrap_or_default();
+    let target =
+        if kind == "Journey" { Address::journey(id) } else { Address::of("publish").with("kind", kind).with("id", id) };
+    html! { a href=(target) { bdi { (name) } } }
+}
+
+fn figures(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
+    let gain = proposal.finding.as_ref().and_then(|finding| finding.monthly_gain);
+    let mut all = Vec::new();
+    all.extend(gain.map(|it| {
+        ("Expected gain, after costs", format!("+{}", money(it.estimate)), format!("a month; likely {}", interval(it)))
+    }));
+    if let Some(pb::PreviewResponse { journeys }) = &details.preview {
+        let sum = |of: fn(&pb::JourneyPreview) -> u64| number(journeys.iter().map(of).sum());
+        let at_once = || "when this is published".to_owned();
+        all.push(("Customers who enter or leave", sum(|it| it.enter + it.exit), at_once()));
+        all.push(("Messages sent at once", sum(|it| it.send), at_once()));
+    }
+    html! { @if !all.is_empty() { (tiles(&all)) } }
+}
+
+fn results(insights: &[pb::JourneyInsight], of_journeys: &[pb::JourneyExperiment]) -> Markup {
+    html! {
+        @for (journey, experiment) in of_journeys.iter().filter_map(|it| Some((&it.journey, it.experiment.as_ref()?))) { div.item {
+            p { b { bdi { (journey) } " · " (experiments::title(experiment)) } }
+            @for arm in &experiment.arms { (lift(experiment, arm)) }
+            (experiments::results(experiment))
+        } }
+        @if !insights.is_empty() { div.item { (by_journey(insights)) } }
+    }
+}
+
+/// The interval of an arm's lift on a line that includes "no effect". The table below it has the same numbers.
+fn lift(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> Markup {
+    let by_value = experiment.outcome == "value";
+    let lift = if by_value { arm.value_lift.zip(arm.value_margin) } else { arm.lift.zip(arm.margin) };
+    let Some((lift, margin)) = lift.filter(|(_, margin)| *margin > 0.0) else { return html! {} };
+    let (least, most) = ((lift - margin).min(0.0), (lift + margin).max(0.0));
+    let x = |amount: f64| format!("{}%", decimal(15.0 + 70.0 * (amount - least) / (most - least), 1));
+    let tone = match arm.finding.as_str() {
+        "better" => "lift good",
+        "worse" => "lift bad",
+        _ => "lift",
+    };
+    html! { svg class=(tone) aria-hidden="true" {
+        line.range x1=(x(lift - margin)) x2=(x(lift + margin)) y1="36" y2="36" {}
+        line.zero x1=(x(0.0)) x2=(x(0.0)) y1="20" y2="54" {}
+        circle cx=(x(lift)) cy="36" r="6" {}
+        text.amount x=(x(lift)) y="14" { (baton_wire::summary::lift_in_words(experiment, arm)) }
+        text x=(x(0.0)) y="68" { "no effect" }
+    } }
+}
+
+fn review(forms: Forms<'_>, proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
+    let (id, is_open) = (proposal.number.to_string(), proposal.state == OPEN);
+    let can_approve = is_open && !proposal.is_note && details.errors.is_empty();
+    let inputs = html! { div.stacked {
+        label { "Comment" textarea name="comment" rows="3" maxlength="1000" placeholder=[(!proposal.is_note).then_some("Needed if you reject")] {} }
+        @if can_approve { button.primary formaction=(Address::of(Act::ApproveProposal.name())) { "Approve and publish" } }
+        div.acts {
+            @if !proposal.is_note { a.button href=(Address::of("publish").with("proposal", &id)) { "Edit as a draft" } }
+            button { @if proposal.is_note { "Dismiss" } @else { "Reject" } }
+        }
+        @if can_approve { p.soft { "Publishes exactly what you see." } }
+    } };
+    html! {
+        @if !is_open { p.note.wait { "Its documents have changed since version " (proposal.base_version) ", so it cannot be approved." } }
+        @else if can_approve { ul.plain.verified { li { "No errors in the documents" } li { "They have not changed since" } } }
+        @for error in &details.errors { p.note.bad { code { (error.path) } " " (prose(&error.message)) } }
+        @for warning in &details.warnings { p.note.wait { (prose(warning)) } }
+        @for other in &details.competing { p.note.wait { a href=(address(*other)) { "Proposal " (other) } " changes the same document, and would be outdated." } }
+        (forms.of(Act::RejectProposal, &[("id", &id)], &inputs))
+        (forms.unless_allowed(Act::ApproveProposal, "You need the author role to approve or reject a proposal."))
+    }
+}
+
+fn activity(proposal: &pb::Proposal) -> Markup {
+    html! {
+        p.item { b { bdi { (proposal.author) } } " made it" br; span.soft { (Clock::UTC.full(proposal.create_time)) } }
+        @if !proposal.reviewer.is_empty() { p.item {
+            b { bdi { (proposal.reviewer) } } " " (proposal.state) " it"
+            @if proposal.published_version > 0 { ", as version " (proposal.published_version) }
+            @if !proposal.comment.is_empty() { ": “" bdi.typed { (proposal.comment) } "”" }
+            br; span.soft { (Clock::UTC.full(proposal.review_time)) }
+        } }
+    }
+}

@@ -1,0 +1,59 @@
+//! All proposals, the open ones first.
+
+use baton_wire::pb::v1 as pb;
+use baton_wire::proposal::{APPROVED, OPEN, OUTDATED};
+use maud::{Markup, html};
+
+use super::{Page, Section};
+use crate::acts::Act;
+use crate::address::Address;
+use crate::parts::clock::Clock;
+use crate::parts::earnings::money;
+use crate::parts::forms::Forms;
+use crate::problem::Problem;
+
+pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
+    let all = forms.visitor.api.proposals().list(pb::ListProposalsRequest::default()).await?.into_inner().proposals;
+    let (open, closed): (Vec<_>, Vec<_>) = all.iter().partition(|proposal| proposal.state == OPEN);
+    let body = html! {
+        div.filters { (forms.button(Act::Review, &[], "Run the review now")) }
+        section.sheet {
+            @if open.is_empty() {
+                div.empty {
+                    h2 { "No proposal needs a review" }
+                    p { "Proposals come from the daily review, from " code { "baton proposal create" } " and from AI assistants." }
+                }
+            } @else { h2 { "Open" } @for proposal in open { (summary(proposal)) } }
+        }
+        @if !closed.is_empty() { section.sheet { h2 { "Closed" } @for proposal in closed { (summary(proposal)) } } }
+    };
+    Ok(Page::new(Section::Proposals, "Proposals", body).about("Changes that wait for another person's approval."))
+}
+
+pub(super) fn address(number: u64) -> Address {
+    Address::of("proposal").with("id", &number.to_string())
+}
+
+/// A proposal in a list.
+pub(super) fn summary(proposal: &pb::Proposal) -> Markup {
+    let gain = proposal.finding.as_ref().and_then(|finding| finding.monthly_gain).filter(|_| proposal.state == OPEN);
+    html! { div.item.apart {
+        p {
+            a href=(address(proposal.number)) { b { bdi { (proposal.title) } } } br;
+            span.soft { "Proposal " (proposal.number) " · " bdi { (proposal.author) } " · " (Clock::UTC.full(proposal.create_time)) }
+        }
+        @if let Some(gain) = gain { span.pill.good { "+" (money(gain.estimate)) " a month" } } @else { (state(proposal)) }
+    } }
+}
+
+pub(super) fn state(proposal: &pb::Proposal) -> Markup {
+    let (tone, words) = match proposal.state.as_str() {
+        OPEN if proposal.is_note => ("now", "Note"),
+        OPEN => ("wait", "Needs review"),
+        OUTDATED => ("off", "Outdated"),
+        APPROVED => ("good", "Approved"),
+        _ if proposal.is_note => ("off", "Dismissed"),
+        _ => ("bad", "Rejected"),
+    };
+    html! { span class={ "pill " (tone) } { (words) } }
+}

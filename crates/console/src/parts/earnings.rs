@@ -1,0 +1,76 @@
+//! What journeys are credited with, what they cause and what they cost.
+
+use baton_wire::pb::v1 as pb;
+use maud::{Markup, html};
+
+use super::scan::table_with_numbers;
+use super::text::{decimal, number};
+use crate::address::Address;
+
+/// The width of the bars, in the units of their picture.
+const WIDTH: f64 = 240.0;
+
+/// An amount of money, without decimals once they stop mattering.
+pub(crate) fn money(amount: f64) -> String {
+    decimal(amount, if amount.abs() >= 100.0 || amount == 0.0 { 0 } else { 2 })
+}
+
+pub(crate) fn interval(estimate: pb::Estimate) -> String {
+    format!("{} to {}", money(estimate.low), money(estimate.high))
+}
+
+pub(crate) fn cost(journey: &pb::JourneyInsight) -> f64 {
+    journey.sending_cost + journey.step_cost
+}
+
+/// A row for each journey, with bars on a common scale.
+pub(crate) fn by_journey(journeys: &[pb::JourneyInsight]) -> Markup {
+    let credited = |journey: &pb::JourneyInsight| journey.credited.unwrap_or_default();
+    let ends = journeys
+        .iter()
+        .flat_map(|it| [Some(credited(it).value), it.caused_value.map(|it| it.low), it.caused_value.map(|it| it.high)]);
+    let (least, most) = ends.flatten().fold((0.0, 1.0), |(least, most), end| (end.min(least), end.max(most)));
+    let x = |amount: f64| ((amount - least) / (most - least) * WIDTH).round();
+    let bar = |class: &str, to: f64| html! { rect class=(class) x=(x(to.min(0.0))) y="2" width=((x(to) - x(0.0)).abs()) height="16" rx="2" {} };
+    let rows = html! { @for journey in journeys { tr {
+        td { a href=(Address::journey(&journey.journey)) { b { bdi { (journey.journey) } } } br; span.soft { (number(journey.sent)) " sent" } }
+        td.scale { svg viewBox={ "-1 0 " (WIDTH + 2.0) " 28" } preserveAspectRatio="none" aria-hidden="true" {
+            (bar("credited", credited(journey).value))
+            @if let Some(caused) = journey.caused_value {
+                (bar("caused", caused.estimate))
+                path.interval d={ "M" (x(caused.low)) " 20v6m0-3H" (x(caused.high)) "m0-3v6" } {}
+            }
+        } }
+        td.num { (money(credited(journey).value)) br; span.soft { (decimal(credited(journey).goals, 0)) " goals" } }
+        td.num {
+            @if let Some(caused) = journey.caused_value { b { (money(caused.estimate)) } br; span.soft { (interval(caused)) } }
+            @else if let Some(goals) = journey.caused_goals { b { (decimal(goals.estimate, 0)) " goals" } br; span.soft { (decimal(goals.low, 0)) " to " (decimal(goals.high, 0)) } }
+            @else { span.soft { "Not measured" } }
+        }
+        td.num { (money(cost(journey))) }
+        td.num { (journey.caused_value.map_or_else(|| "–".to_owned(), |caused| money(caused.estimate - cost(journey)))) }
+        td { (finding(journey)) }
+    } } };
+    table_with_numbers(&["Journey", "Value", "Credited", "Caused", "Cost", "Caused minus cost", "Finding"], 2..6, &rows)
+}
+
+fn finding(journey: &pb::JourneyInsight) -> Markup {
+    let (tone, words) = match journey.finding.as_str() {
+        "no_holdout" => {
+            return html! { a href=(Address::of("publish").with("kind", "Journey").with("id", &journey.journey)) { "Add a hold-out" } };
+        }
+        "pays_off" => ("good", "Pays off"),
+        "better" => ("good", "Causes goals"),
+        "does_not_pay" => ("bad", "Does not pay"),
+        "worse" => ("bad", "Prevents goals"),
+        "unclear" => ("wait", "Unclear"),
+        "too_early" => ("now", "Too early"),
+        _ => ("wait", "No verdict"),
+    };
+    html! { span class={ "pill " (tone) } { (words) } }
+}
+
+/// Large figures side by side, each under its label and above a remark.
+pub(crate) fn tiles(tiles: &[(&str, String, String)]) -> Markup {
+    html! { dl.sheet.tiles { @for (label, figure, remark) in tiles { div { dt { (label) } dd { b { (figure) } span.soft { (remark) } } } } } }
+}

@@ -1,0 +1,78 @@
+//! `baton journey conflicts`
+
+use baton_model::plural::counted;
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use baton_wire::spreadsheet::csv;
+
+use crate::table::filled;
+use crate::verbs::length::positive_days;
+use crate::{Answer, Connection, Failure};
+
+/// Show which journeys compete for recipients.
+#[derive(Debug, clap::Args)]
+pub struct Conflicts {
+    /// Number of days to look ahead and back
+    #[arg(long, value_name = "COUNT", value_parser = positive_days, default_value = "30")]
+    days: u32,
+    /// Print one table as CSV
+    #[arg(long, value_name = "TABLE", num_args = 0..=1, default_missing_value = "overlaps")]
+    csv: Option<CsvTable>,
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+enum CsvTable {
+    Overlaps,
+    HeldBack,
+}
+
+impl Conflicts {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let request = pb::GetConflictsRequest { days: self.days, ..Default::default() };
+        let call = async |node: baton_client::Node, request| node.insights().get_conflicts(request).await;
+        let conflicts = connection.client().ask(request, call).await?;
+        let text = match self.csv {
+            None => format!("{}\n\n{}", past(&conflicts), forecast(&conflicts)),
+            Some(CsvTable::Overlaps) => csv(&conflicts.overlaps),
+            Some(CsvTable::HeldBack) => csv(&conflicts.held_back),
+        };
+        Ok(Answer::new(json::from_pb(&conflicts), text))
+    }
+}
+
+fn past(conflicts: &pb::Conflicts) -> String {
+    let row = |held: &pb::HeldBack| {
+        let (journey, other) = (named(&held.journey, &held.owner), named(&held.other_journey, &held.other_owner));
+        [journey, held.messages.to_string(), other, held.count.to_string()]
+    };
+    let table = filled(["JOURNEY", "MESSAGES", "HELD BACK BY", "TIMES"], conflicts.held_back.iter().map(row));
+    let table = table.map_or_else(|| " no journey held back another".to_owned(), |table| format!("\n{table}"));
+    format!("In the last {}:{table}", counted(conflicts.days, "day"))
+}
+
+/// The pairs that share customers, and what cannot be forecast.
+pub(super) fn forecast(conflicts: &pb::Conflicts) -> String {
+    let row = |overlap: &pb::Overlap| {
+        let days = match overlap.days.as_slice() {
+            [first, .., last] => format!("{} from {first} to {last}", overlap.days.len()),
+            days => days.concat(),
+        };
+        let (journey, other) =
+            (named(&overlap.journey, &overlap.owner), named(&overlap.other_journey, &overlap.other_owner));
+        [journey, other, overlap.shared_customers.to_string(), days, overlap.channels.join(", ")]
+    };
+    let shared = conflicts.overlaps.iter().filter(|overlap| overlap.shared_customers > 0);
+    let table =
+        filled(["JOURNEY", "OTHER JOURNEY", "SHARED CUSTOMERS", "COMMON DAYS", "COMMON CHANNELS"], shared.map(row));
+    let table =
+        table.map_or_else(|| " no campaigns share recipients on the same day".to_owned(), |table| format!("\n{table}"));
+    let mut text = format!("In the next {}:{table}", counted(conflicts.days, "day"));
+    if !conflicts.not_forecast.is_empty() {
+        text = format!("{text}\nJourneys that events start cannot be forecast: {}", conflicts.not_forecast.join(", "));
+    }
+    text
+}
+
+fn named(journey: &str, owner: &str) -> String {
+    if owner.is_empty() { journey.to_owned() } else { format!("{journey} ({owner})") }
+}

@@ -1,0 +1,111 @@
+//! Measures observe events by the time at which they occurred, so that an import of old events counts too.
+
+use std::sync::Arc;
+
+use baton_journey::measure::{EventMeasure, Events, Quantity};
+use baton_model::history::StoredEvent;
+use baton_model::printable::one_line;
+use baton_model::text_id::{CorrelationKey, MeasureId};
+use baton_model::value::Value;
+use baton_stats::{Amount, Bound, DURATION_BOUNDS, Fact, Figure, Measure, NUMBER_BOUNDS, Scope, Subject};
+use jiff::Timestamp;
+
+use super::goals::worth;
+use super::patterns::as_key;
+use crate::turn::Turn;
+use crate::turn::evaluate::View;
+use crate::{Analytics, Stopwatch};
+
+/// The most characters of a group's name.
+const GROUP_CHARS_MAX: usize = 100;
+
+type Key = (MeasureId, Option<CorrelationKey>);
+
+/// Shows an event to the measures that read it.
+pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
+    if turn.current.index.measures.is_empty() {
+        return;
+    }
+    let current = Arc::clone(&turn.current);
+    for measure in current.index.measures.get(&event.name).into_iter().flatten() {
+        let view = View { measure: Some(&measure.id), event: Some(event), ..View::default() };
+        let key = measure.key.as_ref().map(|key| turn.value(key, view).and_then(as_key));
+        if key == Some(None) {
+            continue;
+        }
+        let (key, at) = ((measure.id.clone(), key.flatten()), event.occurred_at);
+        let matches = |turn: &mut Turn<'_>, Events { name, filter }: &Events| {
+            *name == event.name && filter.as_ref().is_none_or(|filter| turn.evaluate(filter, view).value)
+        };
+        if matches(turn, &measure.observed)
+            && let Some(value) = take(turn, measure, &key, at, view)
+        {
+            let figure = observed(turn, measure, value, view);
+            count(turn, measure, at, figure, value);
+        }
+        // After the observation, so that an event can end one duration and start the next.
+        if matches!(&measure.quantity, Quantity::Duration { since, .. } if matches(turn, since)) {
+            let known = turn.state.enrolments.analytics.stopwatches.get(&key);
+            if known.is_none_or(|known| !measure.first && known.started_at <= at) {
+                keep(turn, key, Stopwatch { started_at: at, is_completed: false });
+                count(turn, measure, at, Measure::Started, 0.0);
+            }
+        }
+    }
+}
+
+/// The quantity of an event that matches, if it counts.
+fn take(turn: &mut Turn<'_>, measure: &EventMeasure, key: &Key, at: Timestamp, view: View<'_>) -> Option<f64> {
+    let known = turn.state.enrolments.analytics.stopwatches.get(key).copied();
+    if measure.first && known.is_some_and(|known| known.is_completed) {
+        return None;
+    }
+    let value = match &measure.quantity {
+        Quantity::Count => 0.0,
+        Quantity::Value(value) => worth(turn.value(value, view).as_ref())?,
+        Quantity::Duration { seconds, .. } => {
+            let Stopwatch { started_at, is_completed } = known?;
+            let elapsed = Some(at.duration_since(started_at).as_secs_f64()).filter(|it| seconds.contains(it))?;
+            if !is_completed {
+                keep(turn, key.clone(), Stopwatch { started_at, is_completed: true });
+                count(turn, measure, started_at, Measure::Completed, 0.0);
+            }
+            return Some(elapsed);
+        }
+    };
+    if measure.first {
+        keep(turn, key.clone(), Stopwatch { started_at: at, is_completed: true });
+    }
+    Some(value)
+}
+
+fn observed(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, view: View<'_>) -> Measure {
+    let bounds: &[f64] = match &measure.quantity {
+        _ if !measure.bounds.is_empty() => &measure.bounds,
+        Quantity::Count => &[],
+        Quantity::Value(_) => &NUMBER_BOUNDS,
+        Quantity::Duration { .. } => &DURATION_BOUNDS,
+    };
+    let group = match measure.by.as_ref().and_then(|by| turn.value(by, view)) {
+        Some(Value::String(text)) => one_line(&text, GROUP_CHARS_MAX),
+        Some(other @ (Value::Bool(_) | Value::Int(_) | Value::Double(_))) => other.to_string(),
+        _ => String::new(),
+    };
+    Measure::Observed { group, up_to: Bound::of(value, bounds) }
+}
+
+fn keep(turn: &mut Turn<'_>, key: Key, stopwatch: Stopwatch) {
+    let stopwatches = &mut Arc::make_mut(&mut turn.state.enrolments).analytics.stopwatches;
+    stopwatches.insert(key, stopwatch);
+    if stopwatches.len() > Analytics::STOPWATCHES_MAX
+        && let Some((oldest, _)) = stopwatches.iter().min_by_key(|((_, key), it)| (key.is_none(), it.started_at))
+    {
+        stopwatches.remove(&oldest.clone());
+    }
+}
+
+fn count(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, what: Measure, value: f64) {
+    let (subject, amount) =
+        (Subject::unversioned(Scope::Measure(measure.id.clone())), Amount { value, ..Amount::of(1) });
+    turn.output.counted.push(Fact { subject, at: Some(at), figure: Figure::of(what), amount });
+}

@@ -1,0 +1,122 @@
+//! Answers to surveys, by link or in a reply. Each becomes an event whose id names the message, so only the first one counts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_api::own_calls::{OwnCallError, OwnCalls, SentMessage};
+use baton_control::definitions::DefinitionStore;
+use baton_delivery::links::Links;
+use baton_model::event::{Event, EventKind};
+use baton_model::survey::{Question, SURVEY_ANSWERED, answer_id};
+use baton_model::text_id::{CustomerId, MessageId};
+use baton_model::value::{Fields, Packed, Value};
+use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::preferences::PreferencesError;
+use baton_ports::surveys::{Answered, Surveys};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+
+use crate::persist::{persist, retry};
+
+/// How much of a comment is kept.
+const COMMENT_BYTES_MAX: usize = 8_000;
+
+/// When a customer may try again.
+const COME_BACK_AFTER: Duration = Duration::from_secs(10);
+
+/// The survey pages of a node.
+pub struct SurveyAnswers {
+    /// Reads the links in messages.
+    pub links: Links,
+    /// The published documents.
+    pub definitions: Arc<DefinitionStore>,
+    /// Calls the API, which routes to the leader.
+    pub calls: OwnCalls,
+}
+
+impl Surveys for SurveyAnswers {
+    fn read(&self, link: &str) -> Option<u8> {
+        self.links.answered(link).map(|(.., answer)| answer)
+    }
+
+    fn answer(&self, link: String, comment: String) -> BoxFuture<'_, Result<Answered, PreferencesError>> {
+        let answer = async move {
+            let (customer, send, answer) = self.links.answered(&link).ok_or(PreferencesError::Link)?;
+            let taken = async {
+                let messages = retry(|| self.calls.sent_messages(&customer)).await?;
+                let Some(message) = messages.iter().find(|one| one.id == send) else { return Ok(Answered::TooLate) };
+                let Some(question) = question_of(&self.definitions, message).await? else {
+                    return Ok(Answered::TooLate);
+                };
+                record(&self.calls, &customer, message, &question, (answer, comment.trim()), None).await
+            };
+            taken
+                .await
+                .map_err(|OwnCallError { reason }| PreferencesError::Unavailable { reason, after: COME_BACK_AFTER })
+        };
+        answer.boxed()
+    }
+}
+
+/// Takes a reply to a message as an answer, if the message asks a question and the reply answers it. Call this before the reply is stored.
+/// A provider's retry can then complete it, while a reply that is stored already cannot answer a later question.
+pub(crate) async fn take_reply(
+    (definitions, calls): (&DefinitionStore, &OwnCalls),
+    customer: &CustomerId,
+    message: &SentMessage,
+    reply: &Event,
+) -> Result<(), OwnCallError> {
+    let (id, reply) = (&reply.message_id, reply.properties.text("text").unwrap_or_default());
+    if reply.trim_start().starts_with(|first: char| first.is_ascii_digit())
+        && let Some(question) = question_of(definitions, message).await?
+        && let Some(answer) = question.answer_in(reply)
+    {
+        record(calls, customer, message, &question, answer, Some(id.clone())).await?;
+    }
+    Ok(())
+}
+
+async fn question_of(definitions: &DefinitionStore, message: &SentMessage) -> Result<Option<Question>, OwnCallError> {
+    let SentMessage { version, journey, step, .. } = message.clone();
+    let found = definitions
+        .blocking(move |library, _| Ok(library.message_step(version, &journey, &step).and_then(|it| it.ask.clone())));
+    found.await.map_err(|error| OwnCallError { reason: error.to_string() })
+}
+
+async fn record(
+    calls: &OwnCalls,
+    customer: &CustomerId,
+    message: &SentMessage,
+    question: &Question,
+    (answer, comment): (u8, &str),
+    reply: Option<MessageId>,
+) -> Result<Answered, OwnCallError> {
+    let texts = [
+        ("question", question.question.as_str()),
+        ("comment", &comment[..comment.floor_char_boundary(COMMENT_BYTES_MAX)]),
+        ("journey", message.journey.as_str()),
+        ("step", message.step.as_str()),
+        ("channel", message.channel.as_str()),
+        ("message_id", &message.id.to_string()),
+    ]
+    .map(|(name, text)| (name.to_owned(), Value::from(text)));
+    let event = Event {
+        message_id: answer_id(message.id),
+        former_message_id: reply,
+        kind: EventKind::Track,
+        name: SURVEY_ANSWERED.parse().expect("it is a name"),
+        client_timestamp: None,
+        timestamp: None,
+        sent_at: None,
+        historical: false,
+        properties: texts.into_iter().chain([("answer".to_owned(), Value::Int(answer.into()))]).collect(),
+        context: Packed::default(),
+        traits: Fields::new(),
+    };
+    match persist(calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
+        Some(EventAnswer::Accepted(_)) => Ok(Answered::Recorded),
+        Some(EventAnswer::Duplicate) => Ok(Answered::Before),
+        Some(EventAnswer::Rejected { .. }) => Ok(Answered::TooLate),
+        _ => Err(OwnCallError { reason: "an answer to a survey has not been accepted yet".to_owned() }),
+    }
+}

@@ -1,0 +1,217 @@
+//! The experiments of a journey. Its hold-out and its A/B tests are described, observed and analysed in the same way.
+//!
+//! An experiment is identified by its name and seed. It continues through new versions of the journey for as long as they have it with
+//! the same goal and window.
+
+use std::collections::BTreeSet;
+
+use baton_model::bucket::HashVersion;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::span::Span;
+use baton_model::text_id::{CustomerId, StepId};
+use baton_rules::Expression;
+
+use crate::goal::{Goal, GoalTrigger};
+use crate::journey::Journey;
+use crate::library::Library;
+use crate::publish::graph::{reach, successors};
+use crate::step::split::{Split, Unit};
+use crate::step::{Step, StepKind, Target};
+
+/// The control arm of a hold-out.
+pub const HELD_OUT: &str = "held_out";
+
+/// Its other arm.
+pub const ENTERED: &str = "entered";
+
+/// The customers who are kept out of a journey.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Holdout {
+    /// Their share, from 0 to 1.
+    pub share: f64,
+    /// The name of the experiment.
+    pub experiment: String,
+    /// What the hash starts from.
+    pub seed: String,
+}
+
+impl Holdout {
+    /// Whether a customer is kept out. These are always the same ones, as long as the share does not shrink.
+    pub fn contains(&self, customer: &CustomerId) -> bool {
+        self.share > 0.0 && HashVersion::V2.place(&self.seed, customer.as_str()) < self.share
+    }
+}
+
+/// One experiment, as one version of a journey has it.
+#[derive(Debug, Clone)]
+pub struct Experiment<'j> {
+    /// Its name.
+    pub name: &'j str,
+    /// Its seed.
+    pub seed: &'j str,
+    /// The steps that assign its variants. A hold-out has none.
+    pub splits: Vec<(&'j StepId, &'j Split)>,
+    /// Why it cannot have a verdict, if so.
+    pub obstacle: Option<Obstacle>,
+    /// Its variants wait differently, so the slower one may not have acted yet on a participant whose window is open.
+    pub is_staggered: bool,
+}
+
+/// Why the arms of an experiment cannot be compared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Obstacle {
+    /// The journey has no goal with a time limit.
+    NoWindow,
+    /// Several customers may share a unit, and they do not behave independently.
+    SharedUnits,
+}
+
+/// The names of arms, each with its share.
+pub type Weights = Vec<(String, f64)>;
+
+/// The versions of a journey in which an experiment had the same weights.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Stratum {
+    /// The names and shares of the arms: those of the newest version with the control first, and then any others.
+    pub arms: Weights,
+    /// Whether the value of the goal was computed as it is in the newest version.
+    pub has_value: bool,
+    /// The versions, newest first, each with the step that counted the units; `None` for a hold-out.
+    pub places: Vec<(DefinitionsVersion, Option<StepId>)>,
+}
+
+impl Journey {
+    /// For how long its experiments observe each participant.
+    pub fn window(&self) -> Option<Span> {
+        self.goal.as_ref()?.within.or(self.limits.max_age)
+    }
+
+    /// Whether customers who are held out can reach the goal. They have no messages that could reach a status.
+    pub fn has_event_goal(&self) -> bool {
+        self.goal.as_ref().is_some_and(|goal| matches!(goal.trigger, GoalTrigger::Event(_)))
+    }
+
+    /// Its `split` steps.
+    pub fn splits(&self) -> impl Iterator<Item = (&StepId, &Split)> {
+        self.steps
+            .iter()
+            .filter_map(|step| if let StepKind::Split(split) = &step.kind { Some((&step.id, split)) } else { None })
+    }
+
+    /// The experiments that have a goal: the hold-out first, and then the A/B tests.
+    pub fn experiments(&self) -> Vec<Experiment<'_>> {
+        let obstacle = self.window().is_none().then_some(Obstacle::NoWindow);
+        let experiment = |name, seed| Experiment { name, seed, splits: Vec::new(), obstacle, is_staggered: false };
+        let mut all = Vec::new();
+        if self.holdout.share > 0.0 && self.has_event_goal() {
+            all.push(experiment(&self.holdout.experiment, &self.holdout.seed));
+        }
+        let ends_in_goal = self.steps.iter().any(|step| matches!(&step.kind, StepKind::Exit(exit) if exit.goal));
+        if self.goal.is_none() && !ends_in_goal && !self.exits.iter().any(|exit| exit.goal) {
+            return all;
+        }
+        for (step, split) in self.splits() {
+            let known =
+                all.iter().position(|known| known.splits.first().is_some_and(|(_, first)| first.is_with(split)));
+            let place = known.unwrap_or_else(|| {
+                all.push(experiment(&split.experiment, &split.seed));
+                all.len() - 1
+            });
+            let found = &mut all[place];
+            found.splits.push((step, split));
+            found.is_staggered |= self.is_staggered(step, split);
+            found.obstacle = found.obstacle.or(split.has_shared_units().then_some(Obstacle::SharedUnits));
+        }
+        all
+    }
+
+    /// Whether some variant can come to a wait that another cannot.
+    fn is_staggered(&self, step: &StepId, split: &Split) -> bool {
+        let edges: Vec<_> = self.steps.iter().map(successors).collect();
+        let avoided: Vec<_> = self.steps.iter().position(|known| known.id == *step).into_iter().collect();
+        let waits = split.variants.iter().map(|variant| {
+            let Target::Step(start) = variant.then else { return BTreeSet::new() };
+            reach(&edges, start.0.into(), &avoided).into_iter().filter(|at| may_wait(&self.steps[*at])).collect()
+        });
+        waits.collect::<BTreeSet<_>>().len() > 1
+    }
+}
+
+fn may_wait(step: &Step) -> bool {
+    use StepKind::{Approval, Delay, Digest, Message, Throttle, TimeWindow, WaitFor};
+    matches!(&step.kind, Delay(_) | WaitFor(_) | TimeWindow(_) | Digest(_) | Throttle(_) | Approval(_))
+        || matches!(&step.kind, Message(message) if message.send_within.is_some())
+}
+
+impl Split {
+    /// Whether both belong to the same experiment.
+    pub fn is_with(&self, other: &Self) -> bool {
+        (&self.experiment, &self.seed) == (&other.experiment, &other.seed)
+    }
+
+    /// Whether several customers can have the same unit.
+    pub fn has_shared_units(&self) -> bool {
+        matches!(&self.unit, Unit::Expression(unit) if unit.source().trim() != "customer.id")
+    }
+}
+
+impl Experiment<'_> {
+    /// Its strata from its start up to `version`, at which it is part of `journey`. The newest is first. May load old versions.
+    pub fn strata(&self, library: &Library, journey: &Journey, version: DefinitionsVersion) -> Vec<Stratum> {
+        let newest = self.weights(journey).swap_remove(0).1;
+        let mut strata: Vec<Stratum> = Vec::new();
+        for (since, form) in library.forms(&journey.id, DefinitionsVersion(0), version) {
+            let has_goal = (form.window(), goal_name(form)) == (journey.window(), goal_name(journey));
+            let mut experiments = form.experiments().into_iter();
+            let Some(earlier) = experiments.find(|earlier| has_goal && self.continues(earlier)) else { break };
+            let has_value = value_source(journey).is_some() && value_source(form) == value_source(journey);
+            for (step, weights) in earlier.weights(form) {
+                let arms = aligned(&newest, weights);
+                match strata.iter_mut().find(|known| known.arms == arms && known.has_value == has_value) {
+                    Some(known) => known.places.push((since, step)),
+                    None => strata.push(Stratum { arms, has_value, places: vec![(since, step)] }),
+                }
+            }
+        }
+        strata
+    }
+
+    fn continues(&self, earlier: &Experiment<'_>) -> bool {
+        let identity =
+            |it: &Experiment<'_>| (it.splits.is_empty(), it.splits.iter().any(|(_, it)| it.has_shared_units()));
+        (self.name, self.seed, identity(self)) == (earlier.name, earlier.seed, identity(earlier))
+    }
+
+    /// The names and shares of the arms, with the control first, for each place that assigns them.
+    fn weights(&self, journey: &Journey) -> Vec<(Option<StepId>, Weights)> {
+        if self.splits.is_empty() {
+            let share = journey.holdout.share;
+            return vec![(None, vec![(HELD_OUT.to_owned(), share), (ENTERED.to_owned(), 1.0 - share)])];
+        }
+        let of_step = |&(step, split): &(&StepId, &Split)| {
+            let mut arms: Vec<_> = split.variants.iter().map(|variant| (variant.id.clone(), variant.weight)).collect();
+            arms[..=split.control].rotate_right(1);
+            (Some(step.clone()), arms)
+        };
+        self.splits.iter().map(of_step).collect()
+    }
+}
+
+fn goal_name(journey: &Journey) -> Option<String> {
+    journey.goal.as_ref().map(Goal::name)
+}
+
+fn value_source(journey: &Journey) -> Option<&str> {
+    journey.goal.as_ref()?.value.as_ref().map(Expression::source)
+}
+
+/// The `weights` in the order of the `newest` arms. An arm that did not exist has no share.
+fn aligned(newest: &[(String, f64)], mut weights: Weights) -> Weights {
+    let take = |(name, _): &(String, f64)| {
+        let place = weights.iter().position(|(known, _)| known == name);
+        place.map_or_else(|| (name.clone(), 0.0), |place| weights.remove(place))
+    };
+    let mut arms: Vec<_> = newest.iter().map(take).collect();
+    arms.append(&mut weights);
+    arms
+}

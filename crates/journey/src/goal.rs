@@ -1,0 +1,68 @@
+//! What a journey is for.
+
+use baton_model::send::MessageStatus;
+use baton_model::span::Span;
+use baton_model::text_id::StepId;
+use baton_rules::{Expression, Rule};
+
+use crate::journey::EventPattern;
+
+/// What counts as a conversion.
+#[derive(Debug, Clone)]
+pub struct Goal {
+    /// What reaches it.
+    pub trigger: GoalTrigger,
+    /// Only within that time of the entry, also after the enrolment's end; without one, only while it is live.
+    pub within: Option<Span>,
+    /// What it is worth.
+    pub value: Option<Expression>,
+    /// What decides the findings of experiments.
+    pub outcome: Outcome,
+}
+
+/// What reaches a goal.
+#[derive(Debug, Clone)]
+pub enum GoalTrigger {
+    /// An event.
+    Event(Box<EventPattern>),
+    /// A report about a message of the enrolment.
+    Status {
+        /// What is reported.
+        status: MessageStatus,
+        /// The only step whose messages count, if there is one.
+        step: Option<StepId>,
+    },
+}
+
+/// What the experiments of a journey compare.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    /// The share of participants who reach the goal.
+    #[default]
+    Conversion,
+    /// The total `value` per participant, such as revenue per customer. All conversions within the window count.
+    Value,
+}
+
+impl Goal {
+    /// The name of its event, or its status.
+    pub fn name(&self) -> String {
+        match &self.trigger {
+            GoalTrigger::Event(pattern) => pattern.event.to_string(),
+            GoalTrigger::Status { status, step: None } => format!("message {}", status.name()),
+            GoalTrigger::Status { status, step: Some(step) } => format!("{step} {}", status.name()),
+        }
+    }
+
+    /// The rule that its event must match.
+    pub fn filter(&self) -> Option<&Rule> {
+        if let GoalTrigger::Event(pattern) = &self.trigger { pattern.filter.as_ref() } else { None }
+    }
+
+    /// Whether its rule or its value reads the enrolment's context.
+    pub fn reads_context(&self) -> bool {
+        self.filter().is_some_and(|filter| filter.reads().context)
+            || self.value.as_ref().is_some_and(|value| value.reads().context)
+    }
+}

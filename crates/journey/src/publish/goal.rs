@@ -1,0 +1,70 @@
+//! A journey's `goal` and `holdout`.
+
+use baton_model::bucket::holdout_seed;
+use baton_model::send::MessageStatus;
+use baton_model::text_id::StepId;
+use baton_rules::RulePlace;
+
+use crate::document::goal::{GoalDocument, HoldoutDocument};
+use crate::document::journey::JourneyDocument;
+use crate::experiment::Holdout;
+use crate::goal::{Goal, GoalTrigger, Outcome};
+use crate::publish::compile_context::CompileContext;
+use crate::publish::pattern::{self, Pattern};
+use crate::text::path::Path;
+
+/// A goal without a fault.
+pub(super) fn compile(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Option<Goal> {
+    let path = Path::root().field("goal");
+    let trigger = match (&goal.event, goal.status) {
+        (Some(event), None) if goal.message.is_none() => {
+            let pattern = Pattern { event, filter: goal.filter.as_ref(), matching: goal.matching, path: &path };
+            pattern::compile(&pattern, cx).map(Box::new).map(GoalTrigger::Event)
+        }
+        (None, Some(status)) if goal.filter.is_none() && goal.matching.is_none() => {
+            check_status(status, goal.message.as_ref(), &path, cx);
+            Some(GoalTrigger::Status { status, step: goal.message.clone() })
+        }
+        _ => {
+            let message = "a goal needs either `event`, optionally with `where` and `match`, or `status`, optionally with \
+                 `message`";
+            cx.fault(&path, message);
+            None
+        }
+    };
+    if goal.outcome == Outcome::Value && goal.value.is_none() {
+        cx.fault(
+            &path.field("outcome"),
+            "`outcome: value` needs `value`: add an expression such as `event.properties.total`",
+        );
+    }
+    let place = if goal.status.is_some() { RulePlace::STEP } else { RulePlace::WHERE };
+    let value = cx.expression_if(goal.value.as_deref(), place, &path.field("value"));
+    Some(Goal { trigger: trigger?, within: goal.within, value: value.ok()?, outcome: goal.outcome })
+}
+
+fn check_status(status: MessageStatus, step: Option<&StepId>, path: &Path, cx: &mut CompileContext<'_>) {
+    if !MessageStatus::REPORTED.contains(&status) {
+        let known = MessageStatus::REPORTED.map(MessageStatus::name).join("`, `");
+        cx.fault(&path.field("status"), format!("`{}` cannot be a goal: expected one of `{known}`", status.name()));
+    }
+    let messages = cx.journey.steps.iter().filter(|known| known.message.is_some());
+    if let Some(step) = step.filter(|step| messages.clone().all(|known| known.id != **step)) {
+        cx.unknown(&path.field("message"), "message step", step.as_str(), messages.map(|known| known.id.as_str()));
+    }
+}
+
+/// The hold-out, whose share is 0 if the journey has none.
+pub(super) fn holdout(journey: &JourneyDocument, cx: &mut CompileContext<'_>) -> Holdout {
+    let (HoldoutDocument { share, experiment, seed }, path) = (journey.holdout.clone(), Path::root().field("holdout"));
+    if !(0.0..=1.0).contains(&share) {
+        cx.fault(&path.field("share"), format!("invalid share `{share}`: expected a number from 0 to 1, such as 0.05"));
+    }
+    for (field, word) in [("experiment", &experiment), ("seed", &seed)] {
+        if let Some(word) = word {
+            cx.check_word(&path.field(field), word);
+        }
+    }
+    let experiment = experiment.unwrap_or_else(|| holdout_seed(&journey.id));
+    Holdout { share, seed: seed.unwrap_or_else(|| experiment.clone()), experiment }
+}

@@ -1,0 +1,70 @@
+//! Questions that messages ask, and the events of their answers.
+
+use std::ops::RangeInclusive;
+
+use crate::ids::SendId;
+use crate::text_id::MessageId;
+
+/// The event of an answer.
+pub const SURVEY_ANSWERED: &str = "Survey Answered";
+
+/// What the message id of an answer begins with. However late a second answer comes, it is a duplicate.
+const ANSWER_ID: &str = "survey answer to ";
+
+/// A survey question that a message asks. The template gets a link for each answer, and a number at the start of a text
+/// reply also counts. The first answer becomes the event `Survey Answered`.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Survey")]
+pub struct Question {
+    /// The name of the question in events, such as `effort`. Its wording belongs in the template.
+    pub question: String,
+    /// The lowest and the highest answer, such as `[1, 7]`. Both are from 0 to 10.
+    pub scale: Vec<u8>,
+}
+
+impl Question {
+    /// The highest answer of any scale.
+    pub const ANSWER_MAX: u8 = 10;
+
+    /// Its answers.
+    pub fn answers(&self) -> RangeInclusive<u8> {
+        self.scale.first().copied().unwrap_or(1)..=self.scale.last().copied().unwrap_or(0)
+    }
+
+    /// The answer that a reply begins with, and the comment after it.
+    pub fn answer_in<'t>(&self, reply: &'t str) -> Option<(u8, &'t str)> {
+        let (word, comment) = reply.trim().split_once(char::is_whitespace).unwrap_or((reply.trim(), ""));
+        let out_of = format!("/{}", self.answers().end());
+        let number = word.trim_end_matches(['.', ',', '!', ':', ';']);
+        let answer = number.strip_suffix(&out_of).unwrap_or(number).parse().ok()?;
+        self.answers().contains(&answer).then(|| (answer, comment.trim_start_matches([' ', '-', '–']).trim()))
+    }
+}
+
+/// The message id of the answer to a send's question.
+pub fn answer_id(send: SendId) -> MessageId {
+    format!("{ANSWER_ID}{send}").parse().expect("it is short, and made of letters")
+}
+
+/// Whether a message id is that of an answer.
+pub fn is_answer_id(id: &MessageId) -> bool {
+    id.as_str().starts_with(ANSWER_ID)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reply_is_an_answer_if_it_begins_with_a_number_of_the_scale() {
+        let question = Question { question: "effort".to_owned(), scale: vec![1, 7] };
+        let check = |reply, expected| assert_eq!(question.answer_in(reply), expected, "{reply}");
+        check(" 6\n", Some((6, "")));
+        check("7/7! Quick and kind", Some((7, "Quick and kind")));
+        check("2 - too slow", Some((2, "too slow")));
+        for other in ["8", "0", "12", "5pm suits me", "2.50 is too much", "call me at 5", ""] {
+            check(other, None);
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The layouts of what is counted.
+
+use baton_stats::{Amount, Attribution, Bound, Figure, Measure, Scope, Subject, Variant};
+
+use crate::records::layout::{Input, Layout, Malformed, layout_enum, layout_struct, layout_words};
+
+/// What a figure with a segment or a channel begins with. Any other begins with 0 or 1, for whether it has a variant.
+const SLICED: u8 = 2;
+
+layout_struct!(Subject { scope, version });
+layout_enum!(Scope { 0 => Customers, 1 => Journey(id), 2 => Measure(id), 3 => Segment(id) });
+layout_struct!(Variant { split, id });
+layout_struct!(Amount { count, value, last });
+layout_words!(Bound);
+layout_enum!(Attribution { 1 => FirstTouch, 2 => LastTouch, 3 => EqualShares });
+layout_enum!(Measure {
+    1 => Entered, 2 => Refused(reason), 3 => Arrived, 4 => Left { by, to }, 5 => Exited(reason), 6 => Goal,
+    7 => Message(status), 8 => Held(reason), 9 => NotSent(reason), 10 => Units { held_out }, 11 => Converted { held_out },
+    12 => Waiting, 13 => Stuck, 14 => Asking, 15 => HeldNow(reason), 16 => Underway, 17 => Dead, 18 => Parked, 19 => Customers,
+    20 => Unknown, 21 => Squares { held_out }, 22 => Stayed(up_to), 23 => Clicked(link), 24 => Credited(attribution),
+    25 => SendingCost, 26 => StepCost, 27 => HeldBy(journey), 28 => Observed { group, up_to }, 29 => Started, 30 => Completed,
+    31 => Joined, 32 => Departed,
+});
+
+impl Layout for Figure {
+    fn put(&self, out: &mut Vec<u8>) {
+        let Self { variant, step, measure, segment, channel } = self;
+        if segment.is_some() || channel.is_some() {
+            out.push(SLICED);
+            segment.put(out);
+            channel.put(out);
+        }
+        variant.put(out);
+        step.put(out);
+        measure.put(out);
+    }
+
+    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        let (_, (segment, channel)): (u8, _) =
+            if input.rest().first() == Some(&SLICED) { Layout::take(input)? } else { Default::default() };
+        let (variant, (step, measure)) = Layout::take(input)?;
+        Ok(Self { variant, step, measure, segment, channel })
+    }
+}
+
+#[cfg(test)]
+impl crate::records::tests::made_up::MadeUp for Figure {
+    fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
+        let ((segment, channel), (variant, (step, measure))) = crate::records::tests::made_up::MadeUp::make_up(choices);
+        Self { variant, step, measure, segment, channel }
+    }
+}

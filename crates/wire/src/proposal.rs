@@ -1,0 +1,33 @@
+//! The words of `baton.v1.Proposal`, and the form in which it is stored.
+
+use prost::{DecodeError, Message};
+
+/// It waits for a decision.
+pub const OPEN: &str = "open";
+/// One of its documents has changed since it was made.
+pub const OUTDATED: &str = "outdated";
+/// It was published.
+pub const APPROVED: &str = "approved";
+/// It was rejected or dismissed.
+pub const REJECTED: &str = "rejected";
+
+/// All states.
+pub const STATES: [&str; 4] = [OPEN, OUTDATED, APPROVED, REJECTED];
+
+/// The author of Baton's own proposals.
+pub const DAILY_REVIEW: &str = "daily review";
+
+/// The file for a document, named as `Kind/id`, that was not published before.
+pub fn new_file(name: &str) -> String {
+    format!("{}.yaml", name.replace('/', "-").to_lowercase())
+}
+
+/// A proposal or its details as they are stored.
+pub fn encode(message: &impl Message) -> Vec<u8> {
+    message.encode_to_vec()
+}
+
+/// The inverse of [`encode`].
+pub fn decode<M: Message + Default>(stored: &[u8]) -> Result<M, DecodeError> {
+    M::decode(stored)
+}

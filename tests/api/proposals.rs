@@ -1,0 +1,144 @@
+//! A proposal needs a second person, publishes exactly what it shows, and outlasts crashes and restores.
+
+use std::path::Path;
+use std::process::Command;
+
+use baton_local_cluster::{Config, LocalCluster};
+use serde_json::{Value, json};
+use tests::caller::Caller;
+
+use crate::figures::{Shop, columns};
+use crate::harness::{baton, closed, eventually, track};
+
+const PUBLISHED: &str = "# The shop.
+{kind: Channel, id: app, type: inbox}
+---
+# What we say.
+kind: Template
+id: hello
+text: Hello
+---
+kind: Journey
+id: offer
+category: service
+entry: {event: Looked}
+steps:
+  - {id: wait, delay: {for: 1d}}
+  - {id: tell, message: {channel: app, template: hello}}
+";
+
+const CHANGED: &str = "kind: Journey
+id: offer
+category: service
+entry: {event: Looked}
+running: {policy: follow}
+steps:
+  - {id: wait, delay: {for: 2d}}
+  - {id: tell, message: {channel: app, template: bye}}
+---
+{kind: Template, id: bye, text: Bye}";
+
+async fn propose(caller: &Caller, documents: &str) -> Result<Value, String> {
+    let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
+    std::fs::write(&file, documents).unwrap();
+    let words = format!("proposal create {} --title =Later --reason Patience -o json", file.path().display());
+    caller.tries(&words).await.map(|printed| printed.parse().unwrap())
+}
+
+fn shell(directory: &Path, caller: &Caller, script: &str) {
+    let mut shell = Command::new("sh");
+    shell
+        .args(["-e", "-c", script])
+        .current_dir(directory)
+        .env("BATON", baton())
+        .env("BATON_ENDPOINT", &caller.endpoint);
+    let output = shell.output().unwrap();
+    assert!(output.status.success(), "{script}: {output:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_person_approves_it_and_its_patch_gives_the_same_files() {
+    for line_end in ["\n", "\r\n"] {
+        let (shop, directory) = (Shop::open(1, "").await, tempfile::tempdir().unwrap());
+        let (caller, directory) = (&shop.caller, directory.path());
+        std::fs::write(directory.join("shop.yaml"), PUBLISHED.replace('\n', line_end)).unwrap();
+        shell(directory, caller, "git init -q; $BATON apply shop.yaml");
+        shop.sees([track("ada", "looked", "Looked", &json!({}))]).await;
+
+        let made = propose(caller, &CHANGED.replace('\n', line_end)).await.unwrap();
+        assert_eq!(propose(caller, &CHANGED.replace('\n', line_end)).await.unwrap()["number"], 1, "a retry adds none");
+        assert_eq!(columns(&made["details"]["preview"]["journeys"], &["journey", "move"]), json!([["offer", 1]]));
+        assert!(caller.tries("get template bye").await.is_err());
+        assert!(caller.tries("proposal approve 1").await.unwrap_err().contains("ask another person"));
+        for _ in 0..2 {
+            assert!(caller.does("proposal approve 1 --by ben").await.starts_with("published as version 3"));
+        }
+        assert!(caller.tries("proposal reject 1 --comment no").await.unwrap_err().contains("already approved by ben"));
+        assert!(caller.does("cluster audit").await.contains("proposal approve 1"));
+        assert!(caller.does("proposal show 1").await.contains("Since its approval:"));
+        assert!(caller.does("proposal list --csv").await.contains("\n1,approved,'=Later,ada,"));
+        let twin = format!("---\n{}---\n", PUBLISHED.rsplit("---\n").next().unwrap().replace("id: offer", "id: twin"));
+        std::fs::write(directory.join("shop.yaml"), format!("{twin}{PUBLISHED}").replace('\n', line_end)).unwrap();
+        shell(directory, caller, "$BATON proposal show 1 --patch | git apply --unidiff-zero");
+        let applied = shop.json(&format!("apply {}", directory.display())).await;
+        assert_eq!(applied["changed"].to_string().matches("Journey/").count(), 1, "only the twin is new: {applied}");
+        assert!(caller.does("get journey twin").await.contains("for: 1d"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outdated_or_invalid_proposal_is_refused() {
+    let mut shop = Shop::open(3, "").await;
+    shop.caller.applies(PUBLISHED).await;
+    let caller = Caller::to(shop.cluster.endpoints().join(","));
+    for (documents, said) in [(PUBLISHED, "published as they are"), (&CHANGED.replace("id: bye", "id: by"), "`bye`")] {
+        let refusal = propose(&caller, documents).await.unwrap_err();
+        assert!(refusal.contains(said), "{refusal}");
+    }
+    let large = format!("{CHANGED}\n# {}\n", "x".repeat(130 * 1024));
+    assert!(propose(&caller, &large).await.unwrap_err().contains("128 KiB"));
+    for documents in [CHANGED, &CHANGED.replace("2d", "3d"), "{kind: Template, id: note, text: Another}"] {
+        propose(&caller, documents).await.unwrap();
+    }
+    assert_eq!(shop.json("proposal show 1").await["details"]["competing"], json!([2]));
+    assert!(caller.tries("proposal reject 2").await.unwrap_err().contains("comment: is required"));
+    caller.does("proposal approve 1 --by ben").await;
+    caller.does("delete template note").await;
+
+    let backups = tempfile::tempdir().unwrap();
+    caller.does(&format!("backup {}", backups.path().display())).await;
+    let mut config = Config::new(baton(), 1);
+    config.every_node.settings = "cluster.fallback_time_zone = 'Asia/Kolkata'".parse().unwrap();
+    let restored = LocalCluster::start(config).await.unwrap();
+    let successor = Caller::to(restored.node(1).endpoint());
+    successor.does(&format!("restore {}", backups.path().display())).await;
+    shop.cluster.node_mut(1).kill().await.unwrap();
+    for caller in [caller, successor] {
+        let listed: Value =
+            eventually("a leader", async || caller.tries("proposal list -o json").await.ok()).await.parse().unwrap();
+        assert_eq!(columns(&listed["proposals"], &["state"]), json!([["outdated"], ["outdated"], ["approved"]]));
+        for number in [2, 3] {
+            let refusal = caller.tries(&format!("proposal approve {number} --by ben")).await.unwrap_err();
+            assert!(refusal.contains("it is outdated"), "{refusal}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_is_one_person_and_a_proposer_sees_no_customer() {
+    let (_cluster, admin) = closed("").await;
+    admin.applies(PUBLISHED).await;
+    admin.client().ingest(vec![track("cleo", "looked", "Looked", &json!({}))]).await;
+    let (author, assistant) =
+        (admin.with_key("create mara --role author").await, admin.with_key("create assistant --role proposer").await);
+    propose(&author, CHANGED).await.unwrap();
+    assert!(author.tries("proposal approve 1 --by ben").await.unwrap_err().contains("made by key mara, too"));
+    assert_eq!(propose(&assistant, CHANGED).await.unwrap()["author"], "ada (key assistant)");
+    for words in ["proposal approve 1", "customer get cleo", "journey simulate cleo"] {
+        let refusal = assistant.tries(words).await.unwrap_err();
+        assert!(refusal.contains("requires the role"), "{words}: {refusal}");
+    }
+    let stats = "journey stats offer --by step -o json";
+    assert!(author.does(stats).await.contains("cleo") && !assistant.does(stats).await.contains("cleo"));
+    author.does("proposal approve 2").await;
+}

@@ -1,0 +1,68 @@
+//! Surveys, answered by a link or by a reply.
+
+use serde_json::{Value, json};
+
+use super::account::{Account, body};
+use super::stage::{PUBLIC, Stage};
+use super::webhook::Webhook;
+
+const DOCUMENTS: &str = r#"
+kind: Template
+id: how
+subject: How was it?
+text: "{{ unsubscribe_url }} {% for answer in message.answers %}{{ answer.url }} {% endfor %}"
+---
+kind: Journey
+id: CHANNEL
+category: service
+topic: offers
+why: You asked us for <help>
+entry: {event: CHANNEL}
+steps: [{id: ask, message: {channel: CHANNEL, template: how, ask: {question: effort, scale: [1, 7]}}}]
+"#;
+
+async fn answers(stage: &Stage) -> Vec<Value> {
+    let request = json!({"customer_id": "ada"}).to_string();
+    let timeline = stage.operator.post("/baton.v1.CustomerService/Timeline", &request).await.json();
+    let events = timeline["entries"].as_array().unwrap().iter().map(|entry| &entry["event"]);
+    let answers = events.filter(|event| event["name"] == "Survey Answered").map(|event| &event["properties"]);
+    answers.map(|it| json!([it["question"], it["answer"], it["comment"], it["journey"]])).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_first_confirmed_link_answers() {
+    let accounts = [Account::of("resend").await];
+    let (stage, [resend]) = (Stage::start(3, &accounts, "").await, &accounts);
+    stage.operator.applies(&DOCUMENTS.replace("CHANNEL", "resend")).await;
+    stage.meet("ada", resend, &json!({})).await;
+    stage.send("ada", "resend").await;
+    let text = body(&resend.asked()[0])["text"].as_str().unwrap().replace(PUBLIC, "");
+    let links: Vec<_> = text.split_whitespace().collect();
+    assert_eq!(links.len(), 8, "{text}");
+    assert!(stage.visit(1, links[0], &[]).await.body.contains("You asked us for &lt;help&gt;"));
+
+    assert!(stage.visit(2, links[6], &[]).await.body.contains("Your answer is 6"));
+    assert!(answers(&stage).await.is_empty(), "a scanner only follows the link");
+    for forged in [&links[6][..links[6].len() - 4], &links[0].replace("/unsubscribe/", "/survey/")] {
+        assert_eq!(stage.visit(1, forged, &["--data", ""]).await.status, 404);
+    }
+    assert!(stage.visit(2, links[6], &["--data", "comment=Very+kind"]).await.body.contains("We have received"));
+    assert!(stage.visit(3, links[1], &["--data", ""]).await.body.contains("already answered"));
+    assert_eq!(answers(&stage).await, [json!(["effort", 6, "Very kind", "resend"])]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_number_in_a_reply_answers() {
+    let accounts = [Account::of("twilio").await];
+    let (stage, [twilio]) = (Stage::start(1, &accounts, "").await, &accounts);
+    stage.operator.applies(&DOCUMENTS.replace("CHANNEL", "twilio")).await;
+    stage.meet("ada", twilio, &json!({})).await;
+    stage.send("ada", "twilio").await;
+    for text in ["9", "2 too slow", "3"] {
+        Webhook::reply(twilio, "4915112345678", text).unwrap().tell(&stage).await;
+    }
+    assert_eq!(
+        (answers(&stage).await, stage.replies("ada").await.len()),
+        (vec![json!(["effort", 2, "too slow", "twilio"])], 3)
+    );
+}

@@ -1,0 +1,100 @@
+//! What experiments, measures, attribution, budgets and proposals added to format 8.
+
+use baton_customer::{Analytics, Stopwatch};
+use baton_model::budget::Account;
+use baton_model::format::Format;
+use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
+use baton_model::money::Money;
+use baton_model::value::Packed;
+use baton_ports::record_store::KeyspaceName;
+use baton_stats::{Amount, Attribution, Bound, Calendar, Depth, Fact, Figure, JournalEntry, Measure, Scope, Subject};
+use baton_storage::engine::Engine;
+use baton_storage::records::{self, Figures, Whose};
+use baton_storage::records::{budgets, proposals};
+use baton_wire::pb::v1 as pb;
+use baton_wire::proposal::{decode, encode};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use crate::figures::{check_enrolments, with_experiments};
+use crate::golden::golden;
+use crate::{stored, text};
+
+#[test]
+fn trials_and_stopwatches_are_written_and_read_as_ever() {
+    let (mut enrolments, segments) = (with_experiments(), vec!["vip".parse().unwrap()]);
+    enrolments.open_goals[0].context = Some(Packed::default());
+    let trial = enrolments.experiments.assignments[0].trial.as_mut().unwrap();
+    (trial.value, trial.segments) = (2.5, segments.clone());
+    let stopwatch = Stopwatch { started_at: Timestamp::UNIX_EPOCH, is_completed: true };
+    enrolments.analytics = Analytics {
+        cohorts: vec![(EnrolmentId(7), segments)],
+        stopwatches: [(("reopened".parse().unwrap(), "t-1".parse().ok()), stopwatch)].into(),
+        clicks: vec![(SendId(9), "https://shop.example/new".to_owned())],
+    };
+    check_enrolments(&enrolments, Format::NEWEST, "experiments-2.txt");
+}
+
+#[test]
+fn statistics_of_measures_segments_and_channels_are_written_and_read_as_ever() {
+    let (cart, vip) = (Scope::Journey("cart".parse().unwrap()), || "vip".parse().unwrap());
+    let of_journey = [
+        Measure::Squares { held_out: true },
+        Measure::Stayed(Bound(60_000)),
+        Measure::Clicked("https://shop.example/new".to_owned()),
+        Measure::Credited(Attribution::FirstTouch),
+        Measure::Credited(Attribution::LastTouch),
+        Measure::Credited(Attribution::EqualShares),
+        Measure::SendingCost,
+        Measure::StepCost,
+        Measure::HeldBy("news".parse().unwrap()),
+    ];
+    let sliced = |measure| Figure { segment: Some(vip()), channel: "sms".parse().ok(), ..Figure::of(measure) };
+    let observed = Measure::Observed { group: "pro".to_owned(), up_to: Bound::NONE };
+    let of_measure = [observed, Measure::Started, Measure::Completed];
+    let figures = (of_journey.map(|measure| (cart.clone(), sliced(measure))).into_iter())
+        .chain(of_measure.map(|measure| (Scope::Measure("effort".parse().unwrap()), Figure::of(measure))))
+        .chain([Measure::Joined, Measure::Departed].map(|measure| (Scope::Segment(vip()), Figure::of(measure))));
+    let mut entry = JournalEntry::default();
+    entry.extend(figures.map(|(scope, figure)| Fact {
+        subject: Subject { scope, version: DefinitionsVersion(3) },
+        at: Some(Timestamp::UNIX_EPOCH),
+        figure,
+        amount: Amount { value: 1.5, ..Amount::of(2) },
+    }));
+
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let store = Engine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
+    let (shard, mut rows) =
+        (store.open(&KeyspaceName::new("shard").unwrap()).unwrap(), vec![records::journal_write(1, &entry)]);
+    shard.write(&rows).unwrap();
+    rows.extend(records::fold(&*shard, &Calendar { zone: TimeZone::UTC, now: Timestamp::UNIX_EPOCH }).unwrap().writes);
+    let written: Vec<_> = rows.iter().map(text).collect();
+    assert_eq!(written, golden("analytics-1.txt", &written));
+
+    let read = stored(&directories[1], "analytics-1.txt");
+    let totals = Figures::of(read.as_ref()).unwrap().totals(Depth::Steps, Whose::All).unwrap();
+    assert_eq!(totals, entry.0.into_iter().map(|((subject, _), counts)| (subject, counts)).collect());
+}
+
+#[test]
+fn budgets_and_proposals_are_written_and_read_as_ever() {
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let store = Engine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
+    let empty = store.open(&KeyspaceName::new("system").unwrap()).unwrap();
+    let account = Account { journey: "cart".parse().unwrap(), period: "2024-03".to_owned() };
+    let proposal = pb::Proposal { number: 7, state: "open".to_owned(), base_version: 3, ..Default::default() };
+    let details = pb::ProposalDetails { reason: "It pays".to_owned(), ..Default::default() };
+    let rows = [
+        budgets::drawn_write(&*empty, &account, Money(70_000)).unwrap(),
+        proposals::proposal_write(7, Some(encode(&proposal))),
+        proposals::proposal_details_write(7, Some(encode(&details))),
+    ];
+    let written: Vec<_> = rows.iter().map(text).collect();
+    assert_eq!(written, golden("proposals-1.txt", &written));
+
+    let read = stored(&directories[1], "proposals-1.txt");
+    assert_eq!(budgets::drawn(read.as_ref(), &account).unwrap(), Money(70_000));
+    assert_eq!(decode(&proposals::proposals(read.as_ref()).unwrap()[0]), Ok(proposal));
+    assert_eq!(decode(&proposals::proposal_details(read.as_ref(), 7).unwrap().unwrap()), Ok(details));
+}

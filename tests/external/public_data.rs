@@ -1,0 +1,159 @@
+//! Public data sets give the same numbers through the API as from their files. They are not part of the repository: `BATON_DATA` names a
+//! directory with `cdnow/CDNOW_master.txt`, `hillstrom/customers.csv`, and `campaigns.csv` and `campaign-households.csv` in `complete-journey/`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+
+use baton_client::Answer;
+use baton_local_cluster::{Config, LocalCluster};
+use baton_model::bucket::HashVersion::V2;
+use baton_wire::pb::v1 as pb;
+use jiff::ToSpan;
+use jiff::civil::Date;
+use serde_json::{Value, json};
+use tests::binary::baton;
+use tests::caller::Caller;
+use tests::events::{identify, track};
+
+use crate::Skipped;
+
+const CONTENT: &str = "{kind: Channel, id: bell, type: inbox}\n---\n{kind: Template, id: note, text: A note}\n---\n";
+
+/// The rows of a file without its heading.
+fn read(name: &str, separator: char) -> Result<Vec<Vec<String>>, Skipped> {
+    let directory =
+        std::env::var("BATON_DATA").map_err(|_| Skipped(format!("BATON_DATA names no directory with {name}")))?;
+    let text = std::fs::read_to_string(format!("{directory}/{name}")).unwrap();
+    let cells = |line: &str| line.trim().split(separator).filter(|cell| !cell.is_empty()).map(str::to_owned).collect();
+    Ok(text.lines().skip(1).map(cells).collect())
+}
+
+struct Shop {
+    caller: Caller,
+    _cluster: LocalCluster,
+}
+
+impl Shop {
+    async fn open(day: &str, documents: &str) -> Self {
+        let mut config = Config::new(baton(), 1);
+        let settings = format!("clock.test_start = '{day}T00:00:00Z'\ncluster.history_days = 600");
+        config.every_node.settings = settings.parse().unwrap();
+        let cluster = LocalCluster::start(config).await.unwrap();
+        let caller = Caller::to(cluster.node(1).endpoint());
+        caller.applies(&format!("{CONTENT}{documents}")).await;
+        Self { caller, _cluster: cluster }
+    }
+
+    async fn sees(&self, events: Vec<pb::Event>) {
+        let client = self.caller.client();
+        for batch in events.chunks(2_000) {
+            let answers = client.ingest(batch.to_vec()).await;
+            let refused = answers.iter().find(|answer| !matches!(answer, Answer::Accepted(_)));
+            assert!(refused.is_none(), "{refused:?}");
+        }
+    }
+
+    async fn json(&self, words: &str) -> Value {
+        self.caller.does(&format!("{words} -o json")).await.parse().unwrap()
+    }
+}
+
+pub(crate) async fn cdnow() -> Result<String, Skipped> {
+    let order = |(number, row): (usize, &Vec<String>)| {
+        let day = Date::strptime("%Y%m%d", &row[1]).unwrap().in_tz("UTC").unwrap();
+        let timestamp = day.timestamp().to_string();
+        pb::Event { timestamp, historical: true, ..track(&row[0], &number.to_string(), "Ordered", &json!({})) }
+    };
+    let orders = read("cdnow/CDNOW_master.txt", ' ')?.iter().enumerate().map(order).collect();
+    let measure = "{kind: Measure, id: second-day, event: Ordered, since: Ordered, first: true, at_least: 1d}";
+    let shop = Shop::open("1998-07-01", measure).await;
+    shop.sees(orders).await;
+    let row = shop.json("measure second-day").await["rows"][0].take();
+    let within = |days: u64| {
+        &row["buckets"].as_array().unwrap().iter().find(|it| it["up_to"] == days * 86_400).unwrap()["cumulative_count"]
+    };
+    let counts = json!([within(30), within(90), within(365), row["started"]]);
+    assert_eq!(counts, json!([4_115, 6_887, 10_810, 23_570]));
+    Ok(counts.to_string())
+}
+
+pub(crate) async fn complete_journey() -> Result<String, Skipped> {
+    let (mut documents, mut households) = (String::new(), BTreeMap::<_, BTreeSet<_>>::new());
+    for row in read("complete-journey/campaigns.csv", ',')? {
+        let (id, from, until) = (&row[0], &row[2], row[3].parse::<Date>().unwrap() + 1.day());
+        writeln!(
+            documents,
+            "---\n{{kind: Journey, id: c{id}, category: service, valid: {{from: {from}, until: {until}}}, \
+             entry: {{schedule: {{cron: 0 9 * * *, audience: \"'{id}' in customer.traits.campaigns\"}}}}, \
+             steps: [{{id: tell, message: {{channel: bell, template: note}}}}]}}"
+        )
+        .unwrap();
+    }
+    for row in read("complete-journey/campaign-households.csv", ',')? {
+        households.entry(row[1].clone()).or_default().insert(row[0].clone());
+    }
+    let shop = Shop::open("2016-11-01", &documents).await;
+    shop.sees(households.iter().map(|(id, campaigns)| identify(id, "is", &json!({"campaigns": campaigns}))).collect())
+        .await;
+    let overlaps = shop.json("journey conflicts --days 500").await["overlaps"].take();
+    let overlaps = overlaps.as_array().unwrap();
+    for overlap in overlaps {
+        let pair = ["journey", "other_journey"].map(|field| &overlap[field].as_str().unwrap()[1..]);
+        let shared = households.values().filter(|campaigns| pair.iter().all(|id| campaigns.contains(*id))).count();
+        assert_eq!(overlap["shared_customers"], shared, "{pair:?}");
+    }
+    assert_eq!((overlaps.len(), overlaps.iter().filter(|it| it["shared_customers"] != 0).count()), (65, 56));
+    Ok("65 pairs overlap, and 56 share households".to_owned())
+}
+
+const MAILING: &str = "
+kind: Journey
+id: mailing
+category: service
+entry: {event: Chosen}
+holdout: {share: 0.333333}
+goal: {event: Ordered, within: 14d, value: event.properties.total}
+steps:
+  - {id: which, split: {experiment: mail, variants: [{id: mens, weight: 0.5, then: tell}, {id: womens, weight: 0.5, then: tell}]}}
+  - {id: tell, message: {channel: bell, template: note}}
+";
+
+/// Each customer gets an id that Baton assigns to the arm that they were really in.
+pub(crate) async fn hillstrom() -> Result<String, Skipped> {
+    let (rows, mut ids) = (read("hillstrom/customers.csv", ',')?, (0..).map(|number| format!("c{number}")));
+    let arm_of = |id: &str| match (V2.place("holdout mailing", id) < 0.333_333, V2.place("mail", id) < 0.5) {
+        (true, _) => "No E-Mail",
+        (false, true) => "Mens E-Mail",
+        (false, false) => "Womens E-Mail",
+    };
+    let (mut chosen, mut orders, mut arms) = (Vec::new(), Vec::new(), BTreeMap::<_, [u64; 2]>::new());
+    for row in &rows {
+        let [.., arm, _, conversion, spend] = row.as_slice() else { panic!("{row:?}") };
+        let id = ids.find(|id| arm_of(id) == arm).unwrap();
+        chosen.push(track(&id, "chosen", "Chosen", &json!({})));
+        let [units, goals] = arms.entry(arm.as_str()).or_default();
+        *units += 1;
+        if conversion == "1" {
+            *goals += 1;
+            orders.push(track(&id, "ordered", "Ordered", &json!({"total": spend.parse::<f64>().unwrap()})));
+        }
+    }
+    let shop = Shop::open("2008-03-01", MAILING).await;
+    shop.sees(chosen).await;
+    shop.caller.does("cluster advance-clock 2008-03-08T00:00:00Z").await;
+    shop.sees(orders).await;
+    shop.caller.does("cluster advance-clock 2008-03-20T00:00:00Z").await;
+    let experiments = shop.json("journey stats mailing").await["experiments"].take();
+    for (name, arm) in [
+        ("No E-Mail", &experiments[0]["arms"][0]),
+        ("Mens E-Mail", &experiments[1]["arms"][0]),
+        ("Womens E-Mail", &experiments[1]["arms"][1]),
+    ] {
+        assert_eq!(json!([arm["units"], arm["goals"]]), json!(arms[name]), "{name}");
+    }
+    let mailing = shop.json("insights").await["journeys"][0].take();
+    let [credited, caused] =
+        [&mailing["credited"]["goals"], &mailing["caused_goals"]["estimate"]].map(|it| it.as_f64().unwrap());
+    assert!(credited > 2.0 * caused && caused > 0.0, "{mailing}");
+    Ok(format!("{arms:?}; {credited} orders are credited, and {caused:.0} caused"))
+}
