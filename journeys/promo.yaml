@@ -1,6 +1,8 @@
 # yaml-language-server: $schema=../docs/reference/baton.schema.json
 # Sends a promotion to customers who keep viewing products. The `open-ticket` policy defers the message while a support
 # ticket is open, and a ticket of high or critical severity ends the enrolment.
+#
+# The journey learns whether the discount earns more than it costs, and at which hour each customer reads their email.
 kind: Journey
 id: promo
 owner: campaign-team
@@ -25,12 +27,26 @@ steps:
     branch:
       cases:
         - {when: {any: [{segment: regulars}, {segment: big-spenders}]}, then: thanks}
-      else: offer
+      else: worth-it
   - id: thanks
     message: {channel: email, template: promo_thanks, on_suppressed: defer}
     next: done
+  - id: worth-it
+    split:
+      experiment: discount
+      learn: {every: 7d, by: [customers]}
+      guardrails: {unsubscribed: 0.005}
+      variants:
+        - {id: nothing, weight: 0.5, then: done}
+        - {id: discount, weight: 0.5, then: offer}
   - id: offer
-    message: {channel: email, template: promo_offer, vars: {product: context.name}, on_suppressed: defer}
+    message:
+      channel: email
+      template: promo_offer
+      vars: {product: context.name}
+      cost: 0.4                 # what the discount costs for each message, on average
+      send_time: {optimise: {within: 1d}}
+      on_suppressed: defer
   - {id: done, exit: completed}
 ---
 kind: Template

@@ -102,7 +102,7 @@ fn fields(object: &serde_json::Value) -> Fields {
 pub fn rule(document: &serde_json::Value, place: RulePlace) -> Rule {
     let document = serde_json::from_value(document.clone()).expect("the rule is well formed");
     let (segments, journeys, taxonomy) = (BTreeSet::new(), BTreeMap::new(), Taxonomy::default());
-    let names = Names { segments: &segments, journeys: &journeys, taxonomy: &taxonomy };
+    let names = Names { segments: &segments, journeys: &journeys, taxonomy: &taxonomy, scores: None };
     Rule::compile(&document, place, &names).expect("the rule compiles")
 }
 

@@ -32,6 +32,7 @@ mod insights;
 mod json_api;
 mod keys;
 mod kill_switch;
+mod learning;
 mod limits;
 mod measures;
 mod merge;

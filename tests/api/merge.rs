@@ -1,5 +1,6 @@
 //! Merging customers. `anonymous:v7` is a visitor, and most tests merge it into Ada.
 
+mod experiments;
 mod export;
 mod known;
 mod restores;

@@ -137,6 +137,7 @@ async fn a_node_describes_itself_and_says_how_it_is() {
                 "baton.v1.InsightService",
                 "baton.v1.JourneyService",
                 "baton.v1.MessageService",
+                "baton.v1.ModelService",
                 "baton.v1.ProposalService",
                 "baton.v1.SourceService",
                 "baton.v1.SuppressionService",

@@ -1,13 +1,17 @@
-//! What experiments, measures, attribution, budgets and proposals added to format 8.
+//! What experiments, measures, attribution, budgets, proposals and learning added to format 8.
 
-use baton_customer::{Analytics, Stopwatch};
+use std::sync::Arc;
+
+use baton_customer::{Analytics, Side, Stopwatch, Stratum};
 use baton_model::budget::Account;
 use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::money::Money;
 use baton_model::value::Packed;
 use baton_ports::record_store::KeyspaceName;
-use baton_stats::{Amount, Attribution, Bound, Calendar, Depth, Fact, Figure, JournalEntry, Measure, Scope, Subject};
+use baton_stats::{
+    Amount, Attribution, Bound, Calendar, Depth, Fact, Figure, JournalEntry, Measure, Scope, Subject, Weighting,
+};
 use baton_storage::engine::Engine;
 use baton_storage::records::{self, Figures, Whose};
 use baton_storage::records::{budgets, proposals};
@@ -26,6 +30,10 @@ fn trials_and_stopwatches_are_written_and_read_as_ever() {
     enrolments.open_goals[0].context = Some(Packed::default());
     let trial = enrolments.experiments.assignments[0].trial.as_mut().unwrap();
     (trial.value, trial.segments) = (2.5, segments.clone());
+    let weighting = Arc::new(Weighting::Fit { number: 2, group: segments.first().cloned() });
+    trial.stratum = Some(Stratum { version: DefinitionsVersion(4), weighting, until: Some(Timestamp::UNIX_EPOCH) });
+    let side = Side { held_out: true, trial: trial.clone() };
+    enrolments.experiments.policies.insert(("few".parse().unwrap(), "trial few".to_owned()), side);
     let stopwatch = Stopwatch { started_at: Timestamp::UNIX_EPOCH, is_completed: true };
     enrolments.analytics = Analytics {
         cohorts: vec![(EnrolmentId(7), segments)],
@@ -50,11 +58,19 @@ fn statistics_of_measures_segments_and_channels_are_written_and_read_as_ever() {
         Measure::HeldBy("news".parse().unwrap()),
     ];
     let sliced = |measure| Figure { segment: Some(vip()), channel: "sms".parse().ok(), ..Figure::of(measure) };
+    let weighted = |weighting| Figure { weighting: Some(Arc::new(weighting)), ..sliced(Measure::Spent) };
     let observed = Measure::Observed { group: "pro".to_owned(), up_to: Bound::NONE };
     let of_measure = [observed, Measure::Started, Measure::Completed];
     let figures = (of_journey.map(|measure| (cart.clone(), sliced(measure))).into_iter())
         .chain(of_measure.map(|measure| (Scope::Measure("effort".parse().unwrap()), Figure::of(measure))))
-        .chain([Measure::Joined, Measure::Departed].map(|measure| (Scope::Segment(vip()), Figure::of(measure))));
+        .chain([Measure::Joined, Measure::Departed].map(|measure| (Scope::Segment(vip()), Figure::of(measure))))
+        .chain([
+            (cart.clone(), weighted(Weighting::Fit { number: 2, group: Some(vip()) })),
+            (
+                Scope::Policy("few".parse().unwrap()),
+                weighted(Weighting::Trial { design: "a".to_owned(), waived: 5_000 }),
+            ),
+        ]);
     let mut entry = JournalEntry::default();
     entry.extend(figures.map(|(scope, figure)| Fact {
         subject: Subject { scope, version: DefinitionsVersion(3) },

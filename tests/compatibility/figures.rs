@@ -100,7 +100,7 @@ pub(crate) fn check_enrolments(enrolments: &Enrolments, format: Format, name: &s
 /// All that format 7 can store of experiments.
 pub(crate) fn with_experiments() -> Enrolments {
     let (version, at) = (DefinitionsVersion(300), jiff::Timestamp::UNIX_EPOCH);
-    let trial = |converted, watch| Trial { version, segments: Vec::new(), converted, value: 0.0, watch };
+    let trial = |converted, watch| Trial { converted, ..Trial::new(version, watch) };
     let context = Some(baton_model::value::Packed::default());
     let watched = Watch::Goal { until: Some(at), key: "cart-1".parse().ok(), context };
     let trials = [("a", trial(false, watched)), ("b", trial(true, Watch::Closed)), ("c", trial(false, Watch::Closed))];
@@ -109,7 +109,7 @@ pub(crate) fn with_experiments() -> Enrolments {
     };
     let (journey, trial) = ("a".parse().unwrap(), Some(trial(false, Watch::Enrolment)));
     let assignments = vec![Assignment { enrolment: EnrolmentId(7), journey, variant: variant(), at, trial }];
-    let experiments = Experiments { holdouts: trials.map(side).into(), assignments };
+    let experiments = Experiments { holdouts: trials.map(side).into(), assignments, ..Experiments::default() };
     Enrolments { experiments, ..everything(Format::NEWEST).0.sections().enrolments.clone() }
 }
 

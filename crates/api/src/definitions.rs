@@ -190,6 +190,7 @@ fn parse_apply(request: pb::ApplyRequest) -> Result<ApplyRequest, RequestError> 
         edited: edited_version.map(DefinitionsVersion),
         delete: if prune { Deleting::Others } else { Deleting::Nothing },
         exit,
+        is_fit: false,
     })
 }
 

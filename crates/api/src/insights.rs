@@ -5,6 +5,7 @@ pub(crate) mod conflicts;
 pub(crate) mod earnings;
 mod measures;
 mod segment_history;
+mod trials;
 
 use baton_model::format::Format;
 use baton_rpc::deadline::{Deadline, WALK_MAX};
@@ -39,6 +40,14 @@ impl pb::insight_service_server::InsightService for InsightService {
     ) -> Result<Response<pb::SegmentHistory>, Status> {
         let (metadata, _, request) = request.into_parts();
         answer(async { self.segment_history(self.begin(&metadata, request.workspace)?, &request).await }).await
+    }
+
+    async fn get_trials(
+        &self,
+        request: Request<pb::GetTrialsRequest>,
+    ) -> Result<Response<pb::GetTrialsResponse>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        answer(async { self.trials(self.begin(&metadata, request.workspace)?, &request).await }).await
     }
 
     async fn get_conflicts(

@@ -3,7 +3,7 @@
 mod audience;
 mod ended;
 mod enrolments;
-mod experiments;
+pub(crate) mod experiments;
 mod outlines;
 mod preview;
 pub(crate) mod rows;

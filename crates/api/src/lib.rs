@@ -20,6 +20,7 @@ mod insights;
 mod journeys;
 pub mod messages;
 mod missing;
+mod models;
 pub mod own_calls;
 mod patch;
 mod peers;

@@ -18,7 +18,7 @@ use baton_rpc::status::{Failure, answer};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::proposal_service_client::ProposalServiceClient;
-use baton_wire::proposal::{APPROVED, OPEN, STATES};
+use baton_wire::proposal::{APPROVED, OPEN, STATES, is_fit};
 use tokio::sync::Mutex;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
@@ -148,8 +148,9 @@ impl ProposalService {
     /// Adds what is not stored: whether an open proposal can be published now, or what followed an approved one.
     async fn get_here(&self, deadline: Deadline, number: u64) -> Result<pb::Proposal, Failure> {
         let mut proposal = self.store().proposal(number).await?;
+        let is_fit = is_fit(&proposal);
         let details = proposal.details.get_or_insert_default();
-        if proposal.state == OPEN && !proposal.is_note {
+        if proposal.state == OPEN && !proposal.is_note && !is_fit {
             match self.validate(self.store().files_of(&details.changes).await?, None).await {
                 Ok(report) => details.warnings = report.warnings,
                 Err(DefinitionsError::Invalid { faults }) => details.errors = faults.iter().map(fault_to_pb).collect(),

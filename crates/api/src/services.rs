@@ -43,6 +43,7 @@ use baton_wire::pb::v1::inbox_service_server::{self, InboxServiceServer};
 use baton_wire::pb::v1::insight_service_server::{self, InsightServiceServer};
 use baton_wire::pb::v1::journey_service_server::{self, JourneyServiceServer};
 use baton_wire::pb::v1::message_service_server::{self, MessageServiceServer};
+use baton_wire::pb::v1::model_service_server::{self, ModelServiceServer};
 use baton_wire::pb::v1::proposal_service_server::{self, ProposalServiceServer};
 use baton_wire::pb::v1::source_service_server::{self, SourceServiceServer};
 use baton_wire::pb::v1::suppression_service_server::{self, SuppressionServiceServer};
@@ -71,6 +72,7 @@ use crate::inboxes::keys::InboxKeys;
 use crate::insights::InsightService;
 use crate::journeys::JourneyService;
 use crate::messages::MessageService;
+use crate::models::ModelService;
 use crate::own_calls::OwnCalls;
 use crate::peers::PeerService;
 use crate::proposals::ProposalService;
@@ -139,6 +141,7 @@ impl Api {
                 approval_service_server::SERVICE_NAME => add!(ApprovalServiceServer, self.approvals(port)),
                 journey_service_server::SERVICE_NAME => add!(JourneyServiceServer, self.journeys(port)),
                 insight_service_server::SERVICE_NAME => add!(InsightServiceServer, InsightService(self.journeys(port))),
+                model_service_server::SERVICE_NAME => add!(ModelServiceServer, self.models(port)),
                 proposal_service_server::SERVICE_NAME => add!(ProposalServiceServer, self.proposals(port)),
                 source_service_server::SERVICE_NAME => add!(SourceServiceServer, self.sources(port)),
                 backup_service_server::SERVICE_NAME => add!(BackupServiceServer, self.backups(port)),
@@ -166,12 +169,13 @@ impl Api {
         }
     }
 
-    /// Checks the shards and reviews the journeys once a day, and records when keys were used, until the node stops.
+    /// Checks the shards and reviews the journeys once a day, fits models, and records when keys were used, until the node stops.
     pub fn periodic_work(&self) -> impl Future<Output = ()> + Send + use<> {
         let (check, note) = (self.cluster(Port::Public).check_daily(), self.keys().note_uses());
         let review = self.proposals(Port::Public).review_daily();
+        let learn = self.models(Port::Public).learn_regularly();
         async {
-            futures::join!(check, note, review);
+            futures::join!(check, note, review, learn);
         }
     }
 
@@ -333,6 +337,10 @@ impl Api {
             links: self.links.clone(),
             forwarder: self.forwarder(port),
         }
+    }
+
+    fn models(&self, port: Port) -> ModelService {
+        ModelService { publisher: self.definitions(port), journeys: self.journeys(Port::Public) }
     }
 
     fn proposals(&self, port: Port) -> ProposalService {

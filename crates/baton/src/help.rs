@@ -13,7 +13,7 @@ const GROUPS: &[Group] = &[
     ("Documents", &["apply", "validate", "list", "get", "delete", "schema"]),
     ("Events and customers", &["event", "source", "customer", "segment", "erasure"]),
     ("Journeys and messages", &["journey", "approval", "message", "template", "catalog", "suppression", "provider"]),
-    ("Results and proposals", &["insights", "measure", "proposal", "mcp"]),
+    ("Results and proposals", &["insights", "measure", "trial", "model", "proposal", "mcp"]),
     ("Operate a cluster", &["cluster", "backup", "restore", "bench"]),
     ("Security", &["key", "cert"]),
     ("Set up the command line", &["context", "completions"]),
@@ -68,7 +68,7 @@ mod tests {
 
     /// The words that a summary may begin with. Add any imperative verb that a new command needs.
     const VERBS: &str = "Add Advance Allow Apply Approve Back Cancel Change Check Collect Convert Count Create Delete \
-                         Describe Discard Drop End Estimate Exit Explain Export Find Generate Import Initialise \
+                         Describe Discard Drop End Estimate Exit Explain Export Find Fit Generate Import Initialise \
                          Inspect Issue Lift List Look Manage Measure Merge Move Pause Pin Plan Preview Print Propose Publish \
                          Record Reject Remove Render Replay Report Require Resend Restore Resume Retry Revoke Roll Rotate \
                          Run Save Send Serve Set Show Start Stop Test Transfer Upload Validate Verify Watch Write";

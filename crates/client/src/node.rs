@@ -14,6 +14,7 @@ use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
+use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 use baton_wire::pb::v1::proposal_service_client::ProposalServiceClient;
 use baton_wire::pb::v1::source_service_client::SourceServiceClient;
 use baton_wire::pb::v1::suppression_service_client::SuppressionServiceClient;
@@ -74,6 +75,11 @@ impl Node {
     /// Returns a client for insights, measures and segment sizes.
     pub fn insights(&self) -> InsightServiceClient<Channel> {
         InsightServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    /// Returns a client for models and their fits.
+    pub fn models(&self) -> ModelServiceClient<Channel> {
+        ModelServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
     /// Returns a client for proposals.

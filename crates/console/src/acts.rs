@@ -10,7 +10,7 @@ use jiff::SignedDuration;
 use crate::address::Address;
 use crate::api::within;
 use crate::pages::publish::PUBLISH_MAX;
-use crate::pages::{Shown, publish};
+use crate::pages::{Shown, learning, publish};
 use crate::parts::forms::Forms;
 use crate::problem::Problem;
 use crate::visitor::Visitor;
@@ -33,6 +33,8 @@ pub(crate) enum Act {
     ApproveProposal,
     RejectProposal,
     Review,
+    Fit,
+    RestoreFit,
     ApplyPlan,
     Cancel,
     PauseBalancer,
@@ -40,7 +42,7 @@ pub(crate) enum Act {
 }
 
 impl Act {
-    const ALL: [Self; 20] = [
+    const ALL: [Self; 22] = [
         Self::Pause,
         Self::Resume,
         Self::Merge,
@@ -57,6 +59,8 @@ impl Act {
         Self::ApproveProposal,
         Self::RejectProposal,
         Self::Review,
+        Self::Fit,
+        Self::RestoreFit,
         Self::ApplyPlan,
         Self::Cancel,
         Self::PauseBalancer,
@@ -106,6 +110,8 @@ impl Act {
             }
             Self::RejectProposal => ("reject-proposal", "/baton.v1.ProposalService/Reject", "The proposal is closed."),
             Self::Review => ("review", "/baton.v1.ProposalService/Review", "The review has run."),
+            Self::Fit => ("fit", "/baton.v1.ModelService/Fit", "Fitted, and the guardrails were checked."),
+            Self::RestoreFit => ("restore-fit", "/baton.v1.ModelService/Restore", "The fit is restored."),
             Self::ApplyPlan => ("apply", "/baton.admin.v1.ClusterService/ApplyPlan", "The plan has started."),
             Self::Cancel => {
                 ("cancel", "/baton.admin.v1.ClusterService/CancelOperation", "The operation is being cancelled.")
@@ -165,6 +171,7 @@ pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Addre
         Act::Approve | Act::Reject => decide(visitor, form, act == Act::Approve).await?,
         Act::Publish => return Box::pin(publish::submit(Forms { visitor, page: &back }, form)).await,
         Act::ApproveProposal | Act::RejectProposal | Act::Review => Box::pin(review(visitor, form, act)).await?,
+        Act::Fit | Act::RestoreFit => Box::pin(learning::act(visitor, form, act)).await?,
         Act::Hold | Act::Release => turn_switch(visitor, form, act == Act::Release).await?,
         Act::ApplyPlan => {
             api.cluster().apply_plan(admin::ApplyPlanRequest { version: form.number("id"), by }).await?;

@@ -17,6 +17,7 @@ use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
+use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 use baton_wire::pb::v1::proposal_service_client::ProposalServiceClient;
 use baton_wire::proposal::OPEN;
 use futures::FutureExt;
@@ -60,6 +61,10 @@ impl Api {
 
     pub(crate) fn insights(&self) -> InsightServiceClient<Self> {
         InsightServiceClient::new(self.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    pub(crate) fn models(&self) -> ModelServiceClient<Self> {
+        ModelServiceClient::new(self.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
     pub(crate) fn proposals(&self) -> ProposalServiceClient<Self> {

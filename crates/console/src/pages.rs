@@ -9,6 +9,7 @@ mod customers;
 pub(crate) mod insights;
 mod journey;
 mod journeys;
+pub(crate) mod learning;
 mod message;
 mod messages;
 mod overview;
@@ -51,6 +52,7 @@ pub(crate) struct Page {
 pub(crate) enum Section {
     Overview,
     Insights,
+    Learning,
     Journeys,
     Customers,
     Messages,
@@ -65,9 +67,10 @@ pub(crate) enum Section {
 
 impl Section {
     /// With its name and its page.
-    pub(crate) const ALL: [(Self, &str, &str); 11] = [
+    pub(crate) const ALL: [(Self, &str, &str); 12] = [
         (Self::Overview, "Overview", "overview"),
         (Self::Insights, "Insights", "insights"),
+        (Self::Learning, "Learning", "learning"),
         (Self::Journeys, "Journeys", "journeys"),
         (Self::Customers, "Customers", "customers"),
         (Self::Messages, "Messages", "messages"),
@@ -100,6 +103,7 @@ pub(crate) fn show<'a>(visitor: &'a Visitor, page: &'a Address) -> BoxFuture<'a,
         "customers" => return customers::show(forms).boxed(),
         "overview" => overview::show(forms).boxed(),
         "insights" => insights::show(forms).boxed(),
+        "learning" => learning::show(forms).boxed(),
         "proposals" => proposals::show(forms).boxed(),
         "proposal" => proposal::show(forms).boxed(),
         "journeys" => journeys::show(forms).boxed(),

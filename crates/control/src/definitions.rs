@@ -43,6 +43,7 @@ mod archive;
 mod changes;
 mod checked;
 mod deleting;
+mod fits;
 mod guarded;
 mod link_faults;
 mod proposals;
@@ -225,7 +226,11 @@ impl DefinitionStore {
         // is checked against running enrolments, so it must not be stale either.
         let is_local = request.dry_run && request.delete == Deleting::Nothing;
         let mut writer = if is_local { None } else { Some(self.writer().await?) };
-        let verb = if matches!(request.delete, Deleting::Named(_)) { "delete" } else { "apply" };
+        let verb = match request.delete {
+            Deleting::Named(_) => "delete",
+            _ if request.is_fit => "publish fit",
+            _ => "apply",
+        };
         self.apply_as(writer.as_mut(), request, verb, Vec::new()).await
     }
 

@@ -1,7 +1,7 @@
 //! `baton mcp`: a Model Context Protocol server on standard input and output. Each tool is one method of the API, with that method's
 //! description and request. No tool publishes, approves or sends.
 
-use baton_client::Node;
+use baton_client::{Client, Node};
 use baton_wire::json::JsonMethod;
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, Implementation, JsonObject, ListToolsResult,
@@ -12,13 +12,13 @@ use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt};
 use serde_json::Value;
 use tokio::task::LocalSet;
 
-use crate::{Connection, Credentials, Endpoints, Exit, Failure, Surroundings};
+use crate::{Credentials, Endpoints, Exit, Failure, Surroundings};
 
 /// The only tool that stores something.
 const PROPOSE: &str = "propose";
 
 /// The tools and their methods.
-const TOOLS: [(&str, &str); 14] = [
+const TOOLS: [(&str, &str); 16] = [
     ("list_documents", "/baton.v1.DefinitionService/List"),
     ("get_document", "/baton.v1.DefinitionService/Get"),
     ("journey_stats", "/baton.v1.JourneyService/Stats"),
@@ -26,6 +26,8 @@ const TOOLS: [(&str, &str); 14] = [
     ("measures", "/baton.v1.InsightService/GetMeasures"),
     ("segment_history", "/baton.v1.InsightService/GetSegmentHistory"),
     ("conflicts", "/baton.v1.InsightService/GetConflicts"),
+    ("policy_trials", "/baton.v1.InsightService/GetTrials"),
+    ("models", "/baton.v1.ModelService/List"),
     ("explain", "/baton.v1.CustomerService/Explain"),
     ("validate", "/baton.v1.DefinitionService/Validate"),
     ("preview", "/baton.v1.JourneyService/Preview"),
@@ -49,7 +51,7 @@ const INSTRUCTIONS: &str = "Baton runs customer journeys, which are defined in Y
 #[derive(Debug, clap::Args)]
 pub struct Mcp {}
 
-struct Server(Connection);
+struct Server(Client);
 
 impl Mcp {
     /// Serves until the assistant closes standard input.
@@ -59,7 +61,8 @@ impl Mcp {
         credentials: &Credentials,
         surroundings: &Surroundings,
     ) -> Result<Exit, Failure> {
-        let server = Server(Connection::with(credentials.client_config(endpoints, surroundings)?).await?);
+        // The cluster need not be reachable yet: an assistant starts its servers only once.
+        let server = Server(Client::connect(credentials.client_config(endpoints, surroundings)?)?);
         let failed = |error: String| Failure::new(Exit::Failed, error, "have an MCP client start this command");
         let serve = async {
             let running = server.serve(rmcp::transport::stdio()).await.map_err(|error| failed(error.to_string()))?;
@@ -111,8 +114,7 @@ impl Server {
     async fn call(&self, method: &JsonMethod, arguments: JsonObject) -> Result<Value, String> {
         let request =
             method.request(Value::from(arguments).to_string().as_bytes()).map_err(|fault| fault.to_string())?;
-        let answer =
-            self.0.client().ask(request, async |node: Node, request| node.call_json(method, request).await).await;
+        let answer = self.0.ask(request, async |node: Node, request| node.call_json(method, request).await).await;
         // The advice is about the command line.
         answer.map_err(|status| Failure { advice: String::new(), ..status.into() }.to_string())
     }

@@ -23,6 +23,7 @@ mod length;
 mod list;
 mod measure;
 mod message;
+mod model;
 mod outline;
 mod paging;
 mod proposal;
@@ -31,6 +32,7 @@ mod segment;
 mod source;
 mod suppression;
 mod template;
+mod trial;
 mod validate;
 
 use crate::{Answer, Connection, Credentials, Endpoints, Failure, Surroundings};
@@ -78,6 +80,11 @@ pub enum Verb {
     Insights(insights::Insights),
     /// Show the results of measures, such as the time to a first order
     Measure(measure::Measure),
+    /// Show whether the policies that have a trial help their goal
+    Trial(trial::Trial),
+    /// Show, fit and restore what Baton learns: the weights of splits, send times, channels and scores
+    #[command(subcommand)]
+    Model(model::ModelVerb),
     /// Propose changes of documents, and approve or reject proposals
     #[command(subcommand)]
     Proposal(proposal::ProposalVerb),
@@ -158,6 +165,8 @@ impl Verb {
                 Self::Journey(verb) => verb.run(&connect().await?).await,
                 Self::Insights(verb) => verb.run(&connect().await?).await,
                 Self::Measure(verb) => verb.run(&connect().await?).await,
+                Self::Trial(verb) => verb.run(&connect().await?).await,
+                Self::Model(verb) => verb.run(&connect().await?).await,
                 Self::Proposal(verb) => verb.run(&connect().await?).await,
                 Self::Template(verb) => verb.run(&connect().await?).await,
                 Self::Catalog(verb) => verb.run(&connect().await?).await,

@@ -3,8 +3,10 @@
 pub(crate) mod erasure;
 mod explain;
 pub(crate) mod facts;
+mod interactions;
 pub(crate) mod prospect;
 pub(crate) mod sample;
+mod signals;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;

@@ -62,7 +62,7 @@ pub use render_inputs::RenderInputs;
 pub use state::analytics::{Analytics, Stopwatch};
 pub use state::enrolment::{Departure, Enrolment, Position};
 pub use state::enrolments::{Enrolments, Exposure, OpenGoal, RunKey, Runs};
-pub use state::experiments::{Arm, Assignment, Experiments, Side, Trial, Watch};
+pub use state::experiments::{Arm, Assignment, Experiments, Side, Stratum, Trial, Watch};
 pub use state::head::Head;
 pub use state::identity::{Claim, Handover, Identity, MergeCause, Refused, Seal};
 pub use state::marks::{Mark, Marks};

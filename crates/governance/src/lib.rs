@@ -19,7 +19,7 @@
 //!   the reservation, so reservations cannot leak.
 //! * The [`Ledger`] of a customer's sends is copied on write. If nothing changes, its `Arc` keeps the same allocation.
 //!
-//! Of Baton's crates, it may depend only on `baton-model` and `baton-rules`.
+//! Of Baton's crates, it may depend only on `baton-model`, `baton-rules` and `baton-learning`.
 
 mod carried;
 mod country;
@@ -27,6 +27,7 @@ mod decided;
 pub mod destination;
 mod devices;
 mod intent;
+pub mod interactions;
 mod ledger;
 mod life;
 mod message;
@@ -44,12 +45,12 @@ pub use devices::device_of;
 pub use intent::Intent;
 pub use ledger::{Contents, Cooldown, Ledger, Resend};
 pub use life::{
-    Asked, Attempt, AttemptOutcome, Permit, PermitAnswer, Reported, cancel, cancel_visit, cancel_where, decide,
-    drop_dead, expires_at, forget_old, forget_surplus, next_wake, overdue, permit, permit_deadline, report, resend,
-    retry_dead, retry_failed, settle, was_attempted,
+    Asked, Attempt, AttemptOutcome, Decisions, Permit, PermitAnswer, Reported, cancel, cancel_visit, cancel_where,
+    decide, drop_dead, expires_at, forget_old, forget_surplus, next_wake, overdue, permit, permit_deadline, report,
+    resend, retry_dead, retry_failed, settle, was_attempted,
 };
 pub use message::{Devices, Message, Messages, OnRefusal, Strategy};
 pub use pipeline::caps::cap_uses;
-pub use policy::{AppliesTo, Charter, CheckDocument, Policies, Policy, PolicyDocument, entry_refusal};
+pub use policy::{AppliesTo, Charter, CheckDocument, Policies, Policy, PolicyDocument, PolicyTrial, entry_refusal};
 pub use visit::{VisitStatus, visit_status};
 pub use world::{Holds, World};

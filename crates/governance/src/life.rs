@@ -23,7 +23,7 @@ mod wake;
 pub use attempt::{Asked, Attempt, AttemptOutcome};
 pub use cancel::{cancel, cancel_visit, cancel_where};
 pub use dead::{drop_dead, retry_dead};
-pub use decide::decide;
+pub use decide::{Decisions, decide};
 pub(crate) use expiry::deadline as expires;
 pub use expiry::{expires_at, permit_deadline};
 pub use overdue::overdue;

@@ -16,6 +16,7 @@
 //!
 //! 11 is the release that [`decide`](crate::decide) makes, 12 the [`permit`](crate::permit), which asks rows 1, 3–5 and 8 again.
 
+pub(crate) mod affinity;
 mod arbitration;
 pub(crate) mod budget;
 pub(crate) mod caps;
@@ -28,6 +29,7 @@ pub(crate) mod reachability;
 mod send_time;
 mod spacing;
 pub(crate) mod suppression;
+pub(crate) mod trials;
 
 use baton_model::decision::Check;
 use baton_model::explain::Explain;
@@ -156,7 +158,7 @@ pub(crate) fn first_refusal(
 }
 
 /// A check that let the message pass.
-fn passed(name: impl Into<String>, detail: impl Into<String>) -> Check {
+pub(crate) fn passed(name: impl Into<String>, detail: impl Into<String>) -> Check {
     Check { name: name.into(), passed: true, detail: detail.into(), explain: None }
 }
 
@@ -166,7 +168,7 @@ fn refused(name: impl Into<String>, detail: impl Into<String>) -> Check {
 }
 
 /// The name of a policy's check, such as `frequency_cap three-a-week`. Each message has several: `format!` would allocate twice for one.
-fn named(check: &str, policy: &PolicyId) -> String {
+pub(crate) fn named(check: &str, policy: &PolicyId) -> String {
     [check, " ", policy.as_str()].concat()
 }
 

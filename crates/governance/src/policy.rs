@@ -24,12 +24,13 @@ mod quiet_hours;
 mod scope;
 mod spacing;
 mod suppress_while;
+mod trial;
 mod window;
 
 use std::collections::BTreeMap;
 
 use baton_model::send::Send;
-use baton_model::text_id::PolicyId;
+use baton_model::text_id::{PolicyId, SegmentId};
 use baton_rules::Rule;
 use jiff::Timestamp;
 
@@ -42,8 +43,10 @@ pub(crate) use frequency_cap::FrequencyCap;
 pub(crate) use quiet_hours::QuietHours;
 pub(crate) use spacing::Spacing;
 pub(crate) use suppress_while::SuppressWhile;
+pub use trial::PolicyTrial;
 
 use crate::message::{Message, OnRefusal};
+use crate::world::World;
 
 /// The policies of one version, by id.
 pub type Policies = BTreeMap<PolicyId, Policy>;
@@ -55,17 +58,27 @@ pub struct Policy {
     pub id: PolicyId,
     /// Every journey's messages pass it, not only those of journeys that name it.
     pub applies_to_all: bool,
+    /// It applies only to the members of this segment.
+    pub segment: Option<SegmentId>,
+    /// It is waived for some customers.
+    pub trial: Option<Box<PolicyTrial>>,
     /// What it checks.
     pub(crate) checks: Vec<PolicyCheck>,
 }
 
 impl Policy {
-    /// The rules of its checks.
+    /// The rules of its checks and of its trial.
     pub fn rules(&self) -> impl Iterator<Item = &Rule> {
-        self.checks.iter().filter_map(|check| match check {
+        let of_checks = self.checks.iter().filter_map(|check| match check {
             PolicyCheck::SuppressWhile(check) => Some(&check.when),
             _ => None,
-        })
+        });
+        of_checks.chain(self.trial.iter().flat_map(|trial| &trial.filter))
+    }
+
+    /// Whether it is for a customer who is in these segments. If its segment is undecided, it applies.
+    pub(crate) fn is_for(&self, segments: &BTreeMap<SegmentId, Timestamp>, undecided: &[SegmentId]) -> bool {
+        self.segment.as_ref().is_none_or(|segment| segments.contains_key(segment) || undecided.contains(segment))
     }
 }
 
@@ -90,9 +103,16 @@ pub(crate) enum PolicyCheck {
 
 /// The policies that a message passes, in the order of their ids. One that it names and that is no longer published was
 /// taken away on purpose.
-pub(crate) fn applicable<'a>(policies: &'a Policies, message: &Message<'a>) -> impl Iterator<Item = &'a Policy> {
-    let named = message.policies;
-    policies.values().filter(move |policy| policy.applies_to_all || named.contains(&policy.id))
+pub(crate) fn applicable<'a>(world: &World<'a>, message: &Message<'a>) -> impl Iterator<Item = &'a Policy> + use<'a> {
+    let customer = world.customer;
+    concerning(world, message).filter(move |policy| policy.trial.as_ref().is_none_or(|trial| !trial.waives(customer)))
+}
+
+/// The same, with those that a trial waives for the customer.
+pub(crate) fn concerning<'a>(world: &World<'a>, message: &Message<'a>) -> impl Iterator<Item = &'a Policy> + use<'a> {
+    let (named, segments, undecided) = (message.policies, world.segments, world.undecided);
+    let is_named = move |policy: &Policy| policy.applies_to_all || named.contains(&policy.id);
+    world.policies.values().filter(move |policy| is_named(policy) && policy.is_for(segments, undecided))
 }
 
 /// Whether a cap, a gap or a spacing still has to count a send that was counted then.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use baton_learning::engagement::Engagement;
 use baton_model::capabilities::Capabilities;
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::profile::{Pause, Profile};
@@ -35,6 +36,8 @@ pub struct World<'a> {
     pub taxonomy: &'a Taxonomy,
     /// The policies of the current version: a new cap binds the sends of every version at once.
     pub policies: &'a Policies,
+    /// When and where everybody interacts with messages, if that has been learned, with the number of the fit.
+    pub engagement: Option<(u32, &'a Engagement)>,
     /// The message steps of the versions in use.
     pub messages: &'a dyn Messages,
     /// What the providers can do.

@@ -92,7 +92,7 @@ impl CustomerPreferences {
         let library = self.definitions.newest();
         let journeys = &library.current().journeys;
         let send = named.send.filter(|_| journeys.values().any(|journey| journey.why.is_some()))?;
-        let message = self.calls.sent_messages(&named.customer).await.ok()?.into_iter().find(|one| one.id == send)?;
+        let message = self.calls.sent_message(&named.customer, send).await.ok()??;
         journeys.get(&message.journey)?.why.clone()
     }
 

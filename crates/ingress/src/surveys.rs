@@ -43,8 +43,8 @@ impl Surveys for SurveyAnswers {
         let answer = async move {
             let (customer, send, answer) = self.links.answered(&link).ok_or(PreferencesError::Link)?;
             let taken = async {
-                let messages = retry(|| self.calls.sent_messages(&customer)).await?;
-                let Some(message) = messages.iter().find(|one| one.id == send) else { return Ok(Answered::TooLate) };
+                let message = retry(|| self.calls.sent_message(&customer, send)).await?;
+                let Some(message) = &message else { return Ok(Answered::TooLate) };
                 let Some(question) = question_of(&self.definitions, message).await? else {
                     return Ok(Answered::TooLate);
                 };

@@ -60,7 +60,7 @@ impl Tracker for LinkTracker {
         };
         if counts {
             let send = SendId(u128::from_be_bytes(*send));
-            let detail = link_name(page, &customer).unwrap_or_default();
+            let detail = link_name(page, &[&customer]).unwrap_or_default();
             self.note(purpose, OutcomeReport { customer, send, status, at: None, detail });
         }
         Some(followed)

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_governance::Policies;
+use baton_learning::Fit;
+use baton_learning::engagement::{self, Engagement};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::taxonomy::Taxonomy;
-use baton_model::text_id::{CatalogId, JourneyId, MeasureId, SourceId, TemplateId, TopicId};
+use baton_model::text_id::{CatalogId, FitId, JourneyId, MeasureId, ScoreId, SourceId, TemplateId, TopicId};
 use baton_rules::Selectors;
 
 use crate::catalog::Catalog;
@@ -16,6 +18,7 @@ use crate::index::Index;
 use crate::journey::{Journey, RunningPolicy, Trigger};
 use crate::measure::EventMeasure;
 use crate::publish::TopicTexts;
+use crate::score::Score;
 use crate::segment::Segment;
 use crate::template::Template;
 
@@ -36,6 +39,10 @@ pub struct Definitions {
     pub catalogs: BTreeMap<CatalogId, Catalog>,
     /// Measures by id.
     pub measures: BTreeMap<MeasureId, Arc<EventMeasure>>,
+    /// Scores by id.
+    pub scores: BTreeMap<ScoreId, Score>,
+    /// What has been learned, by model.
+    pub fits: BTreeMap<FitId, Arc<Fit>>,
     /// Topics, purposes and channels.
     pub taxonomy: Taxonomy,
     /// How customers read topics, where somebody wrote it.
@@ -81,6 +88,8 @@ impl Definitions {
             templates: BTreeMap::new(),
             catalogs: BTreeMap::new(),
             measures: BTreeMap::new(),
+            scores: BTreeMap::new(),
+            fits: BTreeMap::new(),
             taxonomy: Taxonomy::default(),
             topic_texts: BTreeMap::new(),
             event_sources: BTreeMap::new(),
@@ -106,6 +115,11 @@ impl Definitions {
         if segments || audiences || self.deletions.exit_before != before.deletions.exit_before {
             return Concerned::Everybody;
         }
+        // A fit is published by itself, and unless it changes a segment, only later decisions read it.
+        let is_next = self.version.0 == before.version.0 + 1;
+        if is_next && self.fits.iter().any(|(id, fit)| before.fits.get(id) != Some(fit)) {
+            return Concerned::Nobody;
+        }
         let concerned = |journey: &Arc<Journey>| match before.journeys.get(&journey.id) {
             _ if journey.running.policy != RunningPolicy::Pin => Concerned::Everybody,
             Some(known) if known.digest == journey.digest => Concerned::Nobody,
@@ -115,6 +129,12 @@ impl Definitions {
             _ => Concerned::by_schedule(journey),
         };
         self.journeys.values().map(concerned).fold(Concerned::Nobody, Concerned::union)
+    }
+
+    /// When and where everybody interacts with messages, with the number of the fit.
+    pub fn engagement(&self) -> Option<(u32, &Engagement)> {
+        let fit = self.fits.get(engagement::ID)?;
+        Some((fit.number, fit.engagement.as_ref()?))
     }
 
     /// Whether the journey exists or has existed.
@@ -135,6 +155,8 @@ impl Definitions {
             Kind::Source => drop(self.event_sources.remove(id)),
             Kind::Catalog => drop(self.catalogs.remove(id)),
             Kind::Measure => drop(self.measures.remove(id)),
+            Kind::Score => drop(self.scores.remove(id)),
+            Kind::Fit => drop(self.fits.remove(id)),
         }
     }
 

@@ -23,6 +23,20 @@ impl Digest {
         }
         Self(hasher.digest128())
     }
+
+    /// The digest of some parts of a document.
+    pub(crate) fn of_parts<'n>(nodes: impl IntoIterator<Item = &'n Node>) -> Self {
+        let mut hasher = Xxh3::new();
+        for node in nodes {
+            put(&mut hasher, node);
+        }
+        Self(hasher.digest128())
+    }
+
+    /// The digest of this, followed by something else.
+    pub(crate) fn with(self, other: Self) -> Self {
+        Self(xxhash_rust::xxh3::xxh3_128(&[self.0.to_be_bytes(), other.0.to_be_bytes()].concat()))
+    }
 }
 
 /// Adds a value: what it is, and how long, before what it says, so that no two values are written alike. The order of the

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use baton_governance::PolicyDocument;
+use baton_learning::Fit;
 use baton_source::SourceDocument;
 
 use crate::text::Source;
@@ -17,6 +18,7 @@ pub mod journey;
 pub mod local_date_time;
 pub mod measure;
 pub mod purpose;
+pub mod score;
 pub mod segment;
 pub mod step;
 pub mod template;
@@ -28,6 +30,7 @@ use channel::ChannelDocument;
 use journey::JourneyDocument;
 use measure::MeasureDocument;
 use purpose::PurposeDocument;
+use score::ScoreDocument;
 use segment::SegmentDocument;
 use template::TemplateDocument;
 use topic::TopicDocument;
@@ -57,6 +60,11 @@ impl Document {
         let (kind, id, advice) = (self.kind, &self.id, crate::text::look_alikes::advice(&self.id)?);
         Some(format!("{}: the id of this {kind} is `{id}`, exactly as written ({advice})", self.source.name))
     }
+
+    /// What it has learned, if it is a fit.
+    pub fn fit(&self) -> Option<&Fit> {
+        if let Body::Fit(fit) = &self.body { Some(fit) } else { None }
+    }
 }
 
 /// What a document is about.
@@ -82,11 +90,15 @@ pub enum Kind {
     Catalog,
     /// A quantity that is measured from events.
     Measure,
+    /// Points for what a customer does.
+    Score,
+    /// What Baton has learned.
+    Fit,
 }
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 12] = [
         Self::Journey,
         Self::Segment,
         Self::Policy,
@@ -97,6 +109,8 @@ impl Kind {
         Self::Source,
         Self::Catalog,
         Self::Measure,
+        Self::Score,
+        Self::Fit,
     ];
 
     /// What stands behind `kind:`.
@@ -112,6 +126,8 @@ impl Kind {
             Self::Source => "Source",
             Self::Catalog => "Catalog",
             Self::Measure => "Measure",
+            Self::Score => "Score",
+            Self::Fit => "Fit",
         }
     }
 
@@ -140,6 +156,8 @@ pub(crate) enum Body {
     Source(Box<SourceDocument>),
     Catalog(CatalogDocument),
     Measure(Box<MeasureDocument>),
+    Score(Box<ScoreDocument>),
+    Fit(Box<Fit>),
 }
 
 /// Lays changes over a set: each document takes the place of the one of its kind and id. What the changes do not name

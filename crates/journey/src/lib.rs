@@ -39,6 +39,7 @@ pub mod parse;
 pub mod publish;
 pub mod schedule;
 pub mod schema;
+pub mod score;
 pub mod segment;
 mod selectors;
 pub mod step;

@@ -114,6 +114,8 @@ fn body(kind: Kind, tree: &Node, reporter: &mut Reporter<'_>) -> Option<Body> {
         Kind::Source => typed(tree, &root, reporter).map(Box::new).map(Body::Source),
         Kind::Catalog => typed(tree, &root, reporter).map(Body::Catalog),
         Kind::Measure => typed(tree, &root, reporter).map(Box::new).map(Body::Measure),
+        Kind::Score => typed(tree, &root, reporter).map(Box::new).map(Body::Score),
+        Kind::Fit => typed(tree, &root, reporter).map(Box::new).map(Body::Fit),
     }
 }
 

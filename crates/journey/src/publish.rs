@@ -1,6 +1,6 @@
 //! Documents to definitions: everything that one set says is checked against the rest of it, then compiled.
 //!
-//! The order is that of what may be named: taxonomy, templates, segments, policies, journeys. A document with a fault does
+//! The order is that of what may be named: taxonomy, templates, scores, segments, policies, journeys. A document with a fault does
 //! not stop the others, so that one publish tells all there is to correct.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +37,7 @@ mod named_segments;
 mod names;
 mod newer_fields;
 mod pattern;
+mod scores;
 mod segments;
 mod step;
 mod taxonomy;
@@ -77,7 +78,8 @@ pub fn publish(
 /// Derives a published version from another one, `base`, with which it shares every compiled document that is not `removed`.
 ///
 /// `removed` names the documents that differ, and `documents` has their forms in the new version. Only these are compiled and checked.
-/// Compiled rules contain the channels that they name: if a channel differs, so do all journeys, segments, policies and measures.
+/// Compiled rules contain the channels that they name: if a channel differs, so do all journeys, segments, policies, measures and scores.
+/// Segments also contain the scores that they read, and scores the points of their fits.
 pub fn revise(
     base: &Definitions,
     version: DefinitionsVersion,
@@ -102,9 +104,11 @@ fn compile(
     set.topic_texts.extend(topic_texts::compile(documents, &mut faults));
     set.catalogs.extend(catalogs::compile(documents, &mut faults));
     set.templates.extend(template::compile(documents, &set.taxonomy, &set.catalogs, &mut faults));
-    let names = Names { segments: &all.segments, journeys: &all.journeys, taxonomy: &set.taxonomy };
+    let names = Names { segments: &all.segments, journeys: &all.journeys, taxonomy: &set.taxonomy, scores: None };
     let shared = Shared { names, started: &all.started, policies: &all.policies, templates: &set.templates };
-    set.segments = segments::compile(&set.segments, documents, &shared, &mut faults);
+    set.fits.extend(documents.iter().filter_map(Document::fit).map(|fit| (fit.id.clone(), Arc::new(fit.clone()))));
+    set.scores.extend(scores::compile(documents, &names, &set.fits, &mut faults));
+    set.segments = segments::compile(&set.segments, documents, &names, &set.scores, &mut faults);
     set.policies.extend(compile_policies(documents, &shared, &mut faults));
     set.measures.extend(measures::compile(documents, &shared.names, &mut faults));
     let compiled = compile_journeys(documents, &shared, &mut faults);

@@ -5,6 +5,7 @@
 //! combinations of fields.
 
 use baton_governance::PolicyDocument;
+use baton_learning::Fit;
 use baton_source::SourceDocument;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
@@ -17,6 +18,7 @@ use crate::document::channel::ChannelDocument;
 use crate::document::journey::JourneyDocument;
 use crate::document::measure::MeasureDocument;
 use crate::document::purpose::PurposeDocument;
+use crate::document::score::ScoreDocument;
 use crate::document::segment::SegmentDocument;
 use crate::document::step::TYPE_KEYS;
 use crate::document::template::TemplateDocument;
@@ -60,6 +62,8 @@ fn define(kind: Kind, generator: &mut SchemaGenerator) -> Schema {
         Kind::Source => generator.subschema_for::<SourceDocument>(),
         Kind::Catalog => generator.subschema_for::<CatalogDocument>(),
         Kind::Measure => generator.subschema_for::<MeasureDocument>(),
+        Kind::Score => generator.subschema_for::<ScoreDocument>(),
+        Kind::Fit => generator.subschema_for::<Fit>(),
     };
     // The parser reads `kind` itself, so the document types do not have that field.
     let definition = &mut generator.definitions_mut()[kind.name()];

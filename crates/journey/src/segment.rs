@@ -14,7 +14,7 @@ pub struct Segment {
     pub id: SegmentId,
     /// Who is in it.
     pub rule: Rule,
-    /// What its document says.
+    /// What its document and its scores say.
     pub digest: Digest,
     /// The segments that are computed before it.
     pub(crate) needs: BTreeSet<SegmentId>,

@@ -120,6 +120,8 @@ impl Format {
     pub const SURVEYS: Self = Self(8);
     /// From here on there are proposals, and API keys can have the role `proposer`.
     pub const PROPOSALS: Self = Self(8);
+    /// From here on there are fits, splits that learn, and policies with a trial or a segment.
+    pub const LEARNING: Self = Self(8);
 }
 
 impl fmt::Display for Format {

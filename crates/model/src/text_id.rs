@@ -193,6 +193,14 @@ text_id!(
     MeasureId, "measure id", 64
 );
 text_id!(
+    /// A sum of points for rules that hold for a customer.
+    ScoreId, "score id", 64
+);
+text_id!(
+    /// What Baton has learned for one model.
+    FitId, "fit id", 400
+);
+text_id!(
     /// A catalog of items that messages show.
     CatalogId, "catalog id", 64
 );

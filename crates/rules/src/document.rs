@@ -14,7 +14,7 @@ mod rule;
 
 use baton_model::send::MessageStatus;
 use baton_model::span::Span;
-use baton_model::text_id::{ChannelId, EventName, JourneyId, PurposeId, SegmentId, StepId, TopicId};
+use baton_model::text_id::{ChannelId, EventName, JourneyId, PurposeId, ScoreId, SegmentId, StepId, TopicId};
 use baton_model::value::Value;
 use serde::Deserialize;
 
@@ -67,6 +67,23 @@ pub enum RuleDocument {
     Sequence(SequenceDocument),
     /// True for a fixed random sample of all customers.
     Random(RandomDocument),
+    /// True if a score is within bounds. Only the rule of a segment can read a score.
+    Score(ScoreRuleDocument),
+}
+
+/// Compares a score with one or two bounds. It is false while a score with `predicts` has no fit.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ScoreRule")]
+pub struct ScoreRuleDocument {
+    /// The id of the score.
+    pub id: ScoreId,
+    /// The lowest value.
+    #[serde(default)]
+    pub at_least: Option<i32>,
+    /// The highest value.
+    #[serde(default)]
+    pub at_most: Option<i32>,
 }
 
 /// Counts a customer's events. Set at most one of `within`, `since` and `between`. Without them, the whole retained
@@ -135,17 +152,17 @@ pub struct RandomDocument {
     pub below: f64,
 }
 
-/// A number of events. Set `exactly`, or one or both of `at_least` and `at_most`.
+/// A number of events or messages. Set `exactly`, or one or both of `at_least` and `at_most`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Times {
-    /// The minimum number of events.
+    /// The minimum number of events or messages.
     #[serde(default)]
     pub at_least: Option<u32>,
-    /// The maximum number of events.
+    /// The maximum number of events or messages.
     #[serde(default)]
     pub at_most: Option<u32>,
-    /// The exact number of events.
+    /// The exact number of events or messages.
     #[serde(default)]
     pub exactly: Option<u32>,
 }
@@ -245,7 +262,7 @@ pub struct TicketDocument {
     pub severity: OneOrMany<String>,
 }
 
-/// True if any message to the customer matches all of the fields that are set.
+/// Counts the customer's messages that match all of the fields that are set.
 #[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "MessageRule")]
@@ -263,6 +280,10 @@ pub struct MessageDocument {
     #[serde(default)]
     #[schemars(extend("default" = STATUS_DEFAULT))]
     pub status: OneOrMany<MessageStatus>,
+    /// How many messages there must be. Each then counts once, at the time when it first reached one of the statuses.
+    #[serde(default)]
+    #[schemars(extend("default" = {"at_least": AT_LEAST_DEFAULT}))]
+    pub times: Option<Times>,
     /// Only counts a status that was reached in this period before now. By default it counts at any time.
     #[serde(default)]
     pub within: Option<Span>,

@@ -41,7 +41,7 @@ pub use budget::Budget;
 pub use decision_budget::{DecisionBudget, Document};
 pub use document::{
     AggregateDocument, Bounds, DidDocument, Function, MessageDocument, OneOrMany, RandomDocument, RuleDocument,
-    SequenceDocument, SequenceStepDocument, TicketDocument, Times,
+    ScoreRuleDocument, SequenceDocument, SequenceStepDocument, TicketDocument, Times,
 };
 pub use error::RuleError;
 pub use expression::{Expression, Formula, NoValue};
@@ -53,6 +53,7 @@ pub use outcome::Outcome;
 pub use place::{NowUse, RulePlace};
 pub use reads::Reads;
 pub use rule::Rule;
+pub use rule::score::{Scale, Score, Signal};
 pub use rule::selector::Selectors;
 pub use rule::state::{Recall, RuleState, Save, StoredRules, Tracked};
 pub use rule::track::{EventFields, Match, Place, Track};

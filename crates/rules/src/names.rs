@@ -1,9 +1,12 @@
 //! What a rule may name: checked once, when the documents are published.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use baton_model::taxonomy::Taxonomy;
-use baton_model::text_id::{JourneyId, SegmentId, StepId};
+use baton_model::text_id::{JourneyId, ScoreId, SegmentId, StepId};
+
+use crate::rule::score::Score;
 
 /// Everything that exists under one version of the documents.
 #[derive(Debug, Clone, Copy)]
@@ -14,4 +17,6 @@ pub struct Names<'a> {
     pub journeys: &'a BTreeMap<JourneyId, BTreeSet<StepId>>,
     /// The topics, purposes and channels.
     pub taxonomy: &'a Taxonomy,
+    /// The scores, if the rule may read them. Only segments do, because all customers must follow each new fit.
+    pub scores: Option<&'a BTreeMap<ScoreId, Arc<Score>>>,
 }

@@ -10,6 +10,7 @@ mod message;
 mod occurrences;
 mod permission;
 mod reachable;
+pub(crate) mod score;
 pub(crate) mod selector;
 mod sequence;
 pub(crate) mod state;
@@ -17,6 +18,7 @@ mod ticket;
 pub(crate) mod track;
 
 use baton_model::explain::Explain;
+use baton_model::text_id::ScoreId;
 
 use self::compile::Compiler;
 use self::condition::{Condition, Evaluation};
@@ -57,6 +59,22 @@ impl Rule {
     pub fn explain(&self, facts: &Facts<'_>, scope: &Scope<'_>, budget: &mut Budget) -> Explain {
         let mut evaluation = Evaluation { facts, scope, budget, awaited: self.awaited };
         Recording::record(self.condition.to_string(), |trace| evaluation.condition(&self.condition, trace))
+    }
+
+    /// Its outermost part as its author would recognise it, such as `did: Order Completed within 60d`.
+    pub fn name(&self) -> String {
+        self.condition.to_string()
+    }
+
+    /// The scores that it reads.
+    pub fn scores(&self) -> Vec<ScoreId> {
+        let mut ids = Vec::new();
+        self.condition.walk(&mut |condition| {
+            if let Condition::Score(scored) = condition {
+                ids.push(scored.score.id.clone());
+            }
+        });
+        ids
     }
 
     /// Whether somebody waits for it to change.

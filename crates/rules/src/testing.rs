@@ -69,7 +69,7 @@ impl Customer {
     }
 
     pub(crate) fn names(&self) -> Names<'_> {
-        Names { segments: &self.known_segments, journeys: &self.known_journeys, taxonomy: &self.taxonomy }
+        Names { segments: &self.known_segments, journeys: &self.known_journeys, taxonomy: &self.taxonomy, scores: None }
     }
 }
 

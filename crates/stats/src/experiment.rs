@@ -7,10 +7,10 @@
 //! theory and asymptotic confidence sequences", 2024). All intervals of an experiment hold together, however often and whenever somebody
 //! looks; several arms share the error by Bonferroni's rule. Pearson's chi-squared test finds a sample ratio mismatch in any stratum.
 
-use baton_model::text_id::SegmentId;
+use baton_model::money::Money;
 use statrs::distribution::{ChiSquared, ContinuousCDF};
 
-use crate::figure::{Counts, Figure, Measure, Variant, add_values};
+use crate::figure::{Counts, Figure, Measure, add_values};
 
 /// The chance that some interval of an experiment ever misses the truth.
 const ALPHA: f64 = 0.05;
@@ -49,6 +49,8 @@ pub struct Arm {
     pub value: f64,
     /// The sum of the squares of those totals.
     pub squares: f64,
+    /// What their messages cost, if that is counted.
+    pub cost: f64,
 }
 
 /// What is compared, per unit.
@@ -106,28 +108,33 @@ impl Finding {
 }
 
 impl Arm {
-    /// The units of a variant, or else of one side of the hold-out, in the statistics of one version of a journey.
-    pub fn counted(counts: &Counts, variant: Option<&Variant>, held_out: bool, segment: Option<&SegmentId>) -> Self {
-        let measures = [Measure::Units { held_out }, Measure::Converted { held_out }, Measure::Squares { held_out }];
-        let [units, converted, squares] = measures.map(|measure| {
-            let figure = Figure { variant: variant.cloned(), segment: segment.cloned(), ..Figure::of(measure) };
-            counts.get(&figure).map_or((0, 0.0), |amount| (amount.count.try_into().unwrap_or(0), amount.value))
+    /// The units of an arm in the statistics of one version. `units` is the figure that counts them. The share is known only if that has
+    /// a weighting.
+    pub fn counted(counts: &Counts, units: &Figure) -> Self {
+        let held_out = units.measure == Measure::Units { held_out: true };
+        let measures =
+            [units.measure.clone(), Measure::Converted { held_out }, Measure::Squares { held_out }, Measure::Spent];
+        let [(units, chances), (goals, value), (_, squares), (spent, _)] = measures.map(|measure| {
+            let amount = counts.get(&Figure { measure, ..units.clone() });
+            amount.map_or((0, 0.0), |amount| (amount.count.try_into().unwrap_or(0), amount.value))
         });
-        Self { share: 0.0, units: units.0, goals: converted.0, value: converted.1, squares: squares.1 }
+        Self { share: chances / real(units.max(1)), units, goals, value, squares, cost: Money(spent).amount() }
     }
 
-    /// With further units.
+    /// With further units, which had the same share if it is known.
     #[must_use]
     pub fn plus(self, more: Self) -> Self {
         let (value, squares) = (add_values(self.value, more.value), add_values(self.squares, more.squares));
-        Self { units: self.units + more.units, goals: self.goals + more.goals, value, squares, ..self }
+        let (share, cost) = (self.share.max(more.share), self.cost + more.cost);
+        Self { share, units: self.units + more.units, goals: self.goals + more.goals, value, squares, cost }
     }
 
     /// Without some of its units.
     #[must_use]
     pub fn minus(self, part: Self) -> Self {
         let (units, goals) = (self.units.saturating_sub(part.units), self.goals.saturating_sub(part.goals));
-        Self { units, goals, value: self.value - part.value, squares: self.squares - part.squares, ..self }
+        let (value, squares, cost) = (self.value - part.value, self.squares - part.squares, self.cost - part.cost);
+        Self { units, goals, value, squares, cost, ..self }
     }
 
     /// The mean of the outcome, and its variance among the units.

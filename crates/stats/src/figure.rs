@@ -1,11 +1,12 @@
 //! What is counted.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use baton_model::format::Format;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::MessageStatus;
-use baton_model::text_id::{ChannelId, CustomerId, JourneyId, MeasureId, SegmentId, StepId};
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId, MeasureId, PolicyId, SegmentId, StepId};
 use jiff::Timestamp;
 
 use crate::histogram::Bound;
@@ -15,7 +16,8 @@ use crate::histogram::Bound;
 pub struct Subject {
     /// What is counted.
     pub scope: Scope,
-    /// The version since which the journey has been as it is; 0 for a measure or a segment.
+    /// The version since which the journey has been as it is; 0 for a measure, a segment or a policy. For the participants of a
+    /// split that adapts, it is that of the fit if that is newer, so that each fit has pages of its own.
     pub version: DefinitionsVersion,
 }
 
@@ -37,6 +39,8 @@ pub enum Scope {
     Measure(MeasureId),
     /// The membership of a segment.
     Segment(SegmentId),
+    /// The trial of a policy.
+    Policy(PolicyId),
 }
 
 impl Scope {
@@ -68,12 +72,34 @@ pub struct Figure {
     pub segment: Option<SegmentId>,
     /// The channel of the message. Unlike variants and segments, it divides a figure without repeating it.
     pub channel: Option<ChannelId>,
+    /// The weights under which the units of an experiment were assigned, if the subject's version does not determine them. The value
+    /// of [`Measure::Units`] is then the sum of the chances with which the units got their arm.
+    pub weighting: Option<Arc<Weighting>>,
+}
+
+/// What the weights of an experiment depended on. Units are compared only with those of the same weighting.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Weighting {
+    /// A split that learns or has guardrails.
+    Fit {
+        /// The number of the fit, or 0 for none.
+        number: u32,
+        /// The first of the segments by which it learns that the customer was in.
+        group: Option<SegmentId>,
+    },
+    /// The trial of a policy.
+    Trial {
+        /// Its seed and goal.
+        design: String,
+        /// The share for which the policy is waived, in ten-thousandths.
+        waived: u32,
+    },
 }
 
 impl Figure {
     /// The figure of a whole subject.
     pub fn of(measure: Measure) -> Self {
-        Self { variant: None, step: None, measure, segment: None, channel: None }
+        Self { variant: None, step: None, measure, segment: None, channel: None, weighting: None }
     }
 }
 
@@ -186,6 +212,8 @@ pub enum Measure {
     Joined,
     /// Customers who left a segment.
     Departed,
+    /// What the messages of an experiment's units cost, in millionths. Counted only for a split that adapts.
+    Spent,
 }
 
 impl Measure {
@@ -202,7 +230,7 @@ impl Measure {
 
     /// Whether it belongs to the results of an experiment.
     pub fn is_of_experiment(&self) -> bool {
-        matches!(self, Self::Units { .. } | Self::Converted { .. } | Self::Squares { .. })
+        matches!(self, Self::Units { .. } | Self::Converted { .. } | Self::Squares { .. } | Self::Spent)
     }
 
     /// Its text that comes from events or messages, and so may have any number of values.

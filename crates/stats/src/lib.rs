@@ -20,7 +20,7 @@ mod period;
 mod table;
 
 pub use experiment::{Arm, Experiment, Finding, Lift, Outcome};
-pub use figure::{Amount, Attribution, Counts, Fact, Figure, Measure, Scope, Subject, Variant};
+pub use figure::{Amount, Attribution, Counts, Fact, Figure, Measure, Scope, Subject, Variant, Weighting};
 pub use histogram::{Bound, DURATION_BOUNDS, NUMBER_BOUNDS};
 pub use journal::{Depth, JournalEntry, LABELS_MAX, OTHER_LABELS, Page, pages};
 pub use period::{Calendar, Grain, Period};

@@ -145,7 +145,7 @@ impl Table {
         {
             return;
         }
-        for (Figure { variant, step, measure, segment, channel }, amount) in counts {
+        for (Figure { variant, step, measure, segment, channel, .. }, amount) in counts {
             let has_variant = *variant == query.variant || (query.by.variant && query.variant.is_none());
             let has_segment = *segment == query.segment || (query.by.segment && query.segment.is_none());
             let has_channel = query.channel.is_none() || *channel == query.channel;

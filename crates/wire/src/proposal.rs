@@ -2,6 +2,8 @@
 
 use prost::{DecodeError, Message};
 
+use crate::pb::v1 as pb;
+
 /// It waits for a decision.
 pub const OPEN: &str = "open";
 /// One of its documents has changed since it was made.
@@ -16,6 +18,17 @@ pub const STATES: [&str; 4] = [OPEN, OUTDATED, APPROVED, REJECTED];
 
 /// The author of Baton's own proposals.
 pub const DAILY_REVIEW: &str = "daily review";
+
+/// The author of fits, and of notes about guardrails.
+pub const LEARNING: &str = "learning";
+
+/// The kind of finding of a proposal that publishes a fit.
+pub const FIT: &str = "fit";
+
+/// Whether a proposal publishes a fit.
+pub fn is_fit(proposal: &pb::Proposal) -> bool {
+    proposal.finding.as_ref().is_some_and(|finding| finding.kind == FIT)
+}
 
 /// The file for a document, named as `Kind/id`, that was not published before.
 pub fn new_file(name: &str) -> String {

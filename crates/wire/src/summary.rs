@@ -2,6 +2,7 @@
 
 mod clock;
 mod experiment;
+mod model;
 pub mod sentence;
 mod telling;
 mod why;
@@ -16,6 +17,7 @@ use jiff::Timestamp;
 
 pub use clock::Clock;
 pub use experiment::{experiment_notes, lift_in_words};
+pub use model::model_state;
 use telling::telling;
 
 /// What an event was and what it was about, such as `track Order Completed: order_id=o-7, total=59.9`; of one that stated traits, those.

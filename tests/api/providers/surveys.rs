@@ -21,6 +21,10 @@ entry: {event: CHANNEL}
 steps: [{id: ask, message: {channel: CHANNEL, template: how, ask: {question: effort, scale: [1, 7]}}}]
 "#;
 
+const NOISE: &str = "{kind: Channel, id: bell, type: inbox}\n---\n{kind: Template, id: noise, text: Noise}\n---\n\
+    {kind: Journey, id: noise, category: transactional, entry: {event: Noise, key: event.properties.number}, \
+    steps: [{id: tell, message: {channel: bell, template: noise}}]}";
+
 async fn answers(stage: &Stage) -> Vec<Value> {
     let request = json!({"customer_id": "ada"}).to_string();
     let timeline = stage.operator.post("/baton.v1.CustomerService/Timeline", &request).await.json();
@@ -46,6 +50,15 @@ async fn only_the_first_confirmed_link_answers() {
     for forged in [&links[6][..links[6].len() - 4], &links[0].replace("/unsubscribe/", "/survey/")] {
         assert_eq!(stage.visit(1, forged, &["--data", ""]).await.status, 404);
     }
+    stage.operator.applies(NOISE).await;
+    let noise = (0..110)
+        .map(|number| tests::events::track("ada", &format!("noise {number}"), "Noise", &json!({"number": number})));
+    stage.operator.client().ingest(noise.collect()).await;
+    let listed = async || stage.operator.does("message list --customer ada --limit 0").await.lines().count();
+    crate::harness::eventually("the question is behind a page of later messages", async || {
+        (listed().await > 110).then_some(())
+    })
+    .await;
     assert!(stage.visit(2, links[6], &["--data", "comment=Very+kind"]).await.body.contains("We have received"));
     assert!(stage.visit(3, links[1], &["--data", ""]).await.body.contains("already answered"));
     assert_eq!(answers(&stage).await, [json!(["effort", 6, "Very kind", "resend"])]);

@@ -125,7 +125,7 @@ async function aSupportAgentAsksWhy() {
   await sees(plain, "Entered the journey");
 }
 
-const PAGES = `overview insights proposals journeys journey?id=habit&step=ask journey?id=habit&view=list versions?id=habit audience?journey=habit&step=ask customers customer?id=ada
+const PAGES = `overview insights learning proposals journeys journey?id=habit&step=ask journey?id=habit&view=list versions?id=habit audience?journey=habit&step=ask customers customer?id=ada
   why?customer=ada&journey=refund messages approvals dead parked publish publish?kind=Journey&id=habit cluster plan audit`.split(/\s+/);
 
 async function aMarketerAsksWhetherItWorks() {
@@ -405,13 +405,24 @@ async function aMarketerAsksWhatPays() {
   await sees(page, "tell the author why");
 }
 
+async function aMarketerAsksWhatIsLearned() {
+  const page = await open();
+  await page.goto(demo);
+  await follow(page, "Learning");
+  const split = page.locator("section", { hasText: "promo/discount" });
+  await sees(split, "Baton uses the weights in the document.");
+  await look(page);
+  await press(split, "Fit now");
+  await sees(page, "each variant needs 100 participants");
+}
+
 async function anAssistantProposesAndAPersonApproves() {
   const client = new Client({ name: "walk", version: "1" });
   const env = { BATON_ENDPOINT: assistant.endpoint, BATON_CA: assistant.ca, BATON_KEY: assistant.key };
   await client.connect(new StdioClientTransport({ command: assistant.baton, args: ["mcp"], env }));
   try {
     const { tools } = await client.listTools();
-    assert.deepEqual([tools.length, tools.filter((tool) => !tool.annotations.readOnlyHint).map((tool) => tool.name)], [14, ["propose"]]);
+    assert.deepEqual([tools.length, tools.filter((tool) => !tool.annotations.readOnlyHint).map((tool) => tool.name)], [16, ["propose"]]);
     const call = (name, input) => client.callTool({ name, arguments: input });
     const { text } = (await call("get_document", { kind: "Journey", id: "review" })).structuredContent;
     const files = (wait) => [{ name: "review.yaml", text: text.replace(/\d+d/, wait) }];
@@ -443,7 +454,7 @@ async function anAssistantProposesAndAPersonApproves() {
 const STORIES = [
   aSupportAgentAsksWhy, aMarketerAsksWhetherItWorks, everyRoleSeesEveryPage, textsStayTexts, whatWaitsIsDecided,
   twoAuthorsEditOneJourney, anOperatorMendsTheCluster, aPrivacyOfficerErasesACustomer, aSupportAgentMergesTwoCustomers,
-  aMarketerAsksWhatPays, anAssistantProposesAndAPersonApproves,
+  aMarketerAsksWhatPays, aMarketerAsksWhatIsLearned, anAssistantProposesAndAPersonApproves,
 ];
 
 try {

@@ -23,7 +23,7 @@ const ADOPT_RETRY: Duration = Duration::from_millis(5);
 const ASK_MAX: Duration = Duration::from_secs(1);
 
 impl DefinitionService {
-    pub(super) async fn publish(&self, request: ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
+    pub(crate) async fn publish(&self, request: ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
         self.check_disk()?;
         let mut report = self.definitions.apply(&request).await?;
         if !request.dry_run {

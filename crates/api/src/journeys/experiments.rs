@@ -1,29 +1,74 @@
-//! The results of a journey's experiments: each node counts its shards' participants by period, and the asked node adds them up and
+//! The results of experiments: each node counts its shards' participants by period, and the asked node adds them up and
 //! compares the arms.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use baton_governance::PolicyTrial;
 use baton_journey::experiment::{self, HELD_OUT, Obstacle, Stratum};
 use baton_journey::goal;
 use baton_journey::journey::Journey;
 use baton_journey::library::Library;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::text_id::SegmentId;
-use baton_stats::{Arm, Counts, Experiment, Outcome, Query, Variant};
+use baton_model::text_id::{PolicyId, SegmentId};
+use baton_stats::{
+    Arm, Calendar, Counts, Depth, Experiment, Figure, Measure, Outcome, Page, Period, Query, Scope, Variant, Weighting,
+};
+use baton_storage::records::{Figures, ReadError, Whose};
 use baton_wire::pb::v1 as pb;
+use jiff::Timestamp;
 
 use crate::text;
 
+/// The groups of the trial of a policy, the control first.
+const TRIAL_ARMS: [&str; 2] = ["waived", "enforced"];
+
 /// The statistics of a journey's experiments, by version.
 #[derive(Default)]
-pub(super) struct Participants {
-    pub all: BTreeMap<DefinitionsVersion, Counts>,
+pub(crate) struct Participants {
+    all: BTreeMap<DefinitionsVersion, Counts>,
     /// Of those whose window has not ended.
-    pub open: BTreeMap<DefinitionsVersion, Counts>,
+    open: BTreeMap<DefinitionsVersion, Counts>,
+}
+
+impl Participants {
+    /// Reads those of one shard: all, or those whose window ends on the day of `first` or later.
+    pub(crate) fn read(
+        figures: &Figures<'_>,
+        scope: &Scope,
+        first: Option<Timestamp>,
+        calendar: &Calendar,
+    ) -> Result<Self, ReadError> {
+        let (mut found, today) = (Self::default(), Period::Day(calendar.day(calendar.now)));
+        let days = Calendar::from_day(calendar.day(first.map_or(calendar.now, |first| first.min(calendar.now))));
+        for (Page { period, subject, .. }, counts) in figures.days(scope, &days, calendar)? {
+            if first.is_some() {
+                add_counts(&mut found.all, subject.version, counts.clone());
+            }
+            if period >= today {
+                add_counts(&mut found.open, subject.version, counts);
+            }
+        }
+        if first.is_none() {
+            for (subject, counts) in figures.totals(Depth::Steps, Whose::Of(scope))? {
+                add_counts(&mut found.all, subject.version, counts);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Adds those of another shard.
+    pub(crate) fn add(&mut self, other: Self) {
+        for (sum, more) in [(&mut self.all, other.all), (&mut self.open, other.open)] {
+            for (version, counts) in more {
+                add_counts(sum, version, counts);
+            }
+        }
+    }
 }
 
 /// Adds the part of `counts` that is about experiments.
-pub(super) fn add_counts(sum: &mut BTreeMap<DefinitionsVersion, Counts>, version: DefinitionsVersion, counts: Counts) {
+fn add_counts(sum: &mut BTreeMap<DefinitionsVersion, Counts>, version: DefinitionsVersion, counts: Counts) {
     for (figure, amount) in counts.into_iter().filter(|(figure, _)| figure.measure.is_of_experiment()) {
         sum.entry(version).or_default().entry(figure).or_default().add(&amount);
     }
@@ -42,7 +87,8 @@ pub(super) fn experiments(
     for experiment in journey.experiments() {
         let strata = experiment.strata(library, journey, version);
         for segment in &segments {
-            let periods: Vec<_> = strata.iter().map(|stratum| period(stratum, *segment, participants)).collect();
+            let fixed = strata.iter().map(|stratum| period(stratum, *segment, None, participants));
+            let periods: Vec<_> = fixed.chain(adapted_periods(&strata, *segment, participants)).collect();
             all.push(pb::Experiment {
                 since_version: periods.iter().map(|period| period.since_version).min().unwrap_or(version.0),
                 segment: text(*segment),
@@ -71,51 +117,132 @@ fn outline(journey: &Journey, experiment: &experiment::Experiment<'_>, newest: &
         })),
         closed_windows_only: experiment.is_staggered,
         winner: text(split.and_then(|split| Some(&split.variants.get(split.winner?)?.id))),
+        is_adaptive: split.is_some_and(|split| split.adaptation.is_some()),
         segment_count: journey.compare.len().try_into().unwrap_or(u32::MAX),
         ..Default::default()
     }
 }
 
-fn period(stratum: &Stratum, segment: Option<&SegmentId>, participants: &Participants) -> pb::ExperimentPeriod {
+/// The participants of a stratum, or those of them who had a `weighting`.
+fn period(
+    stratum: &Stratum,
+    segment: Option<&SegmentId>,
+    weighting: Option<&Arc<Weighting>>,
+    participants: &Participants,
+) -> pb::ExperimentPeriod {
     let arms = |counted: &BTreeMap<DefinitionsVersion, Counts>| {
         let arm = |(name, share): &(String, f64)| {
             let places = stratum.places.iter().filter_map(|(version, step)| {
-                let variant = step.clone().map(|split| Variant { split, id: name.clone() });
-                Some(Arm::counted(counted.get(version)?, variant.as_ref(), step.is_none() && name == HELD_OUT, segment))
+                let units = Figure {
+                    variant: step.clone().map(|split| Variant { split, id: name.clone() }),
+                    segment: segment.cloned(),
+                    weighting: weighting.cloned(),
+                    ..Figure::of(Measure::Units { held_out: step.is_none() && name == HELD_OUT })
+                };
+                Some(Arm::counted(counted.get(version)?, &units))
             });
-            to_pb(name.clone(), places.fold(Arm { share: *share, ..Arm::default() }, Arm::plus))
+            let share = if weighting.is_some() { 0.0 } else { *share };
+            to_pb(name.clone(), places.fold(Arm { share, ..Arm::default() }, Arm::plus))
         };
         stratum.arms.iter().map(arm).collect()
+    };
+    let (fit, group) = match weighting.map(Arc::as_ref) {
+        None => (None, String::new()),
+        Some(Weighting::Fit { number, group }) => (Some(*number), text(group.as_ref())),
+        Some(Weighting::Trial { waived, .. }) => (None, baton_learning::to_share(*waived).to_string()),
     };
     pb::ExperimentPeriod {
         since_version: stratum.places.last().map_or(0, |(version, _)| version.0),
         has_value: stratum.has_value,
         arms: arms(&participants.all),
         open: arms(&participants.open),
+        fit,
+        group,
     }
 }
 
-fn to_pb(name: String, Arm { share, units, goals, value, squares }: Arm) -> pb::ArmCounts {
-    pb::ArmCounts { name, share, units, goals, value, value_squares: squares }
+/// The periods in which a split adapted. They are found in the counts, so that no old fit has to be loaded.
+fn adapted_periods(
+    strata: &[Stratum],
+    segment: Option<&SegmentId>,
+    participants: &Participants,
+) -> Vec<pb::ExperimentPeriod> {
+    let mut periods = Vec::new();
+    for (version, counts) in &participants.all {
+        let places = strata.iter().flat_map(|stratum| stratum.places.iter().map(move |place| (stratum, place)));
+        let in_force = places.filter(|(_, (since, _))| since <= version).max_by_key(|(_, (since, _))| *since);
+        let Some((stratum, (_, Some(step)))) = in_force else { continue };
+        let of_split = counts.keys().filter(|figure| figure.variant.as_ref().is_some_and(|it| it.split == *step));
+        let stratum = Stratum { places: vec![(*version, Some(step.clone()))], ..stratum.clone() };
+        for weighting in of_split.filter_map(|figure| figure.weighting.as_ref()).collect::<BTreeSet<_>>() {
+            periods.push(period(&stratum, segment, Some(weighting), participants));
+        }
+    }
+    periods
 }
 
-fn from_pb(&pb::ArmCounts { share, units, goals, value, value_squares, .. }: &pb::ArmCounts) -> Arm {
-    Arm { share, units, goals, value, squares: value_squares }
+/// The counts of the trial of a policy. [`judge`] completes them.
+pub(crate) fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &Participants) -> pb::Experiment {
+    let arms = vec![(HELD_OUT.to_owned(), trial.share), (String::new(), 1.0 - trial.share)];
+    let stratum = Stratum { arms, has_value: trial.value.is_some(), places: vec![(DefinitionsVersion(0), None)] };
+    let (design, figures) = (trial.design(), participants.all.values().flat_map(Counts::keys));
+    let is_current =
+        |it: &&Arc<Weighting>| matches!(&***it, Weighting::Trial { design: known, .. } if *known == design);
+    let weightings: BTreeSet<_> = figures.filter_map(|figure| figure.weighting.as_ref()).filter(is_current).collect();
+    let mut periods: Vec<_> = weightings.into_iter().map(|it| period(&stratum, None, Some(it), participants)).collect();
+    for arms in periods.iter_mut().flat_map(|period| [&mut period.arms, &mut period.open]) {
+        arms.iter_mut().zip(TRIAL_ARMS).for_each(|(arm, name)| name.clone_into(&mut arm.name));
+    }
+    let arm = |(name, (_, share)): (&str, &(String, f64))| pb::ExperimentArm {
+        name: name.to_owned(),
+        share: *share,
+        ..Default::default()
+    };
+    pb::Experiment {
+        policy: policy.to_string(),
+        name: format!("trial {policy}"),
+        seed: trial.seed.clone(),
+        outcome: "conversion".to_owned(),
+        // The policy delays messages, so it may not have let them out yet to a participant whose window is open.
+        closed_windows_only: true,
+        arms: TRIAL_ARMS.into_iter().zip(&stratum.arms).map(arm).collect(),
+        periods,
+        ..Default::default()
+    }
+}
+
+fn to_pb(name: String, Arm { share, units, goals, value, squares, cost }: Arm) -> pb::ArmCounts {
+    pb::ArmCounts { name, share, units, goals, value, value_squares: squares, cost }
+}
+
+pub(crate) fn from_pb(&pb::ArmCounts { share, units, goals, value, value_squares, cost, .. }: &pb::ArmCounts) -> Arm {
+    Arm { share, units, goals, value, squares: value_squares, cost }
 }
 
 /// Adds what another node has counted. One that has not heard of the newest documents may mean another experiment, for a moment.
-pub(super) fn add(all: &mut [pb::Experiment], mut more: pb::Experiment) {
-    let identity = |it: &pb::Experiment| (it.split.clone(), it.segment.clone(), it.since_version);
+pub(crate) fn add(all: &mut [pb::Experiment], mut more: pb::Experiment) {
+    let identity = |it: &pb::Experiment| (it.split.clone(), it.policy.clone(), it.segment.clone(), it.since_version);
     let Some(known) = all.iter_mut().find(|known| identity(known) == identity(&more)) else { return };
-    if more.periods.is_empty() {
+    // Every node has the periods that follow from the documents, in the same order. It has the others only if it has counted in them.
+    let is_fixed = |period: &pb::ExperimentPeriod| period.fit.is_none() && period.group.is_empty();
+    let fixed = |it: &pb::Experiment| it.periods.iter().take_while(|period| is_fixed(period)).count();
+    if more.periods.is_empty() && more.policy.is_empty() {
         // The node runs a release that has only one period.
         let arms =
             more.arms.iter().map(|arm| pb::ArmCounts { units: arm.units, goals: arm.goals, ..Default::default() });
         more.periods = vec![pb::ExperimentPeriod { arms: arms.collect(), ..Default::default() }];
-    } else if more.periods.len() != known.periods.len() {
+    } else if fixed(&more) != fixed(known) {
         return;
     }
-    for (period, more) in known.periods.iter_mut().zip(&more.periods) {
+    for (place, more) in more.periods.into_iter().enumerate() {
+        let is_same = |it: &pb::ExperimentPeriod| {
+            (it.since_version, it.fit, &it.group) == (more.since_version, more.fit, &more.group)
+        };
+        let place = if is_fixed(&more) { Some(place) } else { known.periods.iter().position(is_same) };
+        let Some(period) = place.and_then(|place| known.periods.get_mut(place)) else {
+            known.periods.push(more);
+            continue;
+        };
         for (arm, more) in period.arms.iter_mut().zip(&more.arms).chain(period.open.iter_mut().zip(&more.open)) {
             *arm = to_pb(std::mem::take(&mut arm.name), from_pb(arm).plus(from_pb(more)));
         }
@@ -139,7 +266,7 @@ pub(super) fn total(experiment: &mut pb::Experiment) {
 }
 
 /// Compares each arm with the control.
-pub(super) fn judge(experiment: &mut pb::Experiment) {
+pub(crate) fn judge(experiment: &mut pb::Experiment) {
     total(experiment);
     let pb::Experiment { arms, periods, closed_windows_only, obstacle, outcome, .. } = experiment;
     if !obstacle.is_empty() {

@@ -26,6 +26,7 @@ pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calen
     for (measure, sum) in sums.into_iter().filter(|(_, sum)| sum.count > 0) {
         let all = count(String::new(), &sum);
         let named = |name| pb::Count { name, ..all.clone() };
+        let credit = || Some(pb::Credit { goals: Attribution::conversions(sum.count), value: sum.value });
         match measure {
             Measure::Entered | Measure::Arrived => (row.entered, row.customer_ids) = (all.count, all.customer_ids),
             Measure::Refused(reason) => row.refused.push(named(reason)),
@@ -56,20 +57,16 @@ pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calen
             Measure::HeldBy(journey) => row.held_by.push(named(journey.to_string())),
             Measure::SendingCost => row.sending_cost = Money(all.count).amount(),
             Measure::StepCost => row.step_cost = Money(all.count).amount(),
-            Measure::Credited(attribution) => {
-                let credit = Some(pb::Credit { goals: Attribution::conversions(sum.count), value: sum.value });
-                match attribution {
-                    Attribution::FirstTouch => row.first_touch = credit,
-                    Attribution::LastTouch => row.last_touch = credit,
-                    Attribution::EqualShares => row.equal_shares = credit,
-                }
-            }
+            Measure::Credited(Attribution::FirstTouch) => row.first_touch = credit(),
+            Measure::Credited(Attribution::LastTouch) => row.last_touch = credit(),
+            Measure::Credited(Attribution::EqualShares) => row.equal_shares = credit(),
             // No row has these.
             Measure::Message(MessageStatus::Failed | MessageStatus::NotSent)
             | Measure::Units { .. }
             | Measure::Converted { .. }
             | Measure::Squares { .. }
             | Measure::Observed { .. }
+            | Measure::Spent
             | Measure::Started
             | Measure::Completed
             | Measure::Joined

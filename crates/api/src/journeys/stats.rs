@@ -12,7 +12,7 @@ use baton_ports::record_store::Records;
 use baton_rpc::deadline::Deadline;
 use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
 use baton_rpc::status::Failure;
-use baton_stats::{By, Calendar, Counts, Depth, Grain, Measure, Page, Period, Query, Scope, Subject, Table, Variant};
+use baton_stats::{By, Calendar, Counts, Depth, Grain, Measure, Query, Scope, Subject, Table, Variant};
 use baton_storage::records::{Counting, Figures, ReadError, Whose, counting, has_customer};
 use baton_wire::instant;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
@@ -20,7 +20,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use futures::future::{OptionFuture, try_join_all};
 
-use super::experiments::{self, Participants, add_counts};
+use super::experiments::{self, Participants};
 use super::{JourneyService, rows};
 use crate::missing::check_segment;
 
@@ -78,13 +78,7 @@ impl JourneyService {
         let (mut table, mut totals, mut is_partial) = (Table::default(), Vec::new(), false);
         let mut participants = Participants::default();
         for part in try_join_all(reads).await? {
-            for (sum, more) in
-                [(&mut participants.all, part.participants.all), (&mut participants.open, part.participants.open)]
-            {
-                for (version, counts) in more {
-                    add_counts(sum, version, counts);
-                }
-            }
+            participants.add(part.participants);
             table.merge(part.table);
             totals.extend(part.totals);
             is_partial |= !part.is_whole;
@@ -119,26 +113,10 @@ impl JourneyService {
 
 fn read(records: &dyn Records, query: &Query, calendar: &Calendar, limit_experiments: bool) -> Result<Part, ReadError> {
     let figures = Figures::of(records)?;
-    let (totals, mut participants) =
-        (figures.totals(Depth::Journey, Whose::Of(&Scope::Customers))?, Participants::default());
-    if let Some(scope) = query.journey.clone().map(Scope::Journey) {
-        let today = Period::Day(calendar.day(calendar.now));
-        let first = query.periods(calendar).filter(|_| limit_experiments).and_then(|asked| calendar.start(asked.start));
-        let days = Calendar::from_day(calendar.day(first.map_or(calendar.now, |first| first.min(calendar.now))));
-        for (Page { period, subject, .. }, counts) in figures.days(&scope, &days, calendar)? {
-            if first.is_some() {
-                add_counts(&mut participants.all, subject.version, counts.clone());
-            }
-            if period >= today {
-                add_counts(&mut participants.open, subject.version, counts);
-            }
-        }
-        if first.is_none() {
-            for (subject, counts) in figures.totals(Depth::Steps, Whose::Of(&scope))? {
-                add_counts(&mut participants.all, subject.version, counts);
-            }
-        }
-    }
+    let totals = figures.totals(Depth::Journey, Whose::Of(&Scope::Customers))?;
+    let first = query.periods(calendar).filter(|_| limit_experiments).and_then(|asked| calendar.start(asked.start));
+    let of_journey = |id| Participants::read(&figures, &Scope::Journey(id), first, calendar);
+    let participants = query.journey.clone().map(of_journey).transpose()?.unwrap_or_default();
     let mut table = figures.table(query, calendar)?;
     omit_erased(records, &mut table)?;
     Ok(Part { table, totals, participants, is_whole: counting(records)? == Some(Counting::Everybody) })

@@ -51,7 +51,8 @@ impl MessageService {
         }
         // A mail is opened, and its link to unsubscribe is followed, any number of times, and each report would be kept.
         let is_known = record.reached(status).is_some_and(|first| at.is_none_or(|at| first <= at));
-        let link = link_name(&detail, &customer)
+        let aliases = known.sections().identity.aliases.iter().map(|alias| &alias.secondary);
+        let link = link_name(&detail, &aliases.chain([known.id()]).collect::<Vec<_>>())
             .filter(|_| status == MessageStatus::Clicked && self.system.format() >= Format::ANALYTICS);
         let is_known =
             is_known && link.is_none_or(|link| known.sections().enrolments.analytics.has_clicked(send, &link));

@@ -89,19 +89,24 @@ impl OwnCalls {
             Err(status) if status.code() == Code::NotFound => Vec::new(),
             Err(status) => return Err(status.into()),
         };
-        let sent = messages.into_iter().filter(|one| matches!(one.state.as_str(), "accepted" | "unknown"));
-        let read = |one: pb::Message| {
-            let (journey, step, channel) =
-                (one.journey.parse().ok()?, one.step.parse().ok()?, one.channel.parse().ok()?);
-            Some(SentMessage {
-                id: one.id.parse().ok()?,
-                version: DefinitionsVersion(one.definitions_version),
-                journey,
-                step,
-                channel,
-            })
-        };
-        Ok(sent.filter_map(read).collect())
+        Ok(messages.into_iter().filter_map(as_sent).collect())
+    }
+
+    /// One message, if it has gone out and is still kept.
+    pub async fn sent_message(&self, customer: &CustomerId, send: SendId) -> Result<Option<SentMessage>, OwnCallError> {
+        let mut request = pb::ListMessagesRequest { customer_id: customer.to_string(), ..Default::default() };
+        loop {
+            let page = match self.messages.list(bounded(request.clone())).await {
+                Ok(listed) => listed.into_inner(),
+                Err(status) if status.code() == Code::NotFound => return Ok(None),
+                Err(status) => return Err(status.into()),
+            };
+            let found = page.messages.into_iter().filter_map(as_sent).find(|one| one.id == send);
+            if found.is_some() || page.next_page_token.is_empty() {
+                return Ok(found);
+            }
+            request.page_token = page.next_page_token;
+        }
     }
 
     /// Says stop or start for a number; `true` if that turns it.
@@ -146,4 +151,15 @@ pub(super) fn bounded<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(CALL_MAX);
     request
+}
+
+fn as_sent(message: pb::Message) -> Option<SentMessage> {
+    let message = Some(message).filter(|one| matches!(one.state.as_str(), "accepted" | "unknown"))?;
+    Some(SentMessage {
+        id: message.id.parse().ok()?,
+        version: DefinitionsVersion(message.definitions_version),
+        journey: message.journey.parse().ok()?,
+        step: message.step.parse().ok()?,
+        channel: message.channel.parse().ok()?,
+    })
 }

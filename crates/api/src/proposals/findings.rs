@@ -151,7 +151,9 @@ impl Observed {
     fn winner(&self, experiment: &pb::Experiment) -> Option<Finding> {
         let is_undecided =
             !experiment.split.is_empty() && experiment.segment.is_empty() && experiment.winner.is_empty();
-        let (control, others) = experiment.arms.split_first().filter(|_| is_undecided)?;
+        let learns =
+            self.journey.splits().any(|(_, split)| split.experiment == experiment.name && split.learn().is_some());
+        let (control, others) = experiment.arms.split_first().filter(|_| is_undecided && !learns)?;
         let cost = |arm: &pb::ExperimentArm| {
             let rows = self.variants.iter().filter(|row| row.split == experiment.split && row.variant == arm.name);
             rows.map(|row| row.sending_cost + row.step_cost).sum::<f64>() / arm.units.max(1) as f64

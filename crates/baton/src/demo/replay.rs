@@ -28,6 +28,9 @@ const SIGN_IN_AFTER: SignedDuration = SignedDuration::from_mins(30);
 /// Customer time goes on this long after the last order.
 const AFTERWARDS: SignedDuration = SignedDuration::from_hours(24);
 
+/// The score of the examples is fitted this long after the first delivery.
+const LEARN_AFTER: SignedDuration = SignedDuration::from_hours(24 * 365);
+
 /// Hundredths, from 0 to 100; written `50%`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Percent(u8);
@@ -73,6 +76,7 @@ pub(super) async fn replay(
     let began = Instant::now();
     let mut replayed = Replayed { events: 0, ingest: Duration::ZERO, elapsed: Duration::ZERO };
     let mut last = None;
+    let mut learn_at = batches.keys().next().map(|first| *first + LEARN_AFTER);
     let kill_at = kill_leader_at.map(|percent| percent.step_of(batches.len()));
     for (number, (at, events)) in batches.into_iter().enumerate() {
         if kill_at == Some(number) {
@@ -81,6 +85,9 @@ pub(super) async fn replay(
             bar.println(format!("Killed and restarted node {}", killed?));
         } else {
             stage.advance(at).await?;
+        }
+        if learn_at.take_if(|due| *due <= at).is_some() {
+            stage.learn("lapsing").await?;
         }
         bar.set_message(at.strftime("%F").to_string());
         let sent = Instant::now();

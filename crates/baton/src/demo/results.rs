@@ -99,7 +99,9 @@ async fn proposals(stage: &Stage) -> Result<Vec<String>, baton_ctl::Failure> {
     client.ask(pb::ReviewRequest::default(), async |node, request| node.proposals().review(request).await).await?;
     let open = pb::ListProposalsRequest { workspace: 0, state: baton_wire::proposal::OPEN.to_owned() };
     let open = client.ask(open, async |node, request| node.proposals().list(request).await).await?.proposals;
-    let mut titles: Vec<_> = open.into_iter().map(|proposal| proposal.title).collect();
+    // When fits are proposed depends on the speed of the machine.
+    let reviewed = open.into_iter().filter(|proposal| proposal.author == baton_wire::proposal::DAILY_REVIEW);
+    let mut titles: Vec<_> = reviewed.map(|proposal| proposal.title).collect();
     titles.sort();
     Ok(titles)
 }

@@ -100,6 +100,25 @@ impl Stage {
         Ok(applied.await.map_err(baton_ctl::Failure::from)?.version)
     }
 
+    /// Fits a model and approves the fit, unless there is too little data.
+    pub async fn learn(&self, model: &str) -> Result<(), baton_ctl::Failure> {
+        let client = self.connection.client();
+        loop {
+            let request = pb::FitModelRequest { workspace: 0, id: model.to_owned() };
+            let number =
+                client.ask_for_long(request, async |node, request| node.models().fit(request).await).await?.proposal;
+            if number == 0 {
+                return Ok(());
+            }
+            let request = pb::DecideProposalRequest { number, by: "the demo".to_owned(), ..Default::default() };
+            match client.ask_for_long(request, async |node, request| node.proposals().approve(request).await).await {
+                // A scheduled fit has just replaced the proposal.
+                Err(status) if status.message().contains("already rejected") => {}
+                approved => return Ok(approved.map(drop)?),
+            }
+        }
+    }
+
     /// Lets everything happen that is due until then.
     pub async fn advance(&self, to: Timestamp) -> anyhow::Result<()> {
         let request =

@@ -1,7 +1,7 @@
 //! One proposal: its reason, changes, evidence and effect, with the form that approves or rejects it.
 
 use baton_wire::pb::v1 as pb;
-use baton_wire::proposal::{APPROVED, OPEN, OUTDATED};
+use baton_wire::proposal::{APPROVED, OPEN, OUTDATED, is_fit};
 use maud::{Markup, html};
 
 use super::journey::experiments;
@@ -23,7 +23,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let body = html! { div.with-side {
         div {
             section.sheet {
-                h2 { @if proposal.finding.is_some() { "Suggested by Baton’s daily review" } @else { "Proposed by " bdi { (proposal.author) } } }
+                h2 { @if proposal.finding.is_some() { "Suggested by Baton’s " (proposal.author) } @else { "Proposed by " bdi { (proposal.author) } } }
                 p.lead.typed { bdi { (details.reason) } }
                 p.soft { "For " @for name in &proposal.documents { (document(name)) ", " } "as of version " (proposal.base_version) }
             }
@@ -44,7 +44,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
                 (results(&details.insights, &details.experiments))
                 @if details.evidence.is_empty() && details.insights.is_empty() { p.soft { "None was given, and there are no statistics yet." } }
             } }
-            @if !proposal.is_note { section.sheet {
+            @if is_editable(&proposal) { section.sheet {
                 div.apart { h2 { "Who is affected" } span.soft { "counted on " (Clock::UTC.full(proposal.create_time)) } }
                 @if let Some(preview) = &details.preview { (customers(Ok(preview), &details.changes)) }
                 @else { p.soft { "The customers could not be counted. " code { "baton journey preview" } " counts them now." } }
@@ -57,15 +57,23 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     } };
     let about = html! { p.soft {
         (state(&proposal)) " Proposal " (proposal.number)
-        @if !proposal.is_note { " · " a href=(Address::of("patch").with("id", &proposal.number.to_string())) download { "Download patch" } }
+        @if is_editable(&proposal) { " · " a href=(Address::of("patch").with("id", &proposal.number.to_string())) download { "Download patch" } }
     } };
     Ok(Page { about, ..Page::new(Section::Proposals, &proposal.title, body) })
 }
 
+/// Whether it changes documents that people write.
+fn is_editable(proposal: &pb::Proposal) -> bool {
+    !proposal.is_note && !is_fit(proposal)
+}
+
 fn document(name: &str) -> Markup {
     let (kind, id) = name.split_once('/').unwrap_or_default();
-    let target =
-        if kind == "Journey" { Address::journey(id) } else { Address::of("publish").with("kind", kind).with("id", id) };
+    let target = match kind {
+        "Journey" => Address::journey(id),
+        "Fit" => Address::of("learning"),
+        _ => Address::of("publish").with("kind", kind).with("id", id),
+    };
     html! { a href=(target) { bdi { (name) } } }
 }
 
@@ -79,7 +87,7 @@ fn figures(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
         let sum = |of: fn(&pb::JourneyPreview) -> u64| number(journeys.iter().map(of).sum());
         let at_once = || "when this is published".to_owned();
         all.push(("Customers who enter or leave", sum(|it| it.enter + it.exit), at_once()));
-        all.push(("Messages sent at once", sum(|it| it.send), at_once()));
+        all.push(("Messages due at once, before budgets", sum(|it| it.send), at_once()));
     }
     html! { @if !all.is_empty() { (tiles(&all)) } }
 }
@@ -123,7 +131,7 @@ fn review(forms: Forms<'_>, proposal: &pb::Proposal, details: &pb::ProposalDetai
         label { "Comment" textarea name="comment" rows="3" maxlength="1000" placeholder=[(!proposal.is_note).then_some("Needed if you reject")] {} }
         @if can_approve { button.primary formaction=(Address::of(Act::ApproveProposal.name())) { "Approve and publish" } }
         div.acts {
-            @if !proposal.is_note { a.button href=(Address::of("publish").with("proposal", &id)) { "Edit as a draft" } }
+            @if is_editable(proposal) { a.button href=(Address::of("publish").with("proposal", &id)) { "Edit as a draft" } }
             button { @if proposal.is_note { "Dismiss" } @else { "Reject" } }
         }
         @if can_approve { p.soft { "Publishes exactly what you see." } }

@@ -159,12 +159,22 @@ fn differing(
     for (kind, id) in document_names(records)? {
         if revisions(records, &kind, &id, between.clone()).next().transpose()?.is_some() {
             changed.push((kind, id));
-        } else if matches!(Kind::named(&kind), Some(Kind::Journey | Kind::Segment | Kind::Policy | Kind::Measure)) {
+        } else if matches!(
+            Kind::named(&kind),
+            Some(Kind::Journey | Kind::Segment | Kind::Policy | Kind::Measure | Kind::Score)
+        ) {
             with_rules.push((kind, id));
         }
     }
     if changed.iter().any(|(kind, _)| kind == Kind::Channel.name()) {
         changed.append(&mut with_rules);
+    }
+    let is_score = |kind: &str| kind == Kind::Score.name();
+    let is_fit_of_score = |(kind, id): &(String, String)| {
+        kind == Kind::Fit.name() && with_rules.iter().any(|(kind, score)| is_score(kind) && score == id)
+    };
+    if changed.iter().any(|name| is_score(&name.0) || is_fit_of_score(name)) {
+        changed.extend(with_rules.into_iter().filter(|(kind, _)| is_score(kind) || kind == Kind::Segment.name()));
     }
     Ok(changed)
 }

@@ -50,7 +50,8 @@ impl DefinitionStore {
         let before = &before
             .ok_or_else(|| DefinitionsError::NotFound { kind: "version".to_owned(), id: version.to_string() })?;
         let sources: Vec<Source> = request.sources.iter().map(|file| Source::new(&file.name, &file.text)).collect();
-        let changes = in_turn(&turn, move || parse_all(&sources)).await?.map_err(|errors| invalid(&errors))?;
+        let mut changes = in_turn(&turn, move || parse_all(&sources)).await?.map_err(|errors| invalid(&errors))?;
+        let ignored = if request.is_fit { Vec::new() } else { take_fits(&mut changes) };
         let (changed, unchanged) = changed_documents(&base, &changes);
         let deleted = self.to_delete(request, (&base, &changes), before).await?;
         let whole = overlay(without(base, &deleted), changes);
@@ -71,8 +72,9 @@ impl DefinitionStore {
         let mut warnings = self.check_links(&compiled, &whole, &changed)?;
         warnings
             .extend(compiled.definitions.event_sources.values().filter_map(|source| self.credentials.warning(source)));
-        warnings.extend(changed.iter().filter_map(Document::id_warning));
+        warnings.extend(changed.iter().filter_map(Document::id_warning).chain(ignored));
         warnings.extend(likely_mistakes(&changed, &compiled.definitions).iter().map(ToString::to_string));
+        warnings.extend(deleted.iter().filter_map(|name| lifted_stops(name, before)));
         warnings.extend(self.item_warnings(&deleted).await?);
         Ok(Checked { compiled, next, changed, deleted, unchanged, warnings })
     }
@@ -86,6 +88,25 @@ async fn in_turn<T: Send + 'static>(
     let turn = Arc::clone(turn);
     let done = tokio::task::spawn_blocking(move || (job(), turn)).await;
     done.map(|(result, _)| result).map_err(|error| unavailable(&error))
+}
+
+/// A warning if a deleted document is a fit that stops variants.
+fn lifted_stops((kind, id): &Name, before: &baton_journey::definitions::Definitions) -> Option<String> {
+    let stops = &before.fits.get(id.as_str()).filter(|_| *kind == Kind::Fit)?.split.as_ref()?.stopped;
+    let variants: Vec<_> = stops.iter().map(|stop| stop.variant.as_str()).collect();
+    let variants = Some(variants.join(", ")).filter(|variants| !variants.is_empty())?;
+    Some(format!("deleting Fit/{id} gives customers to the variants that a guardrail has stopped: {variants}"))
+}
+
+/// Removes the fits, and gives a warning for each. A copy in somebody's files is likely to be stale.
+fn take_fits(documents: &mut Vec<Document>) -> Vec<String> {
+    let warning = |Document { source, id, .. }: Document| {
+        format!(
+            "{}: Fit/{id} is ignored, because Baton writes fits itself: use `baton model restore` to go back to one",
+            source.name
+        )
+    };
+    documents.extract_if(.., |document| document.kind == Kind::Fit).map(warning).collect()
 }
 
 /// The documents that are not deleted. They are renamed to `Kind/id`, because references mean more by that name than by a past file.

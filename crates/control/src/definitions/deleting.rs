@@ -44,7 +44,11 @@ impl DefinitionStore {
             }
             Deleting::Others => {
                 self.check_deletable().await?;
-                return Ok(names(base).difference(&names(changes)).cloned().collect());
+                return Ok(names(base)
+                    .difference(&names(changes))
+                    .filter(|(kind, _)| *kind != Kind::Fit)
+                    .cloned()
+                    .collect());
             }
             Deleting::Named(named) => named,
         };
@@ -77,7 +81,7 @@ impl DefinitionStore {
         let name =
             |name: &String| name.split_once('/').and_then(|(kind, id)| Some((Kind::named(kind)?, id.to_owned())));
         let mut deleted: Vec<Name> = deleted.iter().filter_map(name).collect();
-        deleted.retain(|(kind, _)| !matches!(kind, Kind::Template | Kind::Source));
+        deleted.retain(|(kind, _)| !matches!(kind, Kind::Template | Kind::Source | Kind::Fit));
         if deleted.is_empty() {
             return Ok(());
         }

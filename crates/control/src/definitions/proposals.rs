@@ -12,7 +12,7 @@ use baton_storage::records::{ReadError, audit_write, revision_at};
 use baton_wire::credential::principal;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
-use baton_wire::proposal::{APPROVED, OPEN, OUTDATED, REJECTED, decode, encode, new_file};
+use baton_wire::proposal::{APPROVED, OPEN, OUTDATED, REJECTED, decode, encode, is_fit, new_file};
 
 use super::requests::ApplyRequest;
 use super::{DefinitionStore, unavailable};
@@ -105,7 +105,7 @@ impl DefinitionStore {
             return Err(refused(format!("proposal {number} cannot be approved: {obstacle}")));
         }
         let sources = self.files_of(proposal.details.as_ref().map_or(&[], |details| &details.changes)).await?;
-        let request = ApplyRequest { sources, by: by.clone(), ..ApplyRequest::default() };
+        let request = ApplyRequest { sources, by: by.clone(), is_fit: is_fit(&proposal), ..ApplyRequest::default() };
         let approved =
             pb::Proposal { published_version: self.version().0 + 1, ..self.decided(proposal, APPROVED, by, comment) };
         self.apply_as(Some(&mut writer), &request, &format!("proposal approve {number}"), vec![row(&approved)]).await?;

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 /// A set of documents to publish.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent of each other")]
 pub struct ApplyRequest {
     /// The files, each with any number of documents.
     pub sources: Vec<DocumentFile>,
@@ -21,6 +22,8 @@ pub struct ApplyRequest {
     pub delete: Deleting,
     /// The enrolments of deleted journeys exit instead of finishing.
     pub exit: bool,
+    /// The files are fits that Baton has written. Otherwise, fits among them are ignored.
+    pub is_fit: bool,
 }
 
 /// Which documents a publish deletes.
@@ -31,7 +34,7 @@ pub enum Deleting {
     Nothing,
     /// These, by kind and id.
     Named(Vec<(String, String)>),
-    /// All that are not in the set.
+    /// All that are not in the set, except fits.
     Others,
 }
 

@@ -3,8 +3,10 @@
 use crate::{Exit, Failure};
 
 /// As documents write them.
-const KINDS: [&str; 10] =
-    ["Journey", "Segment", "Policy", "Template", "Topic", "Purpose", "Channel", "Source", "Catalog", "Measure"];
+const KINDS: [&str; 12] = [
+    "Journey", "Segment", "Policy", "Template", "Topic", "Purpose", "Channel", "Source", "Catalog", "Measure", "Score",
+    "Fit",
+];
 
 /// Reads a kind in any letter case, also when it means several: `journeys`. One that is not known here may be known to the node.
 #[expect(clippy::unnecessary_wraps, reason = "clap wants a parser that may fail")]

@@ -3,7 +3,7 @@
 use baton_client::Node;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
-use baton_wire::proposal::STATES;
+use baton_wire::proposal::{STATES, is_fit};
 use baton_wire::spreadsheet::csv;
 use tonic::{Code, Status};
 
@@ -127,11 +127,13 @@ impl ProposalVerb {
             Self::Approve(verb) => {
                 let call = async |node: Node, request| node.proposals().approve(request).await;
                 let approved = client.ask(decision(verb), call).await?;
-                let text = format!(
-                    "published as version {}\nMake the same change in your files, or the next `baton apply` will undo it: \
+                let reminder = format!(
+                    "\nMake the same change in your files, or the next `baton apply` will undo it: \
                      baton proposal show {} --patch | git apply --unidiff-zero",
-                    approved.published_version, approved.number
+                    approved.number
                 );
+                let reminder = if is_fit(&approved) { "" } else { &reminder };
+                let text = format!("published as version {}{reminder}", approved.published_version);
                 Answer::new(json::from_pb(&approved), text)
             }
             Self::Reject(verb) => {

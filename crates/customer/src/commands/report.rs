@@ -102,7 +102,8 @@ fn take(turn: &mut Turn<'_>, send: SendId, fate: &Fate<'_>) {
 
 /// Counts the first click on each link of a message, on the day on which the message was sent.
 fn count_click(turn: &mut Turn<'_>, send: SendId, url: &str) {
-    let link = link_name(url, turn.id).filter(|link| !turn.state.enrolments.analytics.has_clicked(send, link));
+    let ids: Vec<_> = turn.state.identity.aliases.iter().map(|alias| &alias.secondary).chain([turn.id]).collect();
+    let link = link_name(url, &ids).filter(|link| !turn.state.enrolments.analytics.has_clicked(send, link));
     let Some(link) = link.filter(|_| turn.environment.settings.format >= Format::ANALYTICS) else { return };
     let sent_at = turn.state.ledger.get(send).and_then(|send| send.counted_at()).unwrap_or(turn.at);
     turn.count_message(send, sent_at, Measure::Clicked(link.clone()), Amount::of(1));

@@ -54,7 +54,7 @@ impl Customer {
             visit: Visit(1),
         }];
         let decided = turn.govern(|ledger, world, budget| baton_governance::decide(&intents, ledger, world, budget));
-        let own = decided.iter().filter(|decided| decided.enrolment == enrolment);
+        let own = decided.decided.iter().filter(|decided| decided.enrolment == enrolment);
         let best = own.filter_map(|decided| of(&decided.verdict)).min();
         let best = best.unwrap_or_else(|| Prospect::NotSent(ReasonCode::Unreachable.as_str().to_owned()));
         let guard = if let StepKind::Message(message) = &step.kind { message.guard.as_ref() } else { None };

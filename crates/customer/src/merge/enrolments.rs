@@ -16,14 +16,15 @@ use crate::phases::enrolments::in_order;
 use crate::phases::exits::{self, Ending};
 use crate::phases::goals::Signal;
 use crate::phases::pass::touched::Touched;
-use crate::phases::{entries, goals, waits};
+use crate::phases::{attribution, entries, experiments, goals, waits};
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
-use crate::{Enrolment, Enrolments, Experiments, Exposure, Handover, RunCounts, Runs};
+use crate::{Arm, Enrolment, Enrolments, Experiments, Exposure, Handover, RunCounts, Runs, Watch};
 
 /// The secondary's events and sends must have been added.
 pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &Handover) {
     let mut theirs = Arc::new(state.enrolments.clone());
+    withdraw_duplicates(turn, Arc::make_mut(&mut theirs), secondary);
     if is_watching(&theirs) || is_watching(&turn.state.enrolments) {
         let ids: BTreeSet<&str> =
             state.aliases.iter().map(|alias| alias.secondary.as_str()).chain([secondary.as_str()]).collect();
@@ -47,6 +48,30 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &Handov
     moving.sort_by_key(|enrolment| (enrolment.entered_at, enrolment.id));
     for enrolment in moving {
         add(turn, enrolment, &our_runs);
+    }
+}
+
+/// Where both ids take part in an experiment, the secondary leaves it if it is still observed, so that the person counts once.
+fn withdraw_duplicates(turn: &mut Turn<'_>, theirs: &mut Enrolments, secondary: &CustomerId) {
+    let ours = Arc::clone(&turn.state.enrolments);
+    for (id, side) in
+        theirs.experiments.holdouts.iter_mut().filter(|(id, _)| ours.experiments.holdouts.contains_key(*id))
+    {
+        experiments::withdraw(turn, Arm::of_side(&id.0, side.held_out), &side.trial);
+        side.trial.watch = Watch::Closed;
+    }
+    for assignment in &mut theirs.experiments.assignments {
+        let Some(trial) = &assignment.trial else { continue };
+        let version = turn.environment.library.version(trial.version);
+        let journey = version.and_then(|it| it.journeys.get(&assignment.journey));
+        let split = journey.and_then(|it| it.splits().find(|(step, _)| **step == assignment.variant.split));
+        let is_twice = split.is_some_and(|(_, split)| {
+            let as_unit = |id: &CustomerId| Exposure { experiment: split.experiment.clone(), unit: id.to_string() };
+            theirs.exposures.contains_key(&as_unit(secondary)) && ours.exposures.contains_key(&as_unit(turn.id))
+        });
+        if is_twice && experiments::withdraw(turn, assignment.arm(), trial) {
+            assignment.trial = None;
+        }
     }
 }
 
@@ -79,7 +104,8 @@ fn show(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>], own: &[Arc<StoredEvent
             }
         }
         if begun_by <= at {
-            goals::reach_others(turn, Signal::Event(event), first_record);
+            goals::reach_others(turn, Signal::Event(event), usize::MAX);
+            attribution::credit_missed(turn, event, first_record);
         }
     }
 }
@@ -92,6 +118,12 @@ fn add(turn: &mut Turn<'_>, enrolment: &Enrolment, our_runs: &RunCounts) {
         Some((loser, Reason::new(ReasonCode::AlreadyLive, "")))
     } else {
         let refusal = forbidden(turn, enrolment, our_runs).or_else(|| entries::no_room_for(turn, enrolment));
+        let is_held_out = turn.current.journeys.get(&enrolment.journey).is_some_and(|journey| {
+            let side =
+                turn.state.enrolments.experiments.holdouts.get(&(journey.id.clone(), journey.holdout.seed.clone()));
+            journey.holdout.share > 0.0 && side.is_some_and(|side| side.held_out)
+        });
+        let refusal = refusal.or_else(|| is_held_out.then(|| Reason::new(ReasonCode::Holdout, "")));
         refusal.map(|reason| (enrolment.id, reason))
     };
     Arc::make_mut(&mut turn.state.enrolments).live.insert(enrolment.id, enrolment.clone());
@@ -159,7 +191,8 @@ fn unite_experiments(ours: &mut Enrolments, theirs: &Enrolments, secondary: &Cus
         }
     }
     ours.analytics.absorb(&theirs.analytics);
-    let Experiments { holdouts, assignments } = &mut ours.experiments;
+    // The secondary leaves the trials of policies, whichever side they were on: from now on, the primary's id decides what is waived.
+    let Experiments { holdouts, assignments, .. } = &mut ours.experiments;
     for (id, side) in theirs.experiments.holdouts.iter().take(Experiments::HOLDOUTS_MAX.saturating_sub(holdouts.len()))
     {
         holdouts.entry(id.clone()).or_insert_with(|| side.clone());

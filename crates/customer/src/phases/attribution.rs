@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use baton_journey::step::call::CALL;
 use baton_model::decision::Verdict;
+use baton_model::history::StoredEvent;
+use baton_model::send::Send;
 use baton_stats::{Amount, Attribution, Measure};
 
-use super::goals::worth;
+use super::goals::{Signal, concerns, worth};
 use crate::turn::Turn;
 
 /// Credits the goals in the records from `first_record` on, which one event has reached.
@@ -36,5 +38,23 @@ pub(super) fn credit(turn: &mut Turn<'_>, first_record: usize) {
     });
     for (attribution, (send, amount)) in ends.into_iter().chain(shares) {
         turn.count_message(send, turn.at, Measure::Credited(attribution), amount);
+    }
+}
+
+/// The same for an event that was sent under another id before a merge, unless it may have credited a message there.
+pub(crate) fn credit_missed(turn: &mut Turn<'_>, event: &StoredEvent, first_record: usize) {
+    let reached = turn.output.records[first_record..].iter().filter_map(|record| match &record.verdict {
+        Verdict::GoalReached { enrolled, .. } => Some(enrolled.enrolment),
+        _ => None,
+    });
+    let reached: BTreeSet<_> = reached.collect();
+    let may_have_credit = |send: &Send| {
+        let journey = turn.current.journeys.get(&send.kind.journey).filter(|_| !reached.contains(&send.enrolment))?;
+        let goal = journey.goal.as_ref().filter(|goal| concerns(goal, Signal::Event(event)))?;
+        let sent_at = send.counted_at().filter(|at| *at <= event.received_at)?;
+        Some(goal.within.is_none_or(|within| event.received_at <= within.after(sent_at, &turn.zone_for(journey))))
+    };
+    if !reached.is_empty() && !turn.state.ledger.sends().iter().any(|send| may_have_credit(&send) == Some(true)) {
+        credit(turn, first_record);
     }
 }

@@ -58,8 +58,9 @@ impl Transition {
     }
 
     /// With what led to it.
-    pub fn because(self, check: Check) -> Self {
-        Self { checks: vec![check], ..self }
+    pub fn because(mut self, check: Check) -> Self {
+        self.checks.push(check);
+        self
     }
 }
 

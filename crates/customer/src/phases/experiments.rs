@@ -1,21 +1,33 @@
-//! Experiments: who is in which arm, and whether they reach the goal. One watch serves hold-outs and A/B tests. It begins when the unit
-//! gets its arm and ignores what the enrolment does afterwards, so that the arms differ in nothing but their treatment.
+//! Experiments: who is in which arm, and whether they reach the goal. One watch serves hold-outs, A/B tests and the trials
+//! of policies. It begins when the unit gets its arm and ignores what the enrolment does afterwards, so that the arms differ in nothing but
+//! their treatment.
 
 use std::sync::Arc;
 
 use baton_journey::journey::Journey;
+use baton_learning::to_parts;
 use baton_model::format::Format;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
-use baton_model::text_id::{CorrelationKey, SegmentId};
+use baton_model::text_id::{CorrelationKey, PolicyId, SegmentId};
 use baton_model::value::Packed;
-use baton_stats::{Amount, Fact, Figure, Measure, Scope, Subject, Variant};
+use baton_stats::{Amount, Fact, Figure, Measure, Subject, Variant, Weighting};
 use jiff::Timestamp;
 
-use super::goals::{self, Signal, Watcher};
+use super::goals::{self, Conversion, Signal, Watcher};
+use crate::state::experiments::Owner;
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
-use crate::{Analytics, Arm, Assignment, Experiments, Side, Trial, Watch};
+use crate::{Analytics, Arm, Assignment, Experiments, Side, Stratum, Trial, Watch};
+
+/// Under which weights a unit that is new to an A/B test got its variant.
+pub(crate) struct Assigned<'a> {
+    /// The version of the journey that chose the variant.
+    pub version: DefinitionsVersion,
+    pub journey: &'a Journey,
+    /// For a split that adapts: the stratum, and the chance that the variant had.
+    pub adapted: Option<(Stratum, f64)>,
+}
 
 /// Notes the customer's side of a journey's hold-out, unless they have one.
 pub(super) fn take_side(
@@ -34,21 +46,38 @@ pub(super) fn take_side(
     }
     // The side is noted even if it cannot be counted. After a goal is added, re-entry rules treat the two sides differently.
     let watch = journey.has_event_goal().then(|| watch_goal(turn, journey, key, &event.properties)).flatten();
-    let trial = new_trial(turn.current.version, compared_segments(turn, journey), watch.unwrap_or(Watch::Closed));
+    let trial = Trial::new(turn.current.version, watch.unwrap_or(Watch::Closed));
+    let trial = Trial { segments: compared_segments(turn, journey), ..trial };
     if trial.watch != Watch::Closed {
-        count_unit(turn, Arm::of_side(&journey.id, held_out), &trial);
+        count_unit(turn, Arm::of_side(&journey.id, held_out), &trial, 0.0);
     }
     changed(turn).holdouts.insert(id, Side { held_out, trial });
 }
 
-/// Notes the variant of an enrolment, the first time that it passes the step. If its unit is new to the experiment, `counted_in` is
-/// the version of the journey whose weights chose the variant.
-pub(crate) fn assign(
-    turn: &mut Turn<'_>,
-    id: EnrolmentId,
-    variant: Variant,
-    counted_in: Option<(DefinitionsVersion, &Journey)>,
-) {
+/// Lets the customer take part in the trial of a policy that stands in the way of a message, unless they already do.
+pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId) {
+    let current = Arc::clone(&turn.current);
+    let Some(design) = current.policies.get(policy).and_then(|policy| policy.trial.as_ref()) else { return };
+    let (known, id) = (&turn.state.enrolments.experiments.policies, (policy.clone(), design.seed.clone()));
+    if known.contains_key(&id) || known.len() >= Experiments::HOLDOUTS_MAX {
+        return;
+    }
+    let zone = turn.state.zone.get().unwrap_or(&turn.environment.settings.fallback_zone);
+    let (held_out, until) = (design.waives(turn.id), Some(design.within.after(turn.at, zone)));
+    let weighting = Arc::new(Weighting::Trial { design: design.design(), waived: to_parts(design.share) });
+    let stratum = Some(Stratum { version: DefinitionsVersion(0), weighting, until });
+    let trial = Trial { stratum, ..Trial::new(current.version, Watch::Goal { until, key: None, context: None }) };
+    count_unit(
+        turn,
+        Arm::of_policy(policy, held_out),
+        &trial,
+        if held_out { design.share } else { 1.0 - design.share },
+    );
+    changed(turn).policies.insert(id, Side { held_out, trial });
+}
+
+/// Notes the variant of an enrolment, the first time that it passes the step. It is `counted` if its unit is new to the experiment.
+pub(crate) fn assign(turn: &mut Turn<'_>, id: EnrolmentId, variant: Variant, counted: Option<Assigned<'_>>) {
     let (enrolments, format) = (Arc::clone(&turn.state.enrolments), turn.environment.settings.format);
     let Some(enrolment) = enrolments.live.get(&id).filter(|_| format >= Format::FIGURES) else { return };
     let known = &enrolments.experiments.assignments;
@@ -63,17 +92,19 @@ pub(crate) fn assign(
         let Some(oldest) = known.iter().position(is_over) else { return };
         changed(turn).assignments.remove(oldest);
     }
-    let trial = counted_in.and_then(|(version, journey)| {
+    let chance = counted.as_ref().and_then(|counted| counted.adapted.as_ref()).map_or(0.0, |(_, chance)| *chance);
+    let trial = counted.and_then(|Assigned { version, journey, adapted }| {
         let watch = if journey.goal.is_some() && format >= Format::TRIALS {
             watch_goal(turn, journey, enrolment.key.as_ref(), enrolment.context())?
         } else {
             Watch::Enrolment
         };
-        Some(new_trial(version, enrolments.analytics.segments_of(id).to_vec(), watch))
+        let stratum = adapted.map(|(stratum, _)| Stratum { until: watch.until(), ..stratum });
+        Some(Trial { segments: enrolments.analytics.segments_of(id).to_vec(), stratum, ..Trial::new(version, watch) })
     });
     let assignment = Assignment { enrolment: id, journey: enrolment.journey.clone(), variant, at: turn.at, trial };
     if let Some(trial) = &assignment.trial {
-        count_unit(turn, assignment.arm(), trial);
+        count_unit(turn, assignment.arm(), trial, chance);
     }
     changed(turn).assignments.push(assignment);
 }
@@ -101,13 +132,35 @@ pub(super) fn watch(turn: &mut Turn<'_>, signal: Signal<'_>) {
         if until.is_some_and(|until| turn.at > until) {
             return Some(Trial { watch: Watch::Closed, segments: Vec::new(), ..trial.clone() });
         }
-        let journey = turn.environment.library.version(trial.version)?.journeys.get(arm.journey)?;
-        let view = View { journey: Some(journey), context: context.as_ref(), ..View::default() };
-        let conversion = goals::converts(turn, Watcher { view, enrolment: arm.enrolment, key: key.as_ref() }, signal)?;
-        let has_value = journey.goal.as_ref()?.value.is_some() && turn.environment.settings.format >= Format::TRIALS;
+        let (conversion, has_value) = match arm.owner {
+            Owner::Journey(id) => {
+                let journey = turn.environment.library.version(trial.version)?.journeys.get(id)?;
+                let view = View { journey: Some(journey), context: context.as_ref(), ..View::default() };
+                let watcher = Watcher { view, enrolment: arm.enrolment, key: key.as_ref() };
+                (goals::converts(turn, watcher, signal)?, journey.goal.as_ref()?.value.is_some())
+            }
+            Owner::Policy(id) => converts_in_trial(turn, id, trial.version, signal)?,
+        };
+        let has_value = has_value && turn.environment.settings.format >= Format::TRIALS;
         let value = goals::worth(conversion.value.as_ref()).filter(|_| has_value).unwrap_or_default();
         Some(convert(turn, arm, trial, value, has_value && until.is_some()))
     });
+}
+
+/// Whether the signal reaches the goal of a policy's trial, and whether that goal has a value.
+fn converts_in_trial(
+    turn: &mut Turn<'_>,
+    policy: &PolicyId,
+    version: DefinitionsVersion,
+    signal: Signal<'_>,
+) -> Option<(Conversion, bool)> {
+    let Signal::Event(event) = signal else { return None };
+    let design = turn.environment.library.version(version)?.policies.get(policy)?.trial.as_ref()?;
+    let view = View { policy: Some(policy), event: Some(event), ..View::default() };
+    let is_goal =
+        design.event == event.name && design.filter.as_ref().is_none_or(|rule| turn.evaluate(rule, view).value);
+    let value = design.value.as_ref().filter(|_| is_goal).and_then(|value| turn.value(value, view));
+    is_goal.then_some((Conversion { value }, design.value.is_some()))
 }
 
 /// An enrolment has reached its goal.
@@ -119,8 +172,8 @@ pub(super) fn reach(turn: &mut Turn<'_>, id: EnrolmentId) {
 
 /// Replaces the trials for which `next` gives another.
 fn update(turn: &mut Turn<'_>, mut next: impl FnMut(&mut Turn<'_>, Arm<'_>, &Trial) -> Option<Trial>) {
-    let Experiments { holdouts, assignments } = &turn.state.enrolments.experiments;
-    if holdouts.is_empty() && assignments.is_empty() {
+    let Experiments { holdouts, assignments, policies } = &turn.state.enrolments.experiments;
+    if holdouts.is_empty() && assignments.is_empty() && policies.is_empty() {
         return;
     }
     let before = Arc::clone(&turn.state.enrolments);
@@ -141,10 +194,6 @@ fn watch_goal(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>, 
     has_room.then(|| Watch::Goal { until, key: key.cloned(), context: context.cloned() })
 }
 
-fn new_trial(version: DefinitionsVersion, segments: Vec<SegmentId>, watch: Watch) -> Trial {
-    Trial { version, segments, converted: false, value: 0.0, watch }
-}
-
 /// Counts a conversion, and gives the trial after it. One that `stays_open` adds up the value of further conversions.
 fn convert(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial, value: f64, stays_open: bool) -> Trial {
     let (total, held_out) = (trial.value + value, arm.held_out);
@@ -156,17 +205,38 @@ fn convert(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial, value: f64, stays_o
     Trial { converted: true, value: total, watch, ..trial.clone() }
 }
 
-fn count_unit(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial) {
-    count(turn, arm, trial, &Measure::Units { held_out: arm.held_out }, &Amount::of(1));
+/// Takes a unit out of the counts again, and says whether it could. A closed trial no longer knows on which day it was counted, and one
+/// with a stratum does not know with which chance.
+pub(crate) fn withdraw(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial) -> bool {
+    let (is_known, held_out) = (matches!(trial.watch, Watch::Goal { .. }) && trial.stratum.is_none(), arm.held_out);
+    if is_known {
+        count(turn, arm, trial, &Measure::Units { held_out }, &Amount::of(-1));
+    }
+    if is_known && trial.converted {
+        count(turn, arm, trial, &Measure::Converted { held_out }, &Amount { value: -trial.value, ..Amount::of(-1) });
+        let squares = Amount { value: -trial.value * trial.value, ..Amount::default() };
+        count(turn, arm, trial, &Measure::Squares { held_out }, &squares);
+    }
+    is_known
+}
+
+/// `chance` is the one with which the unit got its arm, if the trial has a stratum.
+fn count_unit(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial, chance: f64) {
+    count(turn, arm, trial, &Measure::Units { held_out: arm.held_out }, &Amount { value: chance, ..Amount::of(1) });
 }
 
 /// Counts for the whole arm and for each of the trial's segments, on the day on which its window ends.
 fn count(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial, measure: &Measure, amount: &Amount) {
-    let version = turn.environment.library.since(arm.journey, trial.version);
+    let version = match (&trial.stratum, arm.owner) {
+        (Some(stratum), _) => stratum.version,
+        (None, Owner::Journey(journey)) => turn.environment.library.since(journey, trial.version),
+        (None, Owner::Policy(_)) => return,
+    };
     let at: Option<Timestamp> = trial.watch.until().filter(|_| turn.environment.settings.format >= Format::TRIALS);
     for segment in [None].into_iter().chain(trial.segments.iter().cloned().map(Some)) {
-        let subject = Subject { scope: Scope::Journey(arm.journey.clone()), version };
-        let figure = Figure { variant: arm.variant.cloned(), segment, ..Figure::of(measure.clone()) };
+        let subject = Subject { scope: arm.scope(), version };
+        let weighting = trial.stratum.as_ref().map(|stratum| Arc::clone(&stratum.weighting));
+        let figure = Figure { variant: arm.variant.cloned(), segment, weighting, ..Figure::of(measure.clone()) };
         turn.output.counted.push(Fact { subject, at, figure, amount: amount.clone() });
     }
 }

@@ -138,7 +138,7 @@ pub(crate) fn worth(value: Option<&Value>) -> Option<f64> {
     number.filter(|number| number.is_finite()).map(|number| number.clamp(-WORTH_MAX, WORTH_MAX))
 }
 
-fn concerns(goal: &Goal, signal: Signal<'_>) -> bool {
+pub(super) fn concerns(goal: &Goal, signal: Signal<'_>) -> bool {
     match (&goal.trigger, signal) {
         (GoalTrigger::Event(pattern), Signal::Event(event)) => pattern.event == event.name,
         (GoalTrigger::Status { status, .. }, Signal::Statuses(_, statuses)) => statuses.contains(status),

@@ -1,10 +1,11 @@
 //! Rounds: runnable enrolments do their steps up to the next wait, then governance decides about all their messages
 //! together; what it decides may make enrolments runnable again.
 
+use baton_governance::Decisions;
 use baton_model::ids::EnrolmentId;
 
-use super::depart;
 use super::enrolments::in_order;
+use super::{depart, experiments};
 use crate::Waiting;
 use crate::phases::pass::touched::Touched;
 use crate::steps;
@@ -48,7 +49,11 @@ fn is_runnable(turn: &Turn<'_>, id: EnrolmentId) -> bool {
 /// pending: governance notes when a rule that silences begins and ceases to hold.
 fn govern(turn: &mut Turn<'_>) -> bool {
     let intents = std::mem::take(&mut turn.intents);
-    let decided = turn.govern(|ledger, world, budget| baton_governance::decide(&intents, ledger, world, budget));
+    let Decisions { decided, tried } =
+        turn.govern(|ledger, world, budget| baton_governance::decide(&intents, ledger, world, budget));
     turn.take_decided(decided);
+    for policy in &tried {
+        experiments::join_trial(turn, policy);
+    }
     !intents.is_empty() || turn.touched.sends
 }

@@ -1,11 +1,12 @@
-//! Where a customer is in experiments: on which side of a hold-out, and in which variants.
+//! Where a customer is in experiments: on which side of a hold-out or of the trial of a policy, and in which variants.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
-use baton_model::text_id::{CorrelationKey, JourneyId, SegmentId};
+use baton_model::text_id::{CorrelationKey, JourneyId, PolicyId, SegmentId};
 use baton_model::value::Packed;
-use baton_stats::Variant;
+use baton_stats::{Scope, Variant, Weighting};
 use jiff::Timestamp;
 
 /// The most bytes of the contexts that goals read: of all trials, and again of all ended enrolments.
@@ -18,10 +19,12 @@ pub struct Experiments {
     pub holdouts: BTreeMap<(JourneyId, String), Side>,
     /// In the order in which they were given.
     pub assignments: Vec<Assignment>,
+    /// By policy and seed. A customer for whom the policy is waived is held out.
+    pub policies: BTreeMap<(PolicyId, String), Side>,
 }
 
 impl Experiments {
-    /// The most hold-outs. A further one does not count the customer.
+    /// The most hold-outs, and the most trials of policies. A further one does not count the customer.
     pub const HOLDOUTS_MAX: usize = 2_000;
 
     /// The most assignments; those of the oldest enrolments that have ended and are no longer observed leave first.
@@ -31,12 +34,14 @@ impl Experiments {
     pub fn trials(&self) -> impl Iterator<Item = (Arm<'_>, &Trial)> {
         let sides =
             self.holdouts.iter().map(|((journey, _), side)| (Arm::of_side(journey, side.held_out), &side.trial));
-        sides.chain(self.assignments.iter().filter_map(|one| Some((one.arm(), one.trial.as_ref()?))))
+        let policies =
+            self.policies.iter().map(|((policy, _), side)| (Arm::of_policy(policy, side.held_out), &side.trial));
+        sides.chain(policies).chain(self.assignments.iter().filter_map(|one| Some((one.arm(), one.trial.as_ref()?))))
     }
 
     /// The same trials in the same order.
     pub(crate) fn trials_mut(&mut self) -> impl Iterator<Item = &mut Trial> {
-        let sides = self.holdouts.values_mut().map(|side| &mut side.trial);
+        let sides = self.holdouts.values_mut().chain(self.policies.values_mut()).map(|side| &mut side.trial);
         sides.chain(self.assignments.iter_mut().filter_map(|one| one.trial.as_mut()))
     }
 
@@ -83,15 +88,33 @@ impl Assignment {
 /// The group of an experiment that a trial belongs to.
 #[derive(Debug, Clone, Copy)]
 pub struct Arm<'a> {
-    pub(crate) journey: &'a JourneyId,
+    pub(crate) owner: Owner<'a>,
     pub(crate) variant: Option<&'a Variant>,
     pub(crate) enrolment: Option<EnrolmentId>,
     pub(crate) held_out: bool,
 }
 
+/// The document that has an experiment.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Owner<'a> {
+    Journey(&'a JourneyId),
+    Policy(&'a PolicyId),
+}
+
 impl<'a> Arm<'a> {
+    pub(crate) fn of_policy(policy: &'a PolicyId, held_out: bool) -> Self {
+        Self { owner: Owner::Policy(policy), variant: None, enrolment: None, held_out }
+    }
+
+    pub(crate) fn scope(self) -> Scope {
+        match self.owner {
+            Owner::Journey(journey) => Scope::Journey(journey.clone()),
+            Owner::Policy(policy) => Scope::Policy(policy.clone()),
+        }
+    }
+
     pub(crate) fn of_side(journey: &'a JourneyId, held_out: bool) -> Self {
-        Self { journey, variant: None, enrolment: None, held_out }
+        Self { owner: Owner::Journey(journey), variant: None, enrolment: None, held_out }
     }
 }
 
@@ -108,6 +131,26 @@ pub struct Trial {
     pub value: f64,
     /// What can still convert it.
     pub watch: Watch,
+    /// Where it is counted, if the version of its journey does not determine its weights.
+    pub stratum: Option<Stratum>,
+}
+
+impl Trial {
+    /// A trial that has just begun.
+    pub fn new(version: DefinitionsVersion, watch: Watch) -> Self {
+        Self { version, segments: Vec::new(), converted: false, value: 0.0, watch, stratum: None }
+    }
+}
+
+/// The units that got their arms under the same weights.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Stratum {
+    /// The version under which they are counted.
+    pub version: DefinitionsVersion,
+    /// What else the weights depended on.
+    pub weighting: Arc<Weighting>,
+    /// The end of this unit's window. Its costs count for that day, even after it has converted.
+    pub until: Option<Timestamp>,
 }
 
 /// What can convert the unit of a trial.

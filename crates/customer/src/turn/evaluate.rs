@@ -4,12 +4,12 @@ use baton_journey::binding::Binding;
 use baton_journey::journey::Journey;
 use baton_model::decision::Check;
 use baton_model::explain::Explain;
-use baton_model::history::StoredEvent;
+use baton_model::history::{Past as _, StoredEvent};
 use baton_model::ids::EnrolmentId;
 use baton_model::profile::Profile;
-use baton_model::text_id::{MeasureId, SegmentId};
+use baton_model::text_id::{MeasureId, PolicyId, SegmentId};
 use baton_model::value::{Packed, Value};
-use baton_rules::{Document, Expression, Facts, Outcome, Rule, Scope};
+use baton_rules::{Document, Expression, Facts, Outcome, Rule, Scope, Score};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -26,6 +26,8 @@ pub(crate) struct View<'v> {
     pub segment: Option<&'v SegmentId>,
     /// The measure whose rule or expression it is.
     pub measure: Option<&'v MeasureId>,
+    /// The policy whose trial it belongs to.
+    pub policy: Option<&'v PolicyId>,
     /// The enrolment, for its context.
     pub enrolment: Option<EnrolmentId>,
     /// The current event.
@@ -53,10 +55,11 @@ impl<'v> View<'v> {
     }
 
     fn document(self) -> Document<'v> {
-        match (self.journey, self.measure) {
-            (Some(journey), _) => Document { kind: "journey", id: journey.id.as_str() },
-            (None, Some(measure)) => Document { kind: "measure", id: measure.as_str() },
-            (None, None) => Document { kind: "segment", id: self.segment.map_or("", SegmentId::as_str) },
+        match (self.journey, self.measure, self.policy) {
+            (Some(journey), ..) => Document { kind: "journey", id: journey.id.as_str() },
+            (_, Some(measure), _) => Document { kind: "measure", id: measure.as_str() },
+            (.., Some(policy)) => Document { kind: "policy", id: policy.as_str() },
+            _ => Document { kind: "segment", id: self.segment.map_or("", SegmentId::as_str) },
         }
     }
 }
@@ -110,6 +113,12 @@ impl Turn<'_> {
                 self.value(expression, view).filter(|value| !value.is_deeper_than(Value::NESTING_MAX))
             }
         }
+    }
+
+    /// The signals of a score that held at an earlier instant. The incremental state of rules does not reach back that far.
+    pub fn pattern(&self, score: &Score, at: Timestamp) -> Option<u64> {
+        let zone = zone(&self.state, None, &self.environment.settings.fallback_zone);
+        score.pattern(&Facts { history: self.log.events(), ..self.facts(zone) }, at)
     }
 
     /// Adds the events of this decision to the state of rules.

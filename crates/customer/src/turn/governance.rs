@@ -31,6 +31,7 @@ impl Turn<'_> {
             live_journeys,
             taxonomy: &self.current.taxonomy,
             policies: &self.current.policies,
+            engagement: self.current.engagement(),
             messages: &self.messages,
             capabilities: &settings.capabilities,
             holds: Holds {

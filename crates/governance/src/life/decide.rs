@@ -13,13 +13,14 @@ mod queue;
 mod recheck;
 mod turn;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_model::decision::{Check, Enrolled, Verdict};
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, Send, SendState};
+use baton_model::text_id::PolicyId;
 use baton_rules::DecisionBudget;
 
 use queue::Queue;
@@ -28,10 +29,19 @@ use super::alternate;
 use crate::decided::Decided;
 use crate::intent::Intent;
 use crate::ledger::Ledger;
-use crate::message::Strategy;
+use crate::message::{Message, Strategy};
 use crate::pipeline::reachability::reachable;
-use crate::pipeline::suppression;
+use crate::pipeline::{Subject, named, passed, suppression, trials};
 use crate::world::World;
+
+/// What [`decide`] has found.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Decisions {
+    /// What has changed.
+    pub decided: Vec<Decided>,
+    /// The policies with a trial that have blocked a message, or would have if they were not waived for the customer.
+    pub tried: BTreeSet<PolicyId>,
+}
 
 /// Re-checks every pending send and runs the pipeline for new intents and deferred sends together. Only what changed is
 /// returned.
@@ -40,7 +50,7 @@ pub fn decide(
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
     budget: &mut DecisionBudget,
-) -> Vec<Decided> {
+) -> Decisions {
     suppression::watch(ledger, world, budget);
     let mut round = Round {
         world,
@@ -51,6 +61,7 @@ pub fn decide(
         displaced: false,
         new_sends: Vec::new(),
         decided: Vec::new(),
+        tried: BTreeSet::new(),
     };
     let pending: Vec<_> = round.ledger.pending().map(|send| send.id).collect();
     for id in pending {
@@ -64,7 +75,7 @@ pub fn decide(
             round.take_turn(send);
         }
     }
-    round.decided
+    Decisions { decided: round.decided, tried: round.tried }
 }
 
 /// One run through everything that is pending.
@@ -81,9 +92,26 @@ struct Round<'r, 'w> {
     /// The categories of the sends that this round's intents made.
     new_sends: Vec<Category>,
     decided: Vec<Decided>,
+    tried: BTreeSet<PolicyId>,
 }
 
 impl Round<'_, '_> {
+    /// Notes the trials whose policies stand in the way of a send. Gives a check for each policy that is waived.
+    fn note_trials(&mut self, send: &Send, message: &Message<'_>) -> Vec<Check> {
+        let subject = Subject { send, message, ledger: self.ledger, world: self.world };
+        let mut checks = Vec::new();
+        for policy in trials::blocking(&subject, self.budget) {
+            self.tried.insert(policy.id.clone());
+            if policy.trial.as_ref().is_some_and(|trial| trial.waives(self.world.customer)) {
+                checks.push(passed(
+                    named("trial", &policy.id),
+                    "the policy would block this, but is waived for the customer",
+                ));
+            }
+        }
+        checks
+    }
+
     /// Queues the sends of a new intent. A visit that has sends was asked for before; their decisions stand.
     fn ask_for(&mut self, intent: &Intent) {
         if self.ledger.visit(intent.enrolment, &intent.step, intent.visit).next().is_some() {

@@ -15,7 +15,7 @@ use jiff::Timestamp;
 use super::arbitration::{self, Contest};
 use super::{Refusal, Subject, named, passed, refused};
 use crate::ledger::Ledger;
-use crate::policy::{FrequencyCap, PolicyCheck, applicable};
+use crate::policy::{FrequencyCap, Policy, PolicyCheck, applicable};
 use crate::world::World;
 
 /// The most messages that a record names as those that have the places of a cap.
@@ -133,9 +133,17 @@ pub(super) fn blockers(subject: &Subject<'_>) -> Vec<JourneyId> {
     journeys
 }
 
+/// Whether a cap of that policy is full.
+pub(super) fn blocks<'s>(subject: &Subject<'s>, policy: &'s Policy) -> bool {
+    policy.checks.iter().any(|check| {
+        matches!(check, PolicyCheck::FrequencyCap(cap)
+            if cap.scope.concerns(subject.send) && standing(subject, &policy.id, cap).missing() > 0)
+    })
+}
+
 /// Counts each cap that concerns the message.
 fn standings<'s>(subject: &Subject<'s>) -> Vec<Standing<'s>> {
-    applicable(subject.world.policies, subject.message)
+    applicable(subject.world, subject.message)
         .flat_map(|policy| policy.checks.iter().map(move |check| (&policy.id, check)))
         .filter_map(|(id, check)| match check {
             PolicyCheck::FrequencyCap(cap) if cap.scope.concerns(subject.send) => Some(standing(subject, id, cap)),

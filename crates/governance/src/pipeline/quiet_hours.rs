@@ -4,6 +4,7 @@
 use baton_model::decision::Check;
 use baton_model::plural::counted;
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::text_id::PolicyId;
 use baton_model::time::zone_name;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -15,21 +16,38 @@ use crate::policy::{PolicyCheck, QuietHours, applicable};
 /// Quiet hours repeat every week: a time that is not open within so long, with a day for the clock's changes, never is.
 const OPENING_WITHIN: SignedDuration = SignedDuration::from_hours(8 * 24);
 
+/// The quiet hours that apply to a message, and the zones in which they do, the customer's first.
+pub(super) struct Applicable<'s> {
+    policies: Vec<(&'s PolicyId, &'s QuietHours)>,
+    zones: Vec<&'s TimeZone>,
+}
+
+impl<'s> Applicable<'s> {
+    pub(super) fn to(subject: &'s Subject<'_>) -> Self {
+        let Subject { send, message, world, .. } = subject;
+        let country = country::of(world.profile);
+        let policies: Vec<_> = applicable(world, message)
+            .flat_map(|policy| policy.checks.iter().map(move |check| (&policy.id, check)))
+            .filter_map(|(id, check)| match check {
+                PolicyCheck::QuietHours(quiet) if quiet.concerns(send, country.as_deref()) => Some((id, quiet)),
+                _ => None,
+            })
+            .collect();
+        let zone = world.zone_of(message);
+        let more_zones = country.as_deref().filter(|_| world.zone_assumed).map_or(&[][..], country::zones);
+        Self { policies, zones: std::iter::once(zone).chain(more_zones).collect() }
+    }
+
+    pub(super) fn is_quiet(&self, at: Timestamp) -> bool {
+        self.policies.iter().any(|(_, quiet)| ends(quiet, &self.zones, at).is_some())
+    }
+}
+
 /// Refuses in a quiet hour; the row can pass when none of the policies holds in any of the zones.
 pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
-    let Subject { send, message, world, .. } = subject;
-    let country = country::of(world.profile);
-    let policies: Vec<_> = applicable(world.policies, message)
-        .flat_map(|policy| policy.checks.iter().map(move |check| (&policy.id, check)))
-        .filter_map(|(id, check)| match check {
-            PolicyCheck::QuietHours(quiet) if quiet.concerns(send, country.as_deref()) => Some((id, quiet)),
-            _ => None,
-        })
-        .collect();
-    let zone = world.zone_of(message);
-    let more_zones = country.as_deref().filter(|_| world.zone_assumed).map_or(&[][..], country::zones);
-    let zones: Vec<_> = std::iter::once(zone).chain(more_zones).collect();
-    let seen = match more_zones.len() {
+    let (Applicable { policies, zones }, world) = (Applicable::to(subject), subject.world);
+    let zone = zones[0];
+    let seen = match zones.len() - 1 {
         _ if !world.zone_assumed => format!("time zone {}", zone_name(zone)),
         0 => format!("assumed time zone {}", zone_name(zone)),
         more => format!(
@@ -61,11 +79,7 @@ fn ends(quiet: &QuietHours, zones: &[&TimeZone], at: Timestamp) -> Option<Timest
 }
 
 /// The first instant from `at` on that no policy calls quiet in any zone.
-fn opening(
-    policies: &[(&baton_model::text_id::PolicyId, &QuietHours)],
-    zones: &[&TimeZone],
-    at: Timestamp,
-) -> Option<Timestamp> {
+fn opening(policies: &[(&PolicyId, &QuietHours)], zones: &[&TimeZone], at: Timestamp) -> Option<Timestamp> {
     let horizon = baton_model::time::saturating_add(at, OPENING_WITHIN);
     let mut candidate = at;
     while candidate <= horizon {

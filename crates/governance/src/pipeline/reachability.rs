@@ -5,7 +5,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::{ChannelId, TopicId};
 use baton_model::value::Value;
 
-use super::{Refusal, Subject, passed, refused};
+use super::{Refusal, Subject, affinity, passed, refused};
 use crate::ledger::Ledger;
 use crate::message::{Message, Strategy};
 use crate::policy::{Policy, applicable, channel_role};
@@ -40,24 +40,12 @@ pub(crate) fn reachable<'m>(message: &'m Message<'_>, ledger: &Ledger, world: &W
             channels.sort_by_key(|channel| Some(channel.as_str()) != preferred);
         }
         // Most first; where they are alike the list decides.
-        Strategy::Affinity => channels.sort_by(|one, other| affinity(other, ledger).total_cmp(&affinity(one, ledger))),
-    }
-    channels
-}
-
-/// The share of messages on a channel to which the customer reacted. One of two is added, so that little says little.
-fn affinity(channel: &ChannelId, ledger: &Ledger) -> f64 {
-    let taken = ledger.sends().iter().filter(|send| send.kind.channel == *channel && send.counted_at().is_some());
-    let (mut sent, mut reacted) = (2_u32, 1_u32);
-    for send in taken {
-        // A message to several devices counts once.
-        let others: Vec<_> = ledger.to_other_devices(&send).filter(|other| other.counted_at().is_some()).collect();
-        if others.iter().all(|other| send.id < other.id) {
-            sent += 1;
-            reacted += u32::from(others.iter().chain([&send]).any(|one| one.engagement.get().reacted().is_some()));
+        Strategy::Affinity => {
+            let chance = affinity::chances(ledger, world);
+            channels.sort_by(|one, other| chance(other).total_cmp(&chance(one)));
         }
     }
-    f64::from(reacted) / f64::from(sent)
+    channels
 }
 
 /// Why the channel cannot take a message of that role and topic, if it cannot, and the policy that says so.
@@ -77,7 +65,7 @@ fn reaches<'w>(
         let role = role.map_or("without a role".to_owned(), |role| format!("with role `{role}`"));
         return no(ReasonCode::ChannelRole, format!("`{channel}` does not allow messages {role}"));
     }
-    if let Some(policy) = channel_role::forbids(applicable(world.policies, message), channel, role) {
+    if let Some(policy) = channel_role::forbids(applicable(world, message), channel, role) {
         let role = role.map_or("without a role".to_owned(), |role| format!("with role `{role}`"));
         let detail = format!("policy `{}` does not allow messages {role} on `{channel}`", policy.id);
         return Err((Some(policy), Reason::new(ReasonCode::ChannelRole, detail)));

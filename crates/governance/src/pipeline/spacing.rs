@@ -7,13 +7,13 @@ use baton_model::text_id::JourneyId;
 use jiff::Timestamp;
 
 use super::{Refusal, Subject, named, passed, refused};
-use crate::policy::{PolicyCheck, Spacing, applicable};
+use crate::policy::{Policy, PolicyCheck, Spacing, applicable};
 
 /// Refuses a message that would come too close to another. The row can pass at the end of the distance; while the other is
 /// pending, only its own outcome can tell when that is.
 pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
     let mut refusal = None;
-    for policy in applicable(subject.world.policies, subject.message) {
+    for policy in applicable(subject.world, subject.message) {
         for check in &policy.checks {
             let PolicyCheck::Spacing(spacing) = check else {
                 continue;
@@ -55,7 +55,15 @@ pub(super) fn blockers(subject: &Subject<'_>) -> Vec<JourneyId> {
         },
         _ => None,
     };
-    applicable(subject.world.policies, subject.message).flat_map(|policy| &policy.checks).filter_map(blocker).collect()
+    applicable(subject.world, subject.message).flat_map(|policy| &policy.checks).filter_map(blocker).collect()
+}
+
+/// Whether another message is too close for that policy.
+pub(super) fn blocks(subject: &Subject<'_>, policy: &Policy) -> bool {
+    policy.checks.iter().any(|check| {
+        matches!(check, PolicyCheck::Spacing(spacing)
+            if spacing.concerns(subject.send) && !matches!(nearest(subject, spacing), Nearest::Clear))
+    })
 }
 
 /// What stands in the way.

@@ -9,13 +9,13 @@ use baton_rules::{DecisionBudget, Document, Scope};
 
 use super::{Refusal, Subject, named, passed, ruled};
 use crate::ledger::{Cooldown, Ledger};
-use crate::policy::{PolicyCheck, SuppressWhile, applicable};
+use crate::policy::{Policy, PolicyCheck, SuppressWhile, applicable};
 use crate::world::World;
 
 /// Refuses while a policy's rule holds; the row can pass at the rule's next flip, plus the cool-down.
 pub(super) fn check(subject: &Subject<'_>, budget: &mut DecisionBudget, checks: &mut Vec<Check>) -> Option<Refusal> {
     let mut refusal = None;
-    for (id, policy) in applicable(subject.world.policies, subject.message).flat_map(|policy| {
+    for (id, policy) in applicable(subject.world, subject.message).flat_map(|policy| {
         policy.checks.iter().filter_map(|check| match check {
             PolicyCheck::SuppressWhile(check) => Some((&policy.id, check.as_ref())),
             _ => None,
@@ -30,6 +30,16 @@ pub(super) fn check(subject: &Subject<'_>, budget: &mut DecisionBudget, checks: 
         }
     }
     refusal
+}
+
+/// Whether a rule of that policy refuses the message.
+pub(super) fn blocks(subject: &Subject<'_>, policy: &Policy, budget: &mut DecisionBudget) -> bool {
+    policy.checks.iter().any(|check| match check {
+        PolicyCheck::SuppressWhile(rule) if !rule.exempt.covers(subject.send) => {
+            ask(subject, &policy.id, rule, budget, &mut Vec::new()).is_some()
+        }
+        _ => false,
+    })
 }
 
 /// Asks one policy.

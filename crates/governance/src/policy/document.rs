@@ -2,7 +2,7 @@
 
 use baton_model::send::Category;
 use baton_model::taxonomy::Taxonomy;
-use baton_model::text_id::{ChannelId, JourneyId, PolicyId, TopicId};
+use baton_model::text_id::{ChannelId, JourneyId, PolicyId, SegmentId, TopicId};
 use baton_rules::{Names, Rule, RuleError, RulePlace};
 use serde::Deserialize;
 
@@ -16,6 +16,7 @@ use super::quiet_hours::QuietHours;
 use super::scope::{Only, Scope};
 use super::spacing::SpacingDocument;
 use super::suppress_while::{RequireBeforeDocument, Silence, SuppressWhile, SuppressWhileDocument};
+use super::trial::TrialDocument;
 use super::{Policy, PolicyCheck};
 
 /// A set of checks, such as frequency caps and quiet hours, that apply across journeys. The latest published version
@@ -29,9 +30,24 @@ pub struct PolicyDocument {
     /// Which journeys the policy applies to.
     #[serde(default)]
     pub applies_to: AppliesTo,
+    /// Limits the policy to some customers.
+    #[serde(rename = "for", default)]
+    pub customers: Option<Customers>,
+    /// Waives the policy for some customers, to measure its effect.
+    #[serde(default)]
+    pub trial: Option<TrialDocument>,
     /// The checks. Baton runs them in a fixed order by type, whatever their order here.
     #[schemars(length(min = 1))]
     pub checks: Vec<CheckDocument>,
+}
+
+/// The customers that a policy applies to.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PolicyCustomers")]
+pub struct Customers {
+    /// The policy applies to customers while they are in this segment.
+    pub segment: SegmentId,
 }
 
 /// Which journeys a policy applies to.
@@ -84,7 +100,7 @@ impl PolicyDocument {
         self.checks.iter().enumerate().find_map(|(place, check)| Some((place, field(check)?)))
     }
 
-    /// Checks and compiles the policy; every fault is listed, its path starting at `checks`.
+    /// Checks and compiles the policy; every fault is listed, its path starting at a field of the policy.
     pub fn compile(&self, names: &Names<'_>) -> Result<Policy, Vec<RuleError>> {
         let mut errors = Vec::new();
         if self.checks.is_empty() {
@@ -107,8 +123,15 @@ impl PolicyDocument {
             let message = "only one `suppress_while` can have `resume`: move the others to separate policies";
             errors.push(fault("checks", message));
         }
+        let segment = self.customers.as_ref().map(|customers| customers.segment.clone());
+        if let Some(segment) = segment.as_ref().filter(|segment| !names.segments.contains(*segment)) {
+            let message = format!("unknown segment `{segment}`: publish it in the same set, or correct the name");
+            errors.push(fault("for.segment", message));
+        }
+        let trial = self.trial.as_ref().map(|trial| trial.compile((&self.id, &self.checks), names, &mut errors).into());
+        let applies_to_all = self.applies_to == AppliesTo::All;
         if errors.is_empty() {
-            Ok(Policy { id: self.id.clone(), applies_to_all: self.applies_to == AppliesTo::All, checks })
+            Ok(Policy { id: self.id.clone(), applies_to_all, segment, trial, checks })
         } else {
             Err(errors)
         }
@@ -178,7 +201,7 @@ impl CheckDocument {
     }
 }
 
-fn fault(path: impl Into<String>, message: impl Into<String>) -> RuleError {
+pub(super) fn fault(path: impl Into<String>, message: impl Into<String>) -> RuleError {
     RuleError { path: path.into(), message: message.into() }
 }
 

@@ -1,9 +1,10 @@
 //! `exclusive_group` and `journey_concurrency`: in which journeys a customer may be at the same time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::text_id::{JourneyId, PolicyId};
+use baton_model::text_id::{JourneyId, PolicyId, SegmentId};
+use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::{Policies, Policy, PolicyCheck};
@@ -28,17 +29,19 @@ pub struct JourneyConcurrency {
     pub limit: usize,
 }
 
-/// Why a customer who is in the journeys `live` may not enter another one; `None` if no policy is against it. `names` tells whether
+/// Why a customer who is in the journeys `live` and in these segments may not enter another one; `None` if no policy is against it. `names` tells whether
 /// a journey names a policy.
 pub fn entry_refusal(
     policies: &Policies,
     journey: &JourneyId,
     live: &BTreeSet<JourneyId>,
+    (segments, undecided): (&BTreeMap<SegmentId, Timestamp>, &[SegmentId]),
     names: impl Fn(&JourneyId, &PolicyId) -> bool,
 ) -> Option<Reason> {
     let others = || live.iter().filter(|other| *other != journey);
     let applies = |policy: &Policy, journey: &JourneyId| policy.applies_to_all || names(journey, &policy.id);
-    let checks = policies.values().flat_map(|policy| policy.checks.iter().map(move |check| (policy, check)));
+    let policies = policies.values().filter(|policy| policy.is_for(segments, undecided));
+    let checks = policies.flat_map(|policy| policy.checks.iter().map(move |check| (policy, check)));
     let mut refusals = checks.filter_map(|(policy, check)| match check {
         PolicyCheck::ExclusiveGroup(group) if group.journeys.contains(journey) => {
             let other = others().find(|other| group.journeys.contains(other))?;

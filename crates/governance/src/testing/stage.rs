@@ -168,7 +168,7 @@ impl Stage {
 
     fn names<'n>(&'n self, journeys: &'n BTreeMap<JourneyId, BTreeSet<StepId>>) -> Names<'n> {
         const NONE: &BTreeSet<SegmentId> = &BTreeSet::new();
-        Names { segments: NONE, journeys, taxonomy: &self.taxonomy }
+        Names { segments: NONE, journeys, taxonomy: &self.taxonomy, scores: None }
     }
 
     /// Publishes a policy written in JSON.
@@ -197,6 +197,7 @@ impl Stage {
             live_journeys: &self.live_journeys,
             taxonomy: &self.taxonomy,
             policies: &self.policies,
+            engagement: None,
             messages: &self.messages,
             capabilities: &self.capabilities,
             holds: Holds {
@@ -241,10 +242,10 @@ impl Stage {
             (fact, words) => self.state(fact, words),
         }
         let before = Arc::clone(&self.ledger);
-        let decided = self.with_world(|ledger, world, budget| decide(&intents, ledger, world, budget));
+        let decided = self.with_world(|ledger, world, budget| decide(&intents, ledger, world, budget).decided);
         assert!(!decided.is_empty() || intents.is_empty() || Arc::ptr_eq(&before, &self.ledger), "a silent change");
         said.extend(decided.iter().map(render));
-        let again = self.with_world(|ledger, world, budget| decide(&intents, ledger, world, budget));
+        let again = self.with_world(|ledger, world, budget| decide(&intents, ledger, world, budget).decided);
         // What waits may name another reason, when a lower one was released after its turn; nothing may move.
         let moved = |line: &String| !line.contains(" no_send ") && !line.contains(" deferred ");
         let again: Vec<_> = again.iter().map(render).filter(moved).collect();

@@ -12,7 +12,7 @@ use crate::text::node::Node;
 use crate::text::path::Path;
 
 /// Fields of a journey, or of one of its steps, each with the format that brought it.
-const JOURNEY_FIELDS: [(&str, Format); 12] = [
+const JOURNEY_FIELDS: [(&str, Format); 14] = [
     ("budget", Format::BUDGETS),
     ("compare", Format::ANALYTICS),
     ("goal.message", Format::TRIALS),
@@ -23,6 +23,8 @@ const JOURNEY_FIELDS: [(&str, Format); 12] = [
     ("message.ask", Format::SURVEYS),
     ("message.cost", Format::ANALYTICS),
     ("message.devices", Format::DEVICES),
+    ("split.guardrails", Format::LEARNING),
+    ("split.learn", Format::LEARNING),
     ("split.winner", Format::TRIALS),
     ("why", Format::SURVEYS),
 ];
@@ -47,6 +49,9 @@ pub fn check_format(documents: &[Document], format: Format) -> Result<(), Vec<Do
 /// Where a document has a word that came after the first format, and with which.
 fn newest_word(body: &Body) -> Option<(Path, Format)> {
     match body {
+        Body::Policy(policy) if policy.customers.is_some() => Some((Path::root().field("for"), Format::LEARNING)),
+        Body::Policy(policy) if policy.trial.is_some() => Some((Path::root().field("trial"), Format::LEARNING)),
+        Body::Fit(_) | Body::Score(_) => Some((Path::root().field("kind"), Format::LEARNING)),
         Body::Policy(policy) => {
             let (place, field) = policy.newest_field()?;
             Some((Path::root().field("checks").item(place).join(field), Format::CHANNELS_TOGETHER))
@@ -88,6 +93,9 @@ fn nested_word(node: &Node, path: &Path, format: Format) -> Option<(Path, Format
         let newer = [MessageStatus::Undelivered, MessageStatus::Unsubscribed].map(MessageStatus::name);
         if format < Format::PROVIDER_OUTCOMES && words.any(|word| newer.contains(&word)) {
             return Some((path.field("message"), Format::PROVIDER_OUTCOMES));
+        }
+        if format < Format::LEARNING && message.get("times").is_some() {
+            return Some((path.join("message.times"), Format::LEARNING));
         }
     }
     let in_fields = node.fields().iter().find_map(|field| nested_word(&field.value, &path.field(&field.name), format));
@@ -139,6 +147,9 @@ mod tests {
         check(&journey, 8, None);
         check(&journey.replace("steps", "goal: {status: clicked}, steps"), 7, Some("goal.status"));
         check("{kind: Channel, id: a, type: sms, cost: 0.07}", 7, Some("cost"));
+        check(&policy("{min_gap: {gap: 4h}}").replace("checks", "for: {segment: vip}, checks"), 7, Some("for"));
+        check("{kind: Score, id: a, signals: []}", 7, Some("kind"));
+        check("{kind: Segment, id: a, rule: {message: {times: {at_most: 1}}}}", 7, Some("rule.message.times"));
         check("{kind: Measure, id: a, event: A}", 7, Some("kind"));
         let source = "{kind: Source, id: a, webhook: {}, format: cloudevents}";
         check(source, 5, Some("kind"));

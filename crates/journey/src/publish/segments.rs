@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_model::text_id::SegmentId;
-use baton_rules::{Rule, RulePlace};
+use baton_model::text_id::{ScoreId, SegmentId};
+use baton_rules::{Names, Rule, RulePlace};
 
 use crate::digest::Digest;
 use crate::document::segment::SegmentDocument;
 use crate::document::{Body, Document};
 use crate::error::Faults;
-use crate::publish::{Shared, named_segments, reporter};
+use crate::publish::{named_segments, reporter};
+use crate::score::Score;
 use crate::segment::Segment;
 use crate::text::path::Path;
 
@@ -18,19 +19,25 @@ use crate::text::path::Path;
 pub(crate) fn compile(
     compiled: &[Arc<Segment>],
     documents: &[Document],
-    shared: &Shared<'_>,
+    names: &Names<'_>,
+    scores: &BTreeMap<ScoreId, Score>,
     faults: &mut Faults,
 ) -> Vec<Arc<Segment>> {
+    let readable = scores.iter().map(|(id, score)| (id.clone(), Arc::clone(&score.rule))).collect();
+    let names = Names { scores: Some(&readable), ..*names };
     let mut needs: BTreeMap<_, _> = compiled.iter().map(|known| (known.id.clone(), known.needs.clone())).collect();
     let mut compiled: BTreeMap<_, _> = compiled.iter().map(|known| (known.id.clone(), Arc::clone(known))).collect();
     for document in documents {
         if let Body::Segment(body) = &document.body {
-            let (id, named) = (body.id.clone(), named_segments::of(&body.rule));
-            needs.insert(id.clone(), named.clone());
-            let digest = Digest::of(std::slice::from_ref(document));
-            if let Some(rule) = compile_rule(document, body, shared, faults) {
-                compiled.insert(id.clone(), Arc::new(Segment { id, rule, digest, needs: named }));
+            let (id, mut named) = (body.id.clone(), named_segments::of(&body.rule));
+            if let Some(rule) = compile_rule(document, body, &names, faults) {
+                // Signals may name further segments. With other points it is another segment, which everybody must adopt.
+                named.extend(rule.reads().segments.iter().cloned());
+                let read = rule.scores().into_iter().map(|id| scores[&id].digest);
+                let digest = read.fold(Digest::of(std::slice::from_ref(document)), Digest::with);
+                compiled.insert(id.clone(), Arc::new(Segment { id: id.clone(), rule, digest, needs: named.clone() }));
             }
+            needs.insert(id, named);
         }
     }
     let (order, circle) = sort(needs);
@@ -39,10 +46,10 @@ pub(crate) fn compile(
 }
 
 /// The rule of one segment.
-fn compile_rule(document: &Document, body: &SegmentDocument, shared: &Shared<'_>, faults: &mut Faults) -> Option<Rule> {
+fn compile_rule(document: &Document, body: &SegmentDocument, names: &Names<'_>, faults: &mut Faults) -> Option<Rule> {
     let mut reporter = reporter(document, faults);
     let path = Path::root().field("rule");
-    match Rule::compile(&body.rule, RulePlace::SEGMENT, &shared.names) {
+    match Rule::compile(&body.rule, RulePlace::SEGMENT, names) {
         Ok(rule) if rule.reads().all_segments => {
             let message = "a segment's rule cannot read `customer.segments`: use `segment: <id>` for each segment that it \
                  depends on";

@@ -5,12 +5,14 @@
 use std::collections::BTreeSet;
 
 use baton_model::money::Money;
+use baton_model::text_id::ScoreId;
+use baton_rules::Scale;
 
 use crate::definitions::Definitions;
 use crate::document::step::StepDocument;
 use crate::document::{Body, Document};
 use crate::error::{DocumentError, Faults, Reporter};
-use crate::journey::Journey;
+use crate::journey::{Journey, Trigger};
 use crate::publish::graph::{reach, successors};
 use crate::publish::reporter;
 use crate::step::{Step, StepKind, Target};
@@ -32,10 +34,20 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
                 if let Some(journey) = next.journeys.get(&body.id) {
                     merging_variants(&journey.steps, &body.steps, &mut reporter);
                     experiments_without_verdict(journey, &mut reporter);
+                    learning_without_value(journey, next, &mut reporter);
+                    existing_without_fit(journey, next, &mut reporter);
                     if body.budget.is_some() {
                         budget_without_effect(journey, next, &mut reporter);
                     }
                 }
+            }
+            Body::Score(body) if next.fits.contains_key(body.id.as_str()) && is_unfitted(&body.id, next) => {
+                let message = format!(
+                    "the fit does not apply to these `predicts` and `signals`, so the score's segments lose their members until \
+                     the next one: run `baton model fit {}`, or publish the change as a new score first",
+                    body.id
+                );
+                reporter.add(&Path::root().field("signals"), message);
             }
             Body::Policy(_) => empty_scopes(&document.tree, &mut reporter),
             _ => (),
@@ -44,13 +56,44 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
     warnings.finish(()).err().unwrap_or_default()
 }
 
+fn is_unfitted(score: &ScoreId, set: &Definitions) -> bool {
+    set.scores.get(score).is_some_and(|score| score.rule.scale == Scale::Unfitted)
+}
+
+/// Reports `existing: enter` for a segment that cannot have members yet.
+fn existing_without_fit(journey: &Journey, set: &Definitions, reporter: &mut Reporter<'_>) {
+    let (Trigger::Segment { segment, .. }, Some(_)) = (&journey.entry.on, &journey.entry.existing) else { return };
+    let scores = set.segments.iter().filter(|known| known.id == *segment).flat_map(|known| known.rule.scores());
+    for score in scores.filter(|score| is_unfitted(score, set)) {
+        let message = format!(
+            "no existing customers enter, because the score `{score}` has no fit yet: publish the journey after \
+             `baton model fit {score}`"
+        );
+        reporter.add(&Path::root().field("entry"), message);
+    }
+}
+
+/// Whether some message of a journey costs money.
+fn has_cost(journey: &Journey, set: &Definitions) -> bool {
+    let is_priced = |channel| set.taxonomy.channels.get(channel).is_some_and(|channel| channel.cost > Money::ZERO);
+    journey.steps.iter().any(|step| {
+        matches!(&step.kind, StepKind::Message(message) if message.cost > Money::ZERO || message.channels.iter().any(is_priced))
+    })
+}
+
+/// Reports a split that learns, but cannot weigh its costs against what it earns.
+fn learning_without_value(journey: &Journey, set: &Definitions, reporter: &mut Reporter<'_>) {
+    let learns = journey.splits().any(|(_, split)| split.learn().is_some());
+    if learns && journey.goal.as_ref().is_some_and(|goal| goal.value.is_none()) && has_cost(journey, set) {
+        let message = "the split ignores the cost of messages as it learns, because the goal has no `value`: add one, \
+             such as `event.properties.total`";
+        reporter.add(&Path::root().field("goal"), message);
+    }
+}
+
 /// Reports a `budget` that can hold back no message.
 fn budget_without_effect(journey: &Journey, set: &Definitions, reporter: &mut Reporter<'_>) {
-    let is_priced = |channel| set.taxonomy.channels.get(channel).is_some_and(|channel| channel.cost > Money::ZERO);
-    let has_cost = journey.steps.iter().any(|step| {
-        matches!(&step.kind, StepKind::Message(message) if message.cost > Money::ZERO || message.channels.iter().any(is_priced))
-    });
-    let reason = match (journey.budget, has_cost) {
+    let reason = match (journey.budget, has_cost(journey, set)) {
         (None, _) => "transactional messages are exempt: remove it",
         (Some(_), false) => "the journey's messages cost nothing: add `cost` to their channels or steps",
         (Some(_), true) => return,

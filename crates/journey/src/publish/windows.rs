@@ -5,9 +5,9 @@
 
 use baton_model::span::Span;
 
-use crate::document::Document;
+use crate::document::{Body, Document};
 use crate::error::Faults;
-use crate::publish::reporter;
+use crate::publish::{reporter, scores};
 use crate::text::node::Node;
 use crate::text::path::Path;
 
@@ -16,7 +16,7 @@ const WORDS: [&str; 3] = ["did", "aggregate", "sequence"];
 
 /// Notes windows that are longer than events are kept.
 pub(crate) fn check(document: &Document, history: Span, faults: &mut Faults) {
-    search(&document.tree, &Path::root(), &mut |path, within| {
+    search(&document.tree, &Path::root(), &WORDS, &mut |path, within| {
         if within.nominal_seconds() > history.nominal_seconds() {
             let (within, history) = (within.short(), history.short());
             let message =
@@ -24,19 +24,35 @@ pub(crate) fn check(document: &Document, history: Span, faults: &mut Faults) {
             reporter(document, faults).add(path, message);
         }
     });
+    let Body::Score(score) = &document.body else { return };
+    let Some(predicts) = &score.predicts else { return };
+    let mut windows = Vec::new();
+    search(&document.tree, &Path::root(), &[&WORDS[..], &["message"]].concat(), &mut |_, within| windows.push(within));
+    let of_history = score.signals.iter().filter(|it| it.history.is_some()).map(|_| scores::days(scores::HISTORY_DAYS));
+    let back = windows.into_iter().chain(of_history).map(|window| window.nominal_seconds()).fold(0.0, f64::max);
+    let needed = back + predicts.within.nominal_seconds();
+    if needed > history.nominal_seconds() {
+        let days = (needed / scores::days(1).nominal_seconds()).ceil();
+        let message = format!(
+            "learning needs {days} days of events, for this period and the longest window of a signal, but they are kept for \
+             `{}`: shorten one of the two, or raise `cluster.history_days`",
+            history.short()
+        );
+        reporter(document, faults).add(&Path::root().join("predicts.within"), message);
+    }
 }
 
-/// Calls `seen` for every window below a node.
-fn search(node: &Node, path: &Path, seen: &mut impl FnMut(&Path, Span)) {
+/// Calls `seen` for every window of these words below a node.
+fn search(node: &Node, path: &Path, words: &[&str], seen: &mut impl FnMut(&Path, Span)) {
     for (index, item) in node.items().iter().enumerate() {
-        search(item, &path.item(index), seen);
+        search(item, &path.item(index), words, seen);
     }
     for field in node.fields() {
         let at = path.field(&field.name);
-        let within = field.value.get("within").filter(|_| WORDS.contains(&field.name.as_str()));
+        let within = field.value.get("within").filter(|_| words.contains(&field.name.as_str()));
         if let Some(span) = within.and_then(Node::as_str).and_then(|text| text.parse().ok()) {
             seen(&at.field("within"), span);
         }
-        search(&field.value, &at, seen);
+        search(&field.value, &at, words, seen);
     }
 }

@@ -4,8 +4,10 @@ use baton_rules::Expression;
 
 use crate::step::Target;
 
+mod adaptation;
 mod bucket;
 
+pub use adaptation::{Adaptation, Learn};
 pub use baton_model::bucket::HashVersion;
 
 /// Chooses by an experiment.
@@ -25,6 +27,8 @@ pub struct Split {
     pub control: usize,
     /// The variant that is rolled out, as an index of `variants`. Their weights are then those of the roll-out.
     pub winner: Option<usize>,
+    /// How its weights change by themselves, if they do.
+    pub adaptation: Option<Box<Adaptation>>,
     /// What the hash starts from; the experiment's name, unless the document says otherwise.
     pub seed: String,
     /// How the hash is computed.

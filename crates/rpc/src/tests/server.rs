@@ -80,6 +80,7 @@ async fn reflection_knows_every_service() {
         "baton.v1.InsightService",
         "baton.v1.JourneyService",
         "baton.v1.MessageService",
+        "baton.v1.ModelService",
         "baton.v1.ProposalService",
         "baton.v1.SourceService",
         "baton.v1.SuppressionService",

@@ -9,7 +9,7 @@ use super::RuleDocument;
 
 /// The words of this version, as errors list them.
 const WORDS: &str = "all, any, not, expr, did, aggregate, segment, subscribed, consent, reachable, ticket, message, \
-                     in_journey, sequence, random";
+                     in_journey, sequence, random, score";
 
 impl<'de> Deserialize<'de> for RuleDocument {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -79,6 +79,7 @@ fn node<'de, A: MapAccess<'de>>(word: &str, map: &mut A) -> Result<RuleDocument,
         "in_journey" => map.next_value().map(RuleDocument::InJourney),
         "sequence" => map.next_value().map(RuleDocument::Sequence),
         "random" => map.next_value().map(RuleDocument::Random),
+        "score" => map.next_value().map(RuleDocument::Score),
         _ => Err(A::Error::custom(format!("unknown rule `{word}`: expected one of {WORDS}"))),
     }
 }

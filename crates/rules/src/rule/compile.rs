@@ -10,12 +10,13 @@ use super::condition::{Condition, Share};
 use super::did::Did;
 use super::message::Message;
 use super::occurrences::Selection;
+use super::score::{Scale, Scored};
 use super::selector::Selector;
 use super::sequence::Sequence;
 use super::ticket::Ticket;
 use crate::document::{
     AT_LEAST_DEFAULT, AggregateDocument, Bounds, DidDocument, Function, MessageDocument, RandomDocument, RuleDocument,
-    STATUS_DEFAULT, STEPS_MAX, STEPS_MIN, SequenceDocument, SequenceStepDocument, Times,
+    STATUS_DEFAULT, STEPS_MAX, STEPS_MIN, ScoreRuleDocument, SequenceDocument, SequenceStepDocument, Times,
 };
 use crate::error::Faults;
 use crate::expression::Expression;
@@ -113,6 +114,7 @@ impl<'c, 'n> Compiler<'c, 'n> {
             RuleDocument::Sequence(sequence) => {
                 self.at("sequence", |compiler| compiler.sequence(sequence)).map(Condition::Sequence)
             }
+            RuleDocument::Score(score) => self.at("score", |compiler| compiler.score(score)).map(Condition::Score),
             RuleDocument::Random(RandomDocument { seed, below }) => {
                 if !(*below > 0.0 && *below < 1.0) {
                     return self.fault(format!(
@@ -263,7 +265,28 @@ impl<'c, 'n> Compiler<'c, 'n> {
         let window = Window::compile(message.within.as_ref(), None, None, self.faults)?;
         self.reads.zone |= window.reads_zone();
         let MessageDocument { journey, step, channel, .. } = message.clone();
-        Some(Message { journey, step, channel, statuses, window })
+        let times = self.at("times", |compiler| compiler.times(message.times))?;
+        Some(Message { journey, step, channel, statuses, window, times, is_counted: message.times.is_some() })
+    }
+
+    fn score(&mut self, ScoreRuleDocument { id, at_least, at_most }: &ScoreRuleDocument) -> Option<Scored> {
+        let Some(scores) = self.names.scores else {
+            return self
+                .fault("only a segment can read a score: move this rule into one, and write `{segment: ID}` here");
+        };
+        self.known("score", id, scores.keys())?;
+        let (score, mut bounds) = (Arc::clone(scores.get(id)?), at_least.iter().chain(at_most));
+        let range = at_least.map_or(i64::MIN, i64::from)..=at_most.map_or(i64::MAX, i64::from);
+        if range.is_empty() || at_least.or(*at_most).is_none() {
+            return self.fault("expected `at_least`, `at_most`, or both with the lower number in `at_least`");
+        }
+        if score.scale != Scale::Points && bounds.any(|bound| !(0..=100).contains(bound)) {
+            return self.fault(format!("the score `{id}` is a chance in per cent: expected bounds from 0 to 100"));
+        }
+        for signal in &score.signals {
+            self.reads.merge(signal.rule.reads());
+        }
+        Some(Scored { score, range })
     }
 
     /// The compiled `where`, if there is one; `None` after a fault was noted.

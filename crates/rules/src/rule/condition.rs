@@ -12,6 +12,7 @@ use baton_model::text_id::{JourneyId, PurposeId, SegmentId, TopicId};
 use super::aggregate::Aggregate;
 use super::did::Did;
 use super::message::Message;
+use super::score::Scored;
 use super::sequence::Sequence;
 use super::ticket::Ticket;
 use crate::budget::Budget;
@@ -38,6 +39,7 @@ pub(super) enum Condition {
     InJourney(JourneyId),
     Sequence(Sequence),
     Random(Share),
+    Score(Scored),
 }
 
 /// A share of all customers, always the same ones.
@@ -80,6 +82,7 @@ impl Evaluation<'_, '_> {
             Condition::Ticket(ticket) => self.ticket(ticket, trace),
             Condition::Message(message) => self.message(message, trace),
             Condition::Sequence(sequence) => self.sequence(sequence, trace),
+            Condition::Score(scored) => self.score(scored, trace),
             Condition::Random(Share { seed, below }) => {
                 let place = HashVersion::V2.place(seed, self.facts.customer.as_str());
                 trace.operand("place", || place.into());
@@ -121,6 +124,7 @@ impl fmt::Display for Condition {
             Self::Message(message) => write!(f, "message: {message}"),
             Self::InJourney(journey) => write!(f, "in_journey: {journey}"),
             Self::Sequence(sequence) => write!(f, "sequence: {sequence}"),
+            Self::Score(scored) => write!(f, "score: {scored}"),
             Self::Random(Share { seed, below }) => write!(f, "random: {seed} below {below}"),
         }
     }

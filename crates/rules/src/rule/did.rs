@@ -43,13 +43,17 @@ impl Evaluation<'_, '_> {
 impl fmt::Display for Did {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.selection.event())?;
-        match (*self.times.start(), *self.times.end()) {
-            (1, usize::MAX) => {}
-            (least, usize::MAX) => write!(f, " at least {least} times")?,
-            (0, most) => write!(f, " at most {most} times")?,
-            (least, most) if least == most => write!(f, " exactly {least} times")?,
-            (least, most) => write!(f, " {least} to {most} times")?,
-        }
+        write_times(f, &self.times)?;
         write!(f, "{}", self.selection.window)
+    }
+}
+
+pub(super) fn write_times(f: &mut fmt::Formatter<'_>, times: &RangeInclusive<usize>) -> fmt::Result {
+    match (*times.start(), *times.end()) {
+        (1, usize::MAX) => Ok(()),
+        (least, usize::MAX) => write!(f, " at least {least} times"),
+        (0, most) => write!(f, " at most {most} times"),
+        (least, most) if least == most => write!(f, " exactly {least} times"),
+        (least, most) => write!(f, " {least} to {most} times"),
     }
 }

@@ -1,19 +1,20 @@
-//! `message`: whether a message of Baton's reached a status.
+//! `message`: how many of Baton's messages reached a status.
 
 use std::fmt;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use baton_model::send::{MessageStatus, Send};
 use baton_model::text_id::{ChannelId, JourneyId, StepId};
 use baton_model::value::Value;
 
 use super::condition::Evaluation;
+use super::did::write_times;
 use crate::budget::Budget;
 use crate::outcome::Outcome;
 use crate::trace::Trace;
 use crate::window::Window;
 
-/// Some message that fits reached one of the statuses in the window.
+/// The number of messages that fit, and reached one of the statuses in the window, must be in a range.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Message {
     pub(super) journey: Option<JourneyId>,
@@ -22,10 +23,13 @@ pub(super) struct Message {
     /// At least one.
     pub(super) statuses: Vec<MessageStatus>,
     pub(super) window: Window,
+    pub(super) times: RangeInclusive<usize>,
+    /// Each message counts once, with its earliest status. Otherwise any status in the window will do.
+    pub(super) is_counted: bool,
 }
 
 impl Evaluation<'_, '_> {
-    /// Whether there is such a message.
+    /// Whether the messages are as many as they must be.
     pub(super) fn message<T: Trace>(&mut self, message: &Message, trace: &mut T) -> Outcome {
         let sends = self.facts.sends;
         if !self.budget.charge((sends.len() * (1 + message.statuses.len())) as u64) {
@@ -33,15 +37,23 @@ impl Evaluation<'_, '_> {
         }
         let mut times = Vec::new();
         for send in sends.iter().filter(|send| message.fits(send)) {
-            times.extend(message.statuses.iter().filter_map(|status| send.reached(*status)));
+            let reached = message.statuses.iter().filter_map(|status| send.reached(*status));
+            if message.is_counted {
+                times.extend(reached.min());
+            } else {
+                times.extend(reached);
+            }
         }
         times.sort_unstable();
         let members = message.window.members(&times, self.scope.at, self.facts.zone);
-        let value = !members.is_empty();
+        let value = message.times.contains(&members.len());
+        if message.is_counted {
+            trace.operand("times", || i64::try_from(members.len()).unwrap_or(i64::MAX).into());
+        }
         if let Some(last) = times[members.clone()].last() {
             trace.operand("last", || Value::String(last.to_string()));
         }
-        let flipped = |_: &mut Budget, members: Range<usize>| members.is_empty() == value;
+        let flipped = |_: &mut Budget, members: Range<usize>| message.times.contains(&members.len()) != value;
         Outcome { value, next_flip: self.next_flip(&message.window, &times, members, flipped) }
     }
 }
@@ -67,6 +79,7 @@ impl fmt::Display for Message {
         if let Some(channel) = &self.channel {
             write!(f, " on {channel}")?;
         }
+        write_times(f, &self.times)?;
         write!(f, "{}", self.window)
     }
 }

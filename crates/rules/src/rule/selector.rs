@@ -147,11 +147,12 @@ impl Selectors {
 
 impl Condition {
     /// Visits this node and then its parts, but not the filters of selections.
-    fn walk(&self, visit: &mut dyn FnMut(&Self)) {
+    pub(super) fn walk(&self, visit: &mut dyn FnMut(&Self)) {
         visit(self);
         match self {
             Self::All(parts) | Self::Any(parts) => parts.iter().for_each(|part| part.walk(visit)),
             Self::Not(part) => part.walk(visit),
+            Self::Score(scored) => scored.score.signals.iter().for_each(|signal| signal.rule.condition.walk(visit)),
             _ => {}
         }
     }

@@ -111,7 +111,7 @@ fn called_by_value(factor: f64) -> usize {
                 let size = 20.0 * (real((luck >> 44) + 1) / real(1 << 20)).powf(-0.45) * [1.0, factor][side];
                 let goals = u64::from((luck >> 20).is_multiple_of(10));
                 let value = size * real(goals);
-                arms[side] = arms[side].plus(Arm { share: 0.0, units: 1, goals, value, squares: value * value });
+                arms[side] = arms[side].plus(Arm { units: 1, goals, value, squares: value * value, ..Arm::default() });
             }
             experiment.strata.push(arms);
             matches!(experiment.findings(Outcome::Value, 1)[0], Finding::Better(_) | Finding::Worse(_))

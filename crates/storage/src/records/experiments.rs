@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_customer::{Analytics, Assignment, Experiments, Side, Stopwatch, Trial, Watch};
+use baton_customer::{Analytics, Assignment, Experiments, Side, Stopwatch, Stratum, Trial, Watch};
 use baton_model::bucket::holdout_seed;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId};
@@ -12,10 +12,11 @@ use jiff::Timestamp;
 
 use super::layout::{layout_enum, layout_struct};
 
-layout_struct!(Experiments { holdouts, assignments });
+layout_struct!(Experiments { holdouts, assignments, policies });
 layout_struct!(Side { held_out, trial });
 layout_struct!(Assignment { enrolment, journey, variant, at, trial });
-layout_struct!(Trial { version, segments, converted, value, watch });
+layout_struct!(Trial { version, segments, converted, value, watch, stratum });
+layout_struct!(Stratum { version, weighting, until });
 layout_enum!(Watch { 1 => Goal { until, key, context }, 2 => Enrolment, 3 => Closed });
 layout_struct!(Analytics { cohorts, stopwatches, clicks });
 layout_struct!(Stopwatch { started_at, is_completed });
@@ -58,7 +59,7 @@ layout_enum!(TrialGoal { 1 => Watched { until, key, context }, 2 => Reached, 3 =
 layout_struct!(OldAssignment { enrolment, journey, version, variant, at, is_first, reached });
 
 impl From<&Experiments> for Version3 {
-    fn from(Experiments { holdouts, assignments }: &Experiments) -> Self {
+    fn from(Experiments { holdouts, assignments, .. }: &Experiments) -> Self {
         let trial = |((journey, _), Side { held_out, trial }): (&(JourneyId, String), &Side)| {
             let goal = match trial.watch.clone() {
                 _ if trial.converted => TrialGoal::Reached,
@@ -85,7 +86,7 @@ impl From<&Experiments> for Version3 {
 
 impl From<Version3> for Experiments {
     fn from(Version3 { trials, assignments }: Version3) -> Self {
-        let trial = |version, converted, watch| Trial { version, segments: Vec::new(), converted, value: 0.0, watch };
+        let trial = |version, converted, watch| Trial { converted, ..Trial::new(version, watch) };
         let side = |(journey, OldTrial { version, held_out, goal })| {
             let trial = match goal {
                 TrialGoal::Watched { until, key, context } => {
@@ -104,6 +105,7 @@ impl From<Version3> for Experiments {
         Self {
             holdouts: trials.into_iter().map(side).collect(),
             assignments: assignments.into_iter().map(assignment).collect(),
+            policies: BTreeMap::new(),
         }
     }
 }

@@ -37,6 +37,7 @@ pub fn experiment_notes(experiment: &pb::Experiment) -> Vec<String> {
             format!("The window is still open for {}, whose outcome {consequence}.", counted(open, "unit"))
         }),
         (periods > 1).then(|| format!("The groups are compared within each of {periods} periods, so the lift can differ from the difference of their totals.")),
+        experiment.is_adaptive.then(|| "The weights change by themselves. `baton model show` and the Learning page have the current ones.".to_owned()),
         (!experiment.winner.is_empty()).then(|| format!("The variant `{}` is rolled out.", experiment.winner)),
     ];
     notes.into_iter().flatten().collect()

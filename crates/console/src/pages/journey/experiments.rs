@@ -24,7 +24,8 @@ pub(super) fn of(journey: &pb::Journey, experiments: &[pb::Experiment]) -> Marku
 
 pub(in crate::pages) fn title(experiment: &pb::Experiment) -> Markup {
     html! {
-        @if experiment.split.is_empty() { "Hold-out comparison" } @else { "A/B test: " bdi { (experiment.split) } }
+        @if !experiment.policy.is_empty() { "Trial of the policy " bdi { (experiment.policy) } }
+        @else if experiment.split.is_empty() { "Hold-out comparison" } @else { "A/B test: " bdi { (experiment.split) } }
         @if !experiment.segment.is_empty() { " in the segment " bdi { (experiment.segment) } }
     }
 }
@@ -40,7 +41,9 @@ pub(in crate::pages) fn results(experiment: &pb::Experiment) -> Markup {
     html! {
         (table_with_numbers(&heading, 1..heading.len() - 1, &rows))
         p.soft.onward {
-            "Each participant is counted once, starting from version " (experiment.since_version) ". "
+            "Each participant is counted once, starting from "
+            @if experiment.policy.is_empty() { "version " (experiment.since_version) ". " }
+            @else { "the first message that the policy blocks or would block. " }
             "Margins are 95 % confidence intervals, and remain valid however often you check them."
         }
         @for note in experiment_notes(experiment) { p class=(if is_blocked { "note wait" } else { "soft" }) { (prose(&note)) } }

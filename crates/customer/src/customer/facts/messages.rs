@@ -1,12 +1,14 @@
 //! The facts of messages. All that becomes of one counts for the time at which it went out.
 
+use std::sync::Arc;
+
 use baton_governance::Ledger;
 use baton_journey::step::call::CALL;
 use baton_model::decision::Verdict;
 use baton_model::money::Money;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, Send, SendState};
-use baton_stats::{Amount, Measure};
+use baton_stats::{Amount, Fact, Figure, Measure, Subject};
 use jiff::Timestamp;
 
 use super::{Facts, Place};
@@ -80,9 +82,24 @@ fn charge(
     }
     for (measure, cost) in [(Measure::SendingCost, sending), (Measure::StepCost, step)] {
         if cost > Money::ZERO {
-            facts.add(place, Some(at), measure, Amount::of(cost.0.try_into().unwrap_or(i64::MAX)));
+            facts.add(place, Some(at), measure, amount_of(cost));
         }
     }
+    let cost = sending.plus(step);
+    for assignment in place.variants.iter().filter(|_| cost > Money::ZERO) {
+        let Some(stratum) = assignment.trial.as_ref().and_then(|trial| trial.stratum.as_ref()) else { continue };
+        let (variant, weighting) = (Some(assignment.variant.clone()), Some(Arc::clone(&stratum.weighting)));
+        facts.all.push(Fact {
+            subject: Subject { scope: assignment.arm().scope(), version: stratum.version },
+            at: stratum.until,
+            figure: Figure { variant, weighting, ..Figure::of(Measure::Spent) },
+            amount: amount_of(cost),
+        });
+    }
+}
+
+fn amount_of(cost: Money) -> Amount {
+    Amount::of(cost.0.try_into().unwrap_or(i64::MAX))
 }
 
 /// The pending messages of a customer who is erased are not sent, but an attempt that has begun may still arrive.

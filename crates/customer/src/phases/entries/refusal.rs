@@ -141,7 +141,8 @@ pub(super) fn concurrency(turn: &Turn<'_>, journey: &Journey) -> Result<(), Reas
     let names = |journey: &JourneyId, policy: &PolicyId| {
         current.journeys.get(journey).is_some_and(|journey| journey.policies.contains(policy))
     };
-    let refusal = entry_refusal(&current.policies, &journey.id, &turn.state.live_journeys, names);
+    let segments = (&turn.state.segments.members, turn.state.segments.undecided.as_slice());
+    let refusal = entry_refusal(&current.policies, &journey.id, &turn.state.live_journeys, segments, names);
     refusal.map_or(Ok(()), Err)
 }
 

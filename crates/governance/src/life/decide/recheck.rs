@@ -20,6 +20,9 @@ impl Round<'_, '_> {
             self.queue.push(send, None);
             return;
         };
+        if send.holds_slot() {
+            self.note_trials(&send, &message);
+        }
         match &send.state {
             SendState::Deferred { .. } => self.queue.push(send, Some(&message)),
             SendState::Released { .. } | SendState::Attempting { .. } => match attempts::made(&send) {

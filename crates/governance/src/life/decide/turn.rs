@@ -17,7 +17,7 @@ use crate::life::{alternate, expiry};
 use crate::message::{Message, OnRefusal, Strategy};
 use crate::pipeline::caps::{Place, reserve};
 use crate::pipeline::conflicts::blockers;
-use crate::pipeline::{Refusal, Row, Subject, first_refusal};
+use crate::pipeline::{Refusal, Row, Subject, affinity, first_refusal};
 
 impl Round<'_, '_> {
     /// Runs the pipeline for one send that waits.
@@ -28,7 +28,10 @@ impl Round<'_, '_> {
             self.conclude(send, Vec::new());
             return;
         };
-        let mut checks = Vec::new();
+        let mut checks = self.note_trials(&send, &message);
+        if message.strategy == Strategy::Affinity && self.is_new(&send) {
+            checks.push(affinity::check(&message, self.ledger, self.world));
+        }
         let hold = self.ask(&[Row::Holds], &send, &message, &mut checks).map(|(_, refusal)| refusal);
         let paused = hold.as_ref().is_some_and(Refusal::is_pause);
         if expiry::is_paused(&send.state) && !paused {

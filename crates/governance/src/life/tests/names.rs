@@ -17,7 +17,7 @@ fn check(policy: &str, expected: &str) {
     stage.play(&format!(r#"policy {{"id": "p", "applies_to": "all", "checks": [{policy}]}}"#));
     stage.play("2024-03-01T10:30Z ticket open");
     stage.play("2024-03-01T11:00Z ticket resolved");
-    let decided = stage.with_world(|ledger, world, budget| decide(&[intent("a#2")], ledger, world, budget));
+    let decided = stage.with_world(|ledger, world, budget| decide(&[intent("a#2")], ledger, world, budget).decided);
     let reason = match &decided[0].verdict {
         Verdict::NoSend { reason, .. }
         | Verdict::Send { fate: SendFate::Deferred(reason) | SendFate::Dropped(reason), .. } => reason,

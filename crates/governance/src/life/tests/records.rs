@@ -17,7 +17,7 @@ fn check(setup: &[&str], ask: &str, expected: &[&str]) {
     for line in setup {
         stage.play(line);
     }
-    let decided = stage.with_world(|ledger, world, budget| decide(&[intent(ask)], ledger, world, budget));
+    let decided = stage.with_world(|ledger, world, budget| decide(&[intent(ask)], ledger, world, budget).decided);
     let checks = decided[0].checks.iter().map(|check| {
         let mut line = format!("{} {}", if check.passed { "✓" } else { "✗" }, check.name);
         if !check.detail.is_empty() {

@@ -1,6 +1,7 @@
 //! `split`.
 
-use baton_model::text_id::StepId;
+use baton_model::span::Span;
+use baton_model::text_id::{SegmentId, StepId};
 use serde::{Deserialize, Deserializer};
 
 use crate::document::WORD_BYTES_MAX;
@@ -13,6 +14,10 @@ pub(crate) const VARIANTS_MIN: usize = 2;
 pub(crate) const COVERAGE_DEFAULT: f64 = 1.0;
 /// The hash function of a step that names none.
 pub(crate) const HASH_VERSION_DEFAULT: u8 = 2;
+/// The least weight of a variant that learns, unless there are so many variants that half of all weight would be fixed.
+pub(crate) const FLOOR_DEFAULT: f64 = 0.05;
+/// The most segments that learn separately.
+pub(crate) const GROUPS_MAX: usize = 8;
 /// How the default unit is written.
 const CUSTOMER: &str = "customer";
 
@@ -51,6 +56,13 @@ pub struct SplitDocument {
     #[serde(default)]
     #[schemars(range(min = 0, max = 1), extend("default" = 0))]
     pub keep_control: Option<f64>,
+    /// Moves weight towards the variants that earn most after costs. The weights in `variants` apply until there is
+    /// enough data.
+    #[serde(default)]
+    pub learn: Option<LearnDocument>,
+    /// Stops a variant whose messages surely exceed one of these rates, without waiting for approval.
+    #[serde(default)]
+    pub guardrails: Option<GuardrailsDocument>,
     /// The seed of the hash. Defaults to the name of the experiment.
     #[serde(default)]
     pub seed: Option<String>,
@@ -58,6 +70,60 @@ pub struct SplitDocument {
     #[serde(default)]
     #[schemars(range(min = 1, max = 2), extend("default" = HASH_VERSION_DEFAULT))]
     pub hash_version: Option<u8>,
+}
+
+/// How a split learns its weights. The journey needs a `goal` with `within`.
+#[derive(Debug, Clone, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Learn")]
+pub struct LearnDocument {
+    /// How often the weights are learned again: at least `1d`.
+    #[serde(default)]
+    #[schemars(extend("default" = "1d"))]
+    pub every: Option<Span>,
+    /// The least weight of each variant, so that it can still prove itself. With more than ten variants, the default is
+    /// 0.5 divided by their number.
+    #[serde(default)]
+    #[schemars(range(min = 0, max = 1), extend("default" = FLOOR_DEFAULT))]
+    pub floor: Option<f64>,
+    /// Segments that get weights of their own. A customer belongs to the first one that they are in.
+    #[serde(default)]
+    #[schemars(length(max = GROUPS_MAX))]
+    pub by: Vec<SegmentId>,
+    /// How new weights take effect.
+    #[serde(default)]
+    pub approve: Approve,
+}
+
+/// How a new fit takes effect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "FitApproval")]
+pub enum Approve {
+    /// It becomes a proposal, which a person approves.
+    #[default]
+    Manual,
+    /// It is published at once, and recorded in the audit log.
+    Automatic,
+}
+
+/// The highest acceptable rates among the sent messages of each variant, such as `0.005` for 0.5%.
+#[derive(Debug, Clone, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Guardrails")]
+pub struct GuardrailsDocument {
+    /// For messages through which the customer unsubscribed.
+    #[serde(default)]
+    #[schemars(range(min = 0, max = 1))]
+    pub unsubscribed: Option<f64>,
+    /// For messages that were reported as spam.
+    #[serde(default)]
+    #[schemars(range(min = 0, max = 1))]
+    pub complained: Option<f64>,
+    /// For messages that bounced.
+    #[serde(default)]
+    #[schemars(range(min = 0, max = 1))]
+    pub bounced: Option<f64>,
 }
 
 /// One variant of an A/B test.

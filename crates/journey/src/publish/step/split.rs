@@ -1,5 +1,7 @@
 //! `split`.
 
+mod adaptation;
+
 use baton_rules::RulePlace;
 
 use crate::document::step::split::{
@@ -45,8 +47,14 @@ pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileCon
         }
     };
     let seed = document.seed.as_ref().unwrap_or(&document.experiment).clone();
-    let experiment = document.experiment.clone();
-    Some(Split { experiment, variants, unit, namespace, coverage, control, winner, seed, hash_version })
+    let (experiment, adaptation) = (document.experiment.clone(), adaptation::compile(document, path, cx).map(Box::new));
+    let split =
+        Split { experiment, variants, unit, namespace, coverage, control, winner, adaptation, seed, hash_version };
+    if document.learn.is_some() && split.has_shared_units() {
+        let message = "a split cannot learn from customers who share a unit: use `unit: customer` or `unit: enrolment`";
+        cx.fault(&path.field("unit"), message);
+    }
+    Some(split)
 }
 
 /// Two variants or more, each with an id of its own and a share, and the shares sum to 1.

@@ -8,6 +8,7 @@ pub(super) const FILES: &[(&str, &str)] = &[
     ("catalogue.yaml", include_str!("../../../../../journeys/catalogue.yaml")),
     ("measures.yaml", include_str!("../../../../../journeys/measures.yaml")),
     ("policies.yaml", include_str!("../../../../../journeys/policies.yaml")),
+    ("scores.yaml", include_str!("../../../../../journeys/scores.yaml")),
     ("segments.yaml", include_str!("../../../../../journeys/segments.yaml")),
     ("welcome.yaml", include_str!("../../../../../journeys/welcome.yaml")),
     ("post-purchase.yaml", include_str!("../../../../../journeys/post-purchase.yaml")),
@@ -22,13 +23,13 @@ fn the_examples_are_published() {
         Ok(definitions) => definitions,
         Err(errors) => panic!("{}", errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")),
     };
-    assert_eq!(definitions.journeys.len(), 5);
+    assert_eq!(definitions.journeys.len(), 6);
     let order = "Order Completed".parse().unwrap();
     let entered: Vec<_> =
         definitions.entered_by(&Trigger::Event(order)).iter().map(|journey| journey.id.as_str()).collect();
     assert_eq!(entered, ["welcome", "post-purchase", "win-back"]);
     let segments: Vec<_> = definitions.segments.iter().map(|segment| segment.id.as_str()).collect();
-    assert_eq!(segments, ["customers", "big-spenders", "regulars"]);
+    assert_eq!(segments, ["customers", "hesitant", "big-spenders", "regulars", "fading"]);
 }
 
 #[test]

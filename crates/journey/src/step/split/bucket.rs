@@ -16,17 +16,22 @@ impl Namespace {
 impl Split {
     /// The variant of a unit that has none yet.
     pub fn assign(&self, unit: &str) -> Assignment {
+        self.assign_by(self.variants.iter().map(|variant| variant.weight), unit)
+    }
+
+    /// The same under other weights, which are in the order of the variants.
+    pub(super) fn assign_by(&self, weights: impl IntoIterator<Item = f64>, unit: &str) -> Assignment {
         let outside = Assignment { variant: self.winner.unwrap_or(self.control), exposed: false };
         if self.namespace.as_ref().is_some_and(|namespace| !namespace.contains(unit)) {
             return outside;
         }
         let place = self.hash_version.place(&self.seed, unit);
         let mut start = 0.0;
-        for (variant, share) in self.variants.iter().enumerate() {
-            if start <= place && place < start + share.weight * self.coverage {
+        for (variant, weight) in weights.into_iter().enumerate() {
+            if start <= place && place < start + weight * self.coverage {
                 return Assignment { variant, exposed: true };
             }
-            start += share.weight;
+            start += weight;
         }
         outside
     }

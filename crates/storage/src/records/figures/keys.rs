@@ -6,7 +6,7 @@
 //! 0x03 number                                   an entry of the journal
 //! ```
 //!
-//! The scope is empty for customers, the id of a journey, or a control character and the id of a measure or a segment.
+//! The scope is empty for customers, the id of a journey, or a control character and the id of a measure, a segment or a policy.
 //! The time of a day is `yyyymmdd`, that of an hour its first second, and that of a total 0.
 
 use std::ops::Range;
@@ -26,9 +26,10 @@ const FOLDED: u8 = 1;
 const PAGES: u8 = 2;
 const JOURNAL: u8 = 3;
 
-/// What the scope of a measure begins with, and that of a segment. Ids hold no control characters.
+/// What the scopes of a measure, a segment and a policy begin with. Ids hold no control characters.
 const MEASURE: char = '\u{1}';
 const SEGMENT: char = '\u{2}';
+const POLICY: char = '\u{3}';
 
 pub(super) fn folded() -> Bytes {
     part(FOLDED).into()
@@ -83,6 +84,7 @@ pub(super) fn read_page(key: &[u8]) -> Result<Page, MalformedKey> {
             None => Scope::Customers,
             Some(MEASURE) => Scope::Measure(scope[1..].parse().ok()?),
             Some(SEGMENT) => Scope::Segment(scope[1..].parse().ok()?),
+            Some(POLICY) => Scope::Policy(scope[1..].parse().ok()?),
             Some(_) => Scope::Journey(scope.parse().ok()?),
         };
         let period = match grain {
@@ -123,6 +125,7 @@ fn pages_of(depth: Depth, scope: &Scope, like: Period) -> Vec<u8> {
         Scope::Journey(id) => (None, id.as_str()),
         Scope::Measure(id) => (Some(MEASURE as u8), id.as_str()),
         Scope::Segment(id) => (Some(SEGMENT as u8), id.as_str()),
+        Scope::Policy(id) => (Some(POLICY as u8), id.as_str()),
     };
     key.extend(mark);
     put_text(&mut key, id);

@@ -1,14 +1,18 @@
 //! The layouts of what is counted.
 
-use baton_stats::{Amount, Attribution, Bound, Figure, Measure, Scope, Subject, Variant};
+use baton_stats::{Amount, Attribution, Bound, Figure, Measure, Scope, Subject, Variant, Weighting};
 
 use crate::records::layout::{Input, Layout, Malformed, layout_enum, layout_struct, layout_words};
 
 /// What a figure with a segment or a channel begins with. Any other begins with 0 or 1, for whether it has a variant.
 const SLICED: u8 = 2;
 
+/// What a figure with a weighting begins with. The weighting and the rest of the figure follow.
+const WEIGHTED: u8 = 3;
+
 layout_struct!(Subject { scope, version });
-layout_enum!(Scope { 0 => Customers, 1 => Journey(id), 2 => Measure(id), 3 => Segment(id) });
+layout_enum!(Scope { 0 => Customers, 1 => Journey(id), 2 => Measure(id), 3 => Segment(id), 4 => Policy(id) });
+layout_enum!(Weighting { 1 => Fit { number, group }, 2 => Trial { design, waived } });
 layout_struct!(Variant { split, id });
 layout_struct!(Amount { count, value, last });
 layout_words!(Bound);
@@ -19,12 +23,16 @@ layout_enum!(Measure {
     12 => Waiting, 13 => Stuck, 14 => Asking, 15 => HeldNow(reason), 16 => Underway, 17 => Dead, 18 => Parked, 19 => Customers,
     20 => Unknown, 21 => Squares { held_out }, 22 => Stayed(up_to), 23 => Clicked(link), 24 => Credited(attribution),
     25 => SendingCost, 26 => StepCost, 27 => HeldBy(journey), 28 => Observed { group, up_to }, 29 => Started, 30 => Completed,
-    31 => Joined, 32 => Departed,
+    31 => Joined, 32 => Departed, 33 => Spent,
 });
 
 impl Layout for Figure {
     fn put(&self, out: &mut Vec<u8>) {
-        let Self { variant, step, measure, segment, channel } = self;
+        let Self { variant, step, measure, segment, channel, weighting } = self;
+        if weighting.is_some() {
+            out.push(WEIGHTED);
+            weighting.put(out);
+        }
         if segment.is_some() || channel.is_some() {
             out.push(SLICED);
             segment.put(out);
@@ -36,17 +44,20 @@ impl Layout for Figure {
     }
 
     fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        let (_, weighting): (u8, _) =
+            if input.rest().first() == Some(&WEIGHTED) { Layout::take(input)? } else { Default::default() };
         let (_, (segment, channel)): (u8, _) =
             if input.rest().first() == Some(&SLICED) { Layout::take(input)? } else { Default::default() };
         let (variant, (step, measure)) = Layout::take(input)?;
-        Ok(Self { variant, step, measure, segment, channel })
+        Ok(Self { variant, step, measure, segment, channel, weighting })
     }
 }
 
 #[cfg(test)]
 impl crate::records::tests::made_up::MadeUp for Figure {
     fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
-        let ((segment, channel), (variant, (step, measure))) = crate::records::tests::made_up::MadeUp::make_up(choices);
-        Self { variant, step, measure, segment, channel }
+        let ((segment, channel), ((variant, weighting), (step, measure))) =
+            crate::records::tests::made_up::MadeUp::make_up(choices);
+        Self { variant, step, measure, segment, channel, weighting }
     }
 }

@@ -33,7 +33,7 @@ pub(in crate::verbs) fn text(experiments: &[pb::Experiment]) -> Option<String> {
 }
 
 /// One line for each arm, whose name begins with that of its experiment.
-pub(super) fn as_csv(experiments: &[pb::Experiment]) -> String {
+pub(in crate::verbs) fn as_csv(experiments: &[pb::Experiment]) -> String {
     let arms = experiments.iter().flat_map(|experiment| {
         let named = |arm: &pb::ExperimentArm| pb::ExperimentArm {
             name: format!("{}: {}", name(experiment), arm.name),
@@ -45,7 +45,10 @@ pub(super) fn as_csv(experiments: &[pb::Experiment]) -> String {
 }
 
 fn name(experiment: &pb::Experiment) -> String {
-    let name = if experiment.split.is_empty() { "hold-out" } else { &experiment.split };
+    let name = [&experiment.split, &experiment.policy]
+        .into_iter()
+        .find(|name| !name.is_empty())
+        .map_or("hold-out", |name| name);
     if experiment.segment.is_empty() { name.to_owned() } else { format!("{name} in {}", experiment.segment) }
 }
 

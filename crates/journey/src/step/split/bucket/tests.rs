@@ -39,6 +39,7 @@ fn split(coverage: f64, namespace: Option<Namespace>) -> Split {
         coverage,
         control: 2,
         winner: None,
+        adaptation: None,
         seed: "e".to_owned(),
         hash_version: HashVersion::V2,
     }

@@ -1,0 +1,105 @@
+//! How well Baton learns on public data, through its API, beside simple baselines. The data is not part of the repository.
+
+mod scores;
+mod send_time;
+mod splits;
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use baton_client::Answer;
+use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_wire::pb::v1 as pb;
+use clap::Parser;
+use jiff::civil::Date;
+use jiff::{SignedDuration, Timestamp};
+use tests::caller::Caller;
+
+const START: &str = "2024-01-01T00:00:00Z";
+
+const CONTENT: &str = "{kind: Channel, id: bell, type: inbox}\n---\n{kind: Template, id: note, text: A note}\n---\n";
+
+/// Prints each result beside its baselines.
+#[derive(Debug, Parser)]
+struct Options {
+    /// Directory with `cdnow/CDNOW_master.txt`, `hillstrom/customers.csv` and `online-retail/orders.csv`
+    #[arg(long, env = "BATON_DATA")]
+    data: PathBuf,
+    /// Runs of each experiment with splits, in different random orders
+    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
+    runs: u64,
+    /// First day of the orders whose hour is predicted
+    #[arg(long, default_value = "2011-06-01")]
+    from: String,
+    /// Day on which the score is fitted on CDNOW
+    #[arg(long, default_value = "1998-04-01")]
+    cdnow_day: Date,
+    /// Day on which the score is fitted on Online Retail
+    #[arg(long, default_value = "2011-07-01")]
+    retail_day: Date,
+    /// Only time the fit of a score on so many generated customers
+    #[arg(long, value_name = "CUSTOMERS", value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
+    time_fit: Option<u32>,
+    /// Given by `cargo bench`
+    #[arg(long, hide = true)]
+    bench: bool,
+}
+
+#[tokio::main]
+async fn main() -> anyhow::Result<()> {
+    let (options, binary) =
+        (Options::parse(), binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?);
+    let mut out = std::io::stdout();
+    if let Some(customers) = options.time_fit {
+        return Ok(writeln!(out, "{}", scores::time(&binary, customers).await?)?);
+    }
+    writeln!(out, "{}", scores::run(&binary, &options.data, [options.cdnow_day, options.retail_day]).await?)?;
+    writeln!(out, "{}", splits::run(&binary, &options.data, options.runs).await?)?;
+    writeln!(out, "{}", send_time::run(&binary, &options.data, &options.from).await?)?;
+    Ok(())
+}
+
+/// The rows of a CSV file that has no quotes, without its heading.
+fn rows(path: &Path) -> anyhow::Result<Vec<Vec<String>>> {
+    let text = std::fs::read_to_string(path).with_context(|| format!("{} cannot be read", path.display()))?;
+    Ok(text.lines().skip(1).map(|line| line.split(',').map(str::to_owned).collect()).collect())
+}
+
+/// One node with a test clock.
+struct Shop {
+    caller: Caller,
+    _cluster: LocalCluster,
+}
+
+impl Shop {
+    async fn open(binary: &Path, documents: &str) -> anyhow::Result<Self> {
+        let mut config = Config { shard_count: 2, ..Config::new(binary, 1) };
+        config.every_node.settings = format!("clock.test_start = '{START}'\ncluster.history_days = 3000").parse()?;
+        let cluster = LocalCluster::start(config).await?;
+        let caller = Caller::to(cluster.node(1).endpoint());
+        caller.applies(&format!("{CONTENT}{documents}")).await;
+        Ok(Self { caller, _cluster: cluster })
+    }
+
+    async fn ingest(&self, events: Vec<pb::Event>) -> anyhow::Result<()> {
+        let client = self.caller.client();
+        for batch in events.chunks(2_000) {
+            let answers = client.ingest(batch.to_vec()).await;
+            let refused = answers.iter().find(|answer| !matches!(answer, Answer::Accepted(_)));
+            ensure!(refused.is_none(), "{refused:?}");
+        }
+        Ok(())
+    }
+
+    /// Sets the clock to so many hours after its start, and gives that instant.
+    async fn at(&self, hours: i64) -> anyhow::Result<Timestamp> {
+        let instant = START.parse::<Timestamp>()? + SignedDuration::from_hours(hours);
+        self.caller.does(&format!("cluster advance-clock {instant}")).await;
+        Ok(instant)
+    }
+
+    async fn json(&self, words: &str) -> anyhow::Result<serde_json::Value> {
+        Ok(self.caller.does(&format!("{words} -o json")).await.parse()?)
+    }
+}

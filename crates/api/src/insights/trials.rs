@@ -1,0 +1,61 @@
+//! The results of the trials of policies.
+
+use baton_rpc::deadline::Deadline;
+use baton_rpc::method;
+use baton_rpc::request::wrong;
+use baton_rpc::status::Failure;
+use baton_stats::Scope;
+use baton_storage::records::Figures;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
+
+use super::InsightService;
+use crate::journeys::experiments::{self, Participants};
+use crate::missing::unknown;
+
+impl InsightService {
+    pub(super) async fn trials(
+        &self,
+        deadline: Deadline,
+        request: &pb::GetTrialsRequest,
+    ) -> Result<pb::GetTrialsResponse, Failure> {
+        let (library, only) = (self.0.definitions.newest(), request.policy.as_str());
+        let policies = &library.current().policies;
+        match policies.get(only) {
+            None if !only.is_empty() => {
+                let known: Vec<_> = policies.values().map(|policy| policy.id.as_str()).collect();
+                return Err(unknown("policy", only, &known).into());
+            }
+            Some(policy) if policy.trial.is_none() => {
+                return Err(wrong("policy", format!("`{only}` has no trial: add `trial` to its document")).into());
+            }
+            _ => {}
+        }
+        let here = async {
+            let mut trials = Vec::new();
+            for policy in policies.values() {
+                let Some(trial) = policy.trial.as_ref().filter(|_| only.is_empty() || policy.id.as_str() == only)
+                else {
+                    continue;
+                };
+                let mut participants = Participants::default();
+                for served in self.0.customers.led() {
+                    let (scope, calendar) = (Scope::Policy(policy.id.clone()), self.0.calendar());
+                    let read =
+                        served.read(move |records| Participants::read(&Figures::of(records)?, &scope, None, &calendar));
+                    participants.add(read.await?);
+                }
+                trials.push(experiments::trial(&policy.id, trial, &participants));
+            }
+            Ok(pb::GetTrialsResponse { trials })
+        };
+        let merge = |parts: Vec<pb::GetTrialsResponse>| {
+            let mut parts = parts.into_iter();
+            let mut sum = parts.next().unwrap_or_default();
+            parts.flat_map(|part| part.trials).for_each(|more| experiments::add(&mut sum.trials, more));
+            sum.trials.iter_mut().for_each(experiments::judge);
+            Ok(sum)
+        };
+        self.0.forwarder.ask_leaders(deadline, request, here, method!(InsightServiceClient::get_trials), merge).await
+    }
+}

@@ -1,0 +1,175 @@
+//! Fits everybody's hours and channel rates, from two scans of the customers: one counts, and the other tests the counts.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use baton_governance::Strategy;
+use baton_journey::definitions::Definitions;
+use baton_journey::step::StepKind;
+use baton_learning::Fit;
+use baton_learning::engagement::{Counts, Engagement, INTERACTIONS_MIN, Test};
+use baton_model::span::Span;
+use baton_model::text_id::JourneyId;
+use baton_model::time::saturating_add;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::Deadline;
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::status::Failure;
+use baton_stats::Calendar;
+use baton_storage::records::{ReadError, each_customer};
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::model_service_client::ModelServiceClient;
+use jiff::SignedDuration;
+
+use super::{Fitted, Model, ModelService};
+
+/// The most recipients of one shard that are read. More would not change the shares.
+const RECIPIENTS_MAX: usize = 50_000;
+
+/// A younger message may still be opened, so it does not count towards the rate of its channel.
+const SETTLED_AFTER: SignedDuration = SignedDuration::from_hours(48);
+
+/// A scheduled fit is dropped unless some share changes by so many ten-thousandths.
+const CHANGE_MIN: u32 = 100;
+
+/// The time between fits.
+pub(super) fn every() -> Span {
+    jiff::Span::new().days(30).into()
+}
+
+/// The journeys that choose a send time, or a channel by affinity.
+pub(super) fn users(definitions: &Definitions) -> impl Iterator<Item = &JourneyId> {
+    let uses = |kind: &StepKind| matches!(kind, StepKind::Message(it) if it.send_within.is_some() || it.strategy == Strategy::Affinity);
+    let users = definitions.journeys.values().filter(move |journey| journey.steps.iter().any(|step| uses(&step.kind)));
+    users.map(|journey| &journey.id)
+}
+
+impl ModelService {
+    pub(super) async fn fit_engagement(&self, deadline: Deadline, model: &Model<'_>) -> Result<Fitted, Failure> {
+        let forwarder = &self.journeys.forwarder;
+        let counted = self.count(forwarder, deadline, &pb::CountEngagementRequest::default()).await?;
+        let all = from_pb(&counted.all.unwrap_or_default());
+        if all.interactions() < INTERACTIONS_MIN {
+            let found = all.interactions();
+            let lack = format!(
+                "it needs {INTERACTIONS_MIN} messages that were opened, clicked or answered, and there are {found}"
+            );
+            return Ok(Fitted::TooLittleData(lack));
+        }
+        let tested = self
+            .count(forwarder, deadline, &pb::CountEngagementRequest { workspace: 0, test: counted.earlier })
+            .await?;
+        let pair = |sums: Vec<f64>| sums.try_into().unwrap_or_default();
+        let pb::EngagementCounts { hour_cases, hour_hits, channel_cases, channel_errors, .. } = tested;
+        let test = Test { hour_cases, hour_hits: pair(hour_hits), channel_cases, channel_errors: pair(channel_errors) };
+        let engagement = all.fit();
+        let is_different = model.definitions.engagement().is_none_or(|(_, current)| differ(current, &engagement));
+        let fit = Fit {
+            observations: all.interactions(),
+            quality: test.quality(),
+            engagement: Some(engagement),
+            ..model.next_fit()
+        };
+        Ok(Fitted::New { fit: Box::new(fit), is_different })
+    }
+
+    pub(super) async fn count(
+        &self,
+        forwarder: &Forwarder,
+        deadline: Deadline,
+        request: &pb::CountEngagementRequest,
+    ) -> Result<pb::EngagementCounts, Failure> {
+        let here = async {
+            let (candidate, mut parts) =
+                (Arc::new(request.test.as_ref().map(|counts| from_pb(counts).fit())), Vec::new());
+            for served in self.journeys.customers.led() {
+                let (candidate, calendar) = (Arc::clone(&candidate), self.journeys.calendar());
+                parts.push(served.walk(move |records| scan(records, Option::as_ref(&candidate), &calendar)).await?);
+            }
+            Ok(sum(parts))
+        };
+        let there = method!(ModelServiceClient::count_engagement);
+        forwarder.ask_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await
+    }
+}
+
+fn scan(
+    records: &dyn Records,
+    candidate: Option<&Engagement>,
+    calendar: &Calendar,
+) -> Result<pb::EngagementCounts, ReadError> {
+    let (mut all, mut earlier, mut test, mut recipients) = (Counts::default(), Counts::default(), Test::default(), 0);
+    let sent_by = saturating_add(calendar.now, -SETTLED_AFTER);
+    each_customer(records, None, |customer| {
+        let history = customer.interactions(&calendar.zone, sent_by);
+        if customer.is_alias() || (history.messages.is_empty() && history.hours.is_empty()) {
+            return ControlFlow::Continue(());
+        }
+        all.add(&history);
+        earlier.add(&history.earlier());
+        if let Some(candidate) = candidate {
+            test.add(candidate, &history);
+        }
+        recipients += 1;
+        if recipients < RECIPIENTS_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    })?;
+    Ok(pb::EngagementCounts {
+        all: Some(to_pb(&all)),
+        earlier: Some(to_pb(&earlier)),
+        hour_cases: test.hour_cases,
+        hour_hits: test.hour_hits.into(),
+        channel_cases: test.channel_cases,
+        channel_errors: test.channel_errors.into(),
+    })
+}
+
+fn sum(parts: Vec<pb::EngagementCounts>) -> pb::EngagementCounts {
+    fn add<T: std::ops::AddAssign + Default + Clone>(sum: &mut Vec<T>, more: Vec<T>) {
+        sum.resize(sum.len().max(more.len()), T::default());
+        sum.iter_mut().zip(more).for_each(|(sum, more)| *sum += more);
+    }
+    let mut sum = pb::EngagementCounts::default();
+    for part in parts {
+        for (sum, more) in [(&mut sum.all, part.all), (&mut sum.earlier, part.earlier)] {
+            let (sum, more) = (sum.get_or_insert_default(), more.unwrap_or_default());
+            add(&mut sum.hours, more.hours);
+            for (sum, more) in [(&mut sum.sent, more.sent), (&mut sum.interacted, more.interacted)] {
+                for (channel, count) in more {
+                    *sum.entry(channel).or_default() += count;
+                }
+            }
+        }
+        (sum.hour_cases, sum.channel_cases) =
+            (sum.hour_cases + part.hour_cases, sum.channel_cases + part.channel_cases);
+        add(&mut sum.hour_hits, part.hour_hits);
+        add(&mut sum.channel_errors, part.channel_errors);
+    }
+    sum
+}
+
+fn to_pb(counts: &Counts) -> pb::InteractionCounts {
+    let channels = || counts.channels.iter().map(|(channel, counts)| (channel.to_string(), *counts));
+    pb::InteractionCounts {
+        hours: counts.hours.into(),
+        sent: channels().map(|(channel, (_, sent))| (channel, sent)).collect(),
+        interacted: channels().map(|(channel, (hits, _))| (channel, hits)).collect(),
+    }
+}
+
+/// The counts may come from a caller, so each is limited to keep their sums in range.
+fn from_pb(counts: &pb::InteractionCounts) -> Counts {
+    let channel = |(id, sent): (&String, &u64)| {
+        Some((id.parse().ok()?, (counts.interacted.get(id).copied().unwrap_or(0), *sent)))
+    };
+    Counts {
+        hours: std::array::from_fn(|hour| counts.hours.get(hour).map_or(0, |count| (*count).min(u64::MAX / 24))),
+        channels: counts.sent.iter().filter_map(channel).collect::<BTreeMap<_, _>>(),
+    }
+}
+
+fn differ(one: &Engagement, other: &Engagement) -> bool {
+    let mut shares = one.hours.iter().zip(&other.hours).chain(one.channels.values().zip(other.channels.values()));
+    !one.channels.keys().eq(other.channels.keys()) || shares.any(|(one, other)| one.abs_diff(*other) >= CHANGE_MIN)
+}

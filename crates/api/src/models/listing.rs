@@ -1,0 +1,106 @@
+//! Describes each model: what is in effect, and its latest fits.
+
+use baton_control::definitions::requests::DocumentView;
+use baton_journey::score::Prediction;
+use baton_learning::fit::Quality;
+use baton_learning::{Fit, to_share};
+use baton_rpc::status::Failure;
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+use baton_wire::proposal::OPEN;
+
+use super::publishing::proposals_of;
+use super::{AdaptiveSplit, Learner, Model, ModelService};
+use crate::text;
+
+/// The most fits of a model that are listed, and can be restored.
+pub(super) const FITS_MAX: usize = 20;
+
+impl ModelService {
+    pub(super) async fn list_here(&self, only: &str) -> Result<pb::ListModelsResponse, Failure> {
+        let (library, proposals, mut models) = (self.store().newest(), self.store().proposals().await?, Vec::new());
+        let all =
+            if only.is_empty() { Model::all(library.current()) } else { vec![Model::named(library.current(), only)?] };
+        for model in all {
+            let fits = self.store().fits(model.id.as_str(), FITS_MAX).await?;
+            let open = proposals_of(&model, &proposals).into_iter().find(|proposal| proposal.state == OPEN);
+            models.push(pb::Model {
+                id: model.id.to_string(),
+                every: text(model.every().map(|every| every.short())),
+                is_automatic: model.is_automatic(),
+                fits: fits.iter().filter_map(|(view, document)| Some(summary(view, document.fit()?))).collect(),
+                proposal: open.map_or(0, |proposal| proposal.number),
+                ..match model.learner {
+                    Learner::Split(adaptive) => split(&model, adaptive),
+                    Learner::Engagement => engagement(&model),
+                    Learner::Score(prediction) => score(&model, prediction),
+                }
+            });
+        }
+        Ok(pb::ListModelsResponse { models })
+    }
+}
+
+fn summary(view: &DocumentView, fit: &Fit) -> pb::FitSummary {
+    let quality = |Quality { metric, fit, baseline, baseline_method, cases }| pb::FitQuality {
+        metric,
+        fit,
+        baseline,
+        baseline_method,
+        cases,
+    };
+    pb::FitSummary {
+        number: fit.number,
+        version: view.version.0,
+        publish_time: Some(instant::to_pb(view.published_at)),
+        observations: fit.observations,
+        quality: fit.quality.iter().cloned().map(quality).collect(),
+    }
+}
+
+fn engagement(model: &Model<'_>) -> pb::Model {
+    let kind = "engagement".to_owned();
+    let Some((_, fit)) = model.definitions.engagement() else {
+        return pb::Model { kind, fallback: "each customer's own history".to_owned(), ..Default::default() };
+    };
+    let channels = fit.channels.iter().map(|(channel, rate)| (channel.to_string(), to_share(*rate))).collect();
+    pb::Model { kind, hours: fit.hours.iter().copied().map(to_share).collect(), channels, ..Default::default() }
+}
+
+fn split(model: &Model<'_>, AdaptiveSplit { journey, split, .. }: AdaptiveSplit<'_>) -> pb::Model {
+    let (fit, mut weights) = (split.fit(model.definitions), Vec::new());
+    let stops = split.stops(fit);
+    for group in split.learn().into_iter().flat_map(|learn| &learn.by).map(Some).chain([None]) {
+        let learned = split.learned(fit, group).unwrap_or_default();
+        for (index, (variant, weight)) in split.variants.iter().zip(split.weights(fit, group)).enumerate() {
+            let own = learned.get(index).filter(|learned| learned.segment.as_ref() == group);
+            weights.push(pb::VariantWeight {
+                segment: text(group),
+                variant: variant.id.clone(),
+                weight,
+                units: own.map_or(0, |own| own.units),
+                outcome: own.map(|own| own.outcome),
+                chance_best: own.map(|own| own.chance_best),
+                stopped: text(stops.iter().find(|stop| stop.variant == variant.id).map(|stop| stop.reason())),
+            });
+        }
+    }
+    let fallback = text(split.learned(fit, None).is_none().then_some("the weights in the document"));
+    pb::Model { kind: "split".to_owned(), journey: journey.id.to_string(), fallback, weights, ..Default::default() }
+}
+
+fn score(model: &Model<'_>, prediction: &Prediction) -> pb::Model {
+    let learned = prediction.points(model.fit());
+    let signals = learned.into_iter().flat_map(|_| &model.definitions.scores[model.id.as_str()].rule.signals);
+    let fallback = if model.fit().is_some() {
+        "no points, because the score has changed since its last fit, so rules on it are false"
+    } else {
+        "no points yet, so rules on the score are false"
+    };
+    pb::Model {
+        kind: "score".to_owned(),
+        fallback: text(learned.is_none().then_some(fallback)),
+        signals: signals.map(|it| pb::SignalPoints { name: it.name.clone(), points: it.points }).collect(),
+        ..Default::default()
+    }
+}

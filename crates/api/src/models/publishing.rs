@@ -1,0 +1,179 @@
+//! How a fit takes effect: it is published, or proposed. Either is one write of the system group, so a failure leaves the previous fit.
+
+use baton_control::definitions::requests::{ApplyReport, ApplyRequest};
+use baton_learning::Fit;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::plural::counted;
+use baton_ports::errors::DefinitionsError;
+use baton_rpc::request::wrong;
+use baton_rpc::status::Failure;
+use baton_wire::pb::v1 as pb;
+use baton_wire::proposal::{FIT, LEARNING, OPEN, is_fit};
+
+use super::listing::FITS_MAX;
+use super::{Fitted, Learner, Model, ModelService};
+use crate::definitions::change_to_pb;
+
+impl ModelService {
+    /// Publishes or proposes a new fit, as its model says.
+    pub(super) async fn submit(&self, model: &Model<'_>, fitted: Fitted) -> Result<pb::FitModelResponse, Failure> {
+        let without_fit =
+            |result: &str, detail| pb::FitModelResponse { result: result.to_owned(), detail, ..Default::default() };
+        let fit = match fitted {
+            Fitted::New { fit, .. } => fit,
+            Fitted::TooLittleData(lack) => {
+                return Ok(without_fit(
+                    "too_little_data",
+                    format!("there is too little data, so nothing has changed: {lack}"),
+                ));
+            }
+            Fitted::NotLearning => {
+                let detail = "the guardrails were checked; to learn weights, the split needs `learn` and no `winner`";
+                return Ok(without_fit("not_learning", detail.to_owned()));
+            }
+        };
+        let is_poor = fit.score.is_some() && fit.quality.first().is_none_or(|ranking| ranking.fit <= ranking.baseline);
+        if model.is_automatic() && !is_poor {
+            return Ok(self.publish_fit(&fit, "standing approval (approve: automatic)".to_owned()).await?);
+        }
+        let (number, proposal) = (fit.number, self.propose_fit(model, &fit).await?);
+        let poor = if is_poor { "is no better than its baseline, and " } else { "" };
+        let detail = format!("fit {number} {poor}waits for approval as proposal {proposal}");
+        Ok(pb::FitModelResponse { result: "proposed".to_owned(), detail, number, proposal })
+    }
+
+    /// Refused if another fit of the model has been published since this one was begun.
+    pub(super) async fn publish_fit(&self, fit: &Fit, by: String) -> Result<pb::FitModelResponse, DefinitionsError> {
+        let ApplyReport { version, .. } =
+            self.publisher.publish(ApplyRequest { wait: true, by, ..request(fit) }).await?;
+        let detail = format!("fit {} is published as version {version}", fit.number);
+        Ok(pb::FitModelResponse { result: "published".to_owned(), detail, number: fit.number, proposal: 0 })
+    }
+
+    pub(super) async fn restore_fit(
+        &self,
+        model: &Model<'_>,
+        number: u32,
+        by: String,
+    ) -> Result<pb::FitModelResponse, Failure> {
+        let fits = self.store().fits(model.id.as_str(), FITS_MAX).await?;
+        let Some(earlier) = fits.iter().filter_map(|(_, document)| document.fit()).find(|fit| fit.number == number)
+        else {
+            let message = format!("{number} is not among the latest fits: see `baton model show {}`", model.id);
+            return Err(wrong("number", message).into());
+        };
+        let next = model.next_fit();
+        let mut fit = Fit { number: next.number, based_on: next.based_on, ..earlier.clone() };
+        if let (Some(adaptive), Some(restored)) = (model.split(), &mut fit.split) {
+            let split = adaptive.split;
+            if restored.seed != split.seed
+                || !restored.weights.is_empty() && split.learned(Some(earlier), None).is_none()
+            {
+                let message = format!(
+                    "fit {number} does not match the split's current seed, variants and `learn`: choose a later one"
+                );
+                return Err(wrong("number", message).into());
+            }
+            restored.stopped = split.stops(split.fit(model.definitions)).into_iter().cloned().collect();
+        }
+        if matches!(model.learner, Learner::Score(prediction) if prediction.points(Some(earlier)).is_none()) {
+            let message = format!("fit {number} was learned for other `predicts` or `signals`: choose a later one");
+            return Err(wrong("number", message).into());
+        }
+        Ok(self.publish_fit(&fit, by).await?)
+    }
+
+    /// Stores a proposal in place of the open one, and gives its number.
+    async fn propose_fit(&self, model: &Model<'_>, fit: &Fit) -> Result<u64, Failure> {
+        let changes = self.publisher.publish(ApplyRequest { dry_run: true, ..request(fit) }).await?.changed;
+        let learned_for = match model.learner {
+            Learner::Split(split) => Some(format!("Journey/{}", split.journey.id)),
+            Learner::Engagement => None,
+            Learner::Score(_) => Some(format!("Score/{}", model.id)),
+        };
+        let (title, reason) = describe(model, fit);
+        let (kind, subject) = (FIT.to_owned(), model.id.to_string());
+        let proposal = pb::Proposal {
+            title,
+            author: LEARNING.to_owned(),
+            documents: [model.name()].into_iter().chain(learned_for).collect(),
+            base_version: fit.based_on,
+            finding: Some(pb::ReviewFinding { kind, subject, observations: fit.observations, monthly_gain: None }),
+            details: Some(pb::ProposalDetails {
+                reason,
+                evidence: evidence(fit),
+                changes: changes.into_iter().map(change_to_pb).collect(),
+                ..Default::default()
+            }),
+            ..Default::default()
+        };
+        let number = self.store().propose(proposal).await?.number;
+        for earlier in proposals_of(model, &self.store().proposals().await?) {
+            if earlier.state == OPEN && earlier.number < number {
+                self.store()
+                    .reject(earlier.number, LEARNING.to_owned(), format!("Replaced by proposal {number}"))
+                    .await?;
+            }
+        }
+        Ok(number)
+    }
+}
+
+/// Those of the proposals that have a fit of the model.
+pub(super) fn proposals_of<'p>(model: &Model<'_>, all: &'p [pb::Proposal]) -> Vec<&'p pb::Proposal> {
+    all.iter().filter(|proposal| is_fit(proposal) && proposal.documents.contains(&model.name())).collect()
+}
+
+fn request(fit: &Fit) -> ApplyRequest {
+    let sources = vec![pb::DocumentFile { name: format!("Fit/{}", fit.id), text: fit.text() }];
+    ApplyRequest { sources, edited: Some(DefinitionsVersion(fit.based_on)), is_fit: true, ..ApplyRequest::default() }
+}
+
+/// The title and the reason of a proposal.
+fn describe(model: &Model<'_>, fit: &Fit) -> (String, String) {
+    if let Learner::Score(_) = model.learner {
+        let reason = format!(
+            "Learned from {}. The segments that read the score will be evaluated again. Customers who enter or leave them because \
+             of the new points do not trigger journeys.",
+            counted(fit.observations, "customer")
+        );
+        return (format!("New points for the score {}", model.id), reason);
+    }
+    let Some(adaptive) = model.split() else {
+        let reason = format!(
+            "From {}, Baton has learned at which hours and on which channels customers interact with messages. `send_time` and \
+             `strategy: affinity` will combine this with each customer's own history. Messages to customers with little history \
+             will then wait for the best hour, too.",
+            counted(fit.observations, "interaction")
+        );
+        return ("Use everybody's hours and channels for each customer".to_owned(), reason);
+    };
+    let (split, mut lines) =
+        (adaptive.split, vec![format!("Learned from {}.", counted(fit.observations, "participant"))]);
+    let segments = split.learn().map_or(&[][..], |learn| &learn.by);
+    for group in segments.iter().map(Some).chain([None]) {
+        let weights =
+            split.weights(split.fit(model.definitions), group).into_iter().zip(split.weights(Some(fit), group));
+        let change = |(variant, (before, after)): (&baton_journey::step::split::Variant, (f64, f64))| {
+            format!("{} from {:.0}% to {:.0}%", variant.id, 100.0 * before, 100.0 * after)
+        };
+        let changes: Vec<_> = split.variants.iter().zip(weights).map(change).collect();
+        let others = if segments.is_empty() { "Weights" } else { "Other customers" };
+        lines.push(format!("{}: {}.", group.map_or(others, |segment| segment.as_str()), changes.join(", ")));
+    }
+    (format!("New weights for {} in {}", split.experiment, adaptive.journey.id), lines.join("\n"))
+}
+
+fn evidence(fit: &Fit) -> String {
+    let lines = fit.quality.iter().map(|it| {
+        format!(
+            "{}: {}, against {} with {} ({}).",
+            it.metric,
+            it.fit,
+            it.baseline,
+            it.baseline_method,
+            counted(it.cases, "case")
+        )
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}

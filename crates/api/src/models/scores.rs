@@ -1,0 +1,131 @@
+//! Fits the points of a score to what became of customers, from one scan of all of them.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use baton_journey::score::Prediction;
+use baton_learning::Fit;
+use baton_learning::score::{self, CASES_MIN, Learned, Pattern};
+use baton_model::bucket::HashVersion;
+use baton_ports::record_store::Records;
+use baton_rpc::deadline::Deadline;
+use baton_rpc::forward::Forwarder;
+use baton_rpc::method;
+use baton_rpc::request::wrong;
+use baton_rpc::status::Failure;
+use baton_storage::records::each_customer;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::model_service_client::ModelServiceClient;
+
+use super::{Fitted, Model, ModelService};
+use crate::blocking;
+
+/// The most patterns of one node. A shard that has found its part of them stops, and its customers so far are a sample.
+const PATTERNS_MAX: usize = 100_000;
+
+/// The share of customers on whom the quality is measured.
+const TEST_SHARE: f64 = 0.2;
+
+/// A scheduled fit is dropped unless it changes the mean customer's chance by so much. Every customer must adopt a new one.
+const CHANGE_MIN: f64 = 0.01;
+
+/// The customers and their outcomes, by their signals and by whether they are test customers.
+type Counts = BTreeMap<(u64, bool), (u64, u64)>;
+
+impl ModelService {
+    pub(super) async fn fit_score(
+        &self,
+        deadline: Deadline,
+        model: &Model<'_>,
+        prediction: &Prediction,
+    ) -> Result<Fitted, Failure> {
+        let (id, digest) = (model.id.to_string(), prediction.digest.clone());
+        let request = pb::CountSignalsRequest { workspace: 0, id, digest };
+        let counted = self.count_patterns(&self.journeys.forwarder, deadline, &request).await?.patterns;
+        let pattern = |pb::SignalPattern { signals, is_test, customers, outcomes }| Pattern {
+            signals,
+            is_test,
+            customers,
+            outcomes,
+        };
+        let patterns: Vec<_> = counted.into_iter().map(pattern).collect();
+        let (customers, outcomes) = score::totals(&patterns);
+        let (rule, previous) =
+            (Arc::clone(&model.definitions.scores[model.id.as_str()].rule), prediction.points(model.fit()).cloned());
+        let learn = move || {
+            let names: Vec<_> = rule.signals.iter().map(|signal| signal.name.as_str()).collect();
+            score::learn(&patterns, &names, &request.digest, previous.as_ref())
+        };
+        let Some(Learned { fit, quality, change }) = blocking(learn).await? else {
+            return Ok(Fitted::TooLittleData(format!(
+                "it needs {CASES_MIN} customers for whom the prediction came true and {CASES_MIN} for whom it did not, but those \
+                 with events from over {} ago are {outcomes} and {}",
+                prediction.within.short(),
+                customers - outcomes
+            )));
+        };
+        let fit = Fit { observations: customers, quality, score: Some(fit), ..model.next_fit() };
+        Ok(Fitted::New { fit: Box::new(fit), is_different: change >= CHANGE_MIN })
+    }
+
+    pub(super) async fn count_patterns(
+        &self,
+        forwarder: &Forwarder,
+        deadline: Deadline,
+        request: &pb::CountSignalsRequest,
+    ) -> Result<pb::SignalCounts, Failure> {
+        let there = method!(ModelServiceClient::count_signals);
+        forwarder.ask_leaders(deadline, request, self.count_here(request), there, |parts| Ok(sum(parts))).await
+    }
+
+    async fn count_here(
+        &self,
+        pb::CountSignalsRequest { id, digest, .. }: &pb::CountSignalsRequest,
+    ) -> Result<pb::SignalCounts, Failure> {
+        let (world, library, led) =
+            (Arc::new(self.journeys.customers.world()), self.store().newest(), self.journeys.customers.led());
+        let found = library.current().scores.get(id.as_str()).and_then(|it| Some((&it.rule, it.prediction.as_ref()?)));
+        let (rule, prediction) =
+            found.ok_or_else(|| wrong("id", format!("`{id}` is not a published score with `predicts`")))?;
+        if !digest.is_empty() && *digest != prediction.digest {
+            return Err(
+                wrong("digest", format!("is not that of the score `{id}`, which has just changed: try again")).into()
+            );
+        }
+        let (most, mut parts) = (PATTERNS_MAX / led.len().max(1), Vec::new());
+        for served in led {
+            let (world, rule, prediction) = (Arc::clone(&world), Arc::clone(rule), prediction.clone());
+            let scan = move |records: &dyn Records| {
+                let mut counts = Counts::new();
+                each_customer(records, None, |mut customer| {
+                    let case = customer.case(&rule, &prediction, &world.environment());
+                    if let Some((signals, came_true)) = case.filter(|_| !customer.is_alias()) {
+                        let is_test = HashVersion::V2.place("score test", customer.id().as_str()) < TEST_SHARE;
+                        let (customers, outcomes) = counts.entry((signals, is_test)).or_default();
+                        (*customers, *outcomes) = (*customers + 1, *outcomes + u64::from(came_true));
+                    }
+                    if counts.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+                })?;
+                Ok(to_pb(counts))
+            };
+            parts.push(served.walk(scan).await?);
+        }
+        Ok(sum(parts))
+    }
+}
+
+fn sum(parts: Vec<pb::SignalCounts>) -> pb::SignalCounts {
+    let mut counts = Counts::new();
+    for part in parts.into_iter().flat_map(|part| part.patterns) {
+        let (customers, outcomes) = counts.entry((part.signals, part.is_test)).or_default();
+        (*customers, *outcomes) = (*customers + part.customers, *outcomes + part.outcomes);
+    }
+    to_pb(counts)
+}
+
+fn to_pb(counts: Counts) -> pb::SignalCounts {
+    let pattern =
+        |((signals, is_test), (customers, outcomes))| pb::SignalPattern { signals, is_test, customers, outcomes };
+    pb::SignalCounts { patterns: counts.into_iter().map(pattern).collect() }
+}

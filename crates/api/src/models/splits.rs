@@ -1,0 +1,216 @@
+//! Fits the weights of a split to the results of its experiment, and stops the variants that exceed a guardrail.
+
+use baton_journey::goal::Outcome;
+use baton_learning::guardrail::Stop;
+use baton_learning::split::{self, GOALS_MIN, Period, SplitFit, Tally, UNITS_MIN};
+use baton_learning::{Fit, real};
+use baton_model::send::MessageStatus;
+use baton_model::text_id::SegmentId;
+use baton_rpc::deadline::Deadline;
+use baton_rpc::status::Failure;
+use baton_stats::Arm;
+use baton_wire::pb::v1 as pb;
+use baton_wire::proposal::LEARNING;
+
+use super::{AdaptiveSplit, Fitted, Model, ModelService};
+use crate::journeys::experiments::from_pb;
+
+/// A split learns from the participants whose window ended within so many days, so that it follows a lasting change.
+const LEARNED_DAYS: u32 = 365;
+
+/// Guardrails look at the messages of so many days.
+const GUARDED_DAYS: u32 = 30;
+
+/// A scheduled fit is dropped unless some weight changes by so much. Each fit is a version of the documents, and a period of the experiment.
+const CHANGE_MIN: f64 = 0.02;
+
+impl ModelService {
+    pub(super) async fn fit_split(
+        &self,
+        deadline: Deadline,
+        model: &Model<'_>,
+        adaptive: AdaptiveSplit<'_>,
+    ) -> Result<Fitted, Failure> {
+        let AdaptiveSplit { journey, step, split, .. } = adaptive;
+        let Some(learn) = split.learn() else { return Ok(Fitted::NotLearning) };
+        let request = pb::StatsRequest {
+            journey: journey.id.to_string(),
+            days: LEARNED_DAYS,
+            limit_experiments: true,
+            ..Default::default()
+        };
+        let experiments = self.journeys.stats_of_all(deadline, &request).await?.experiments;
+        let experiment = experiments.into_iter().find(|it| it.split == step.as_str()).unwrap_or_default();
+        let (metric, periods) = tallies(&experiment, adaptive);
+        let chosen = |is_wanted: &dyn Fn(&pb::ExperimentPeriod) -> bool| -> Vec<&Period> {
+            periods.iter().filter(|(period, _)| is_wanted(period)).map(|(_, tallies)| tallies).collect()
+        };
+
+        let current = split.fit(model.definitions);
+        let stops = split.stops(current);
+        let is_stopped = |id: &str| stops.iter().any(|stop| stop.variant == id);
+        let variants: Vec<_> = split.variants.iter().map(|it| (it.id.as_str(), is_stopped(&it.id))).collect();
+        let learned = |periods: Vec<&Period>, segment| split::learn(&periods, &variants, learn.floor, segment);
+        let Some(of_all) = learned(chosen(&|_| true), None) else {
+            return Ok(Fitted::TooLittleData(lack(&chosen(&|_| true), &variants)));
+        };
+        // A segment with too little data has the weights of the other customers, and those have everybody's.
+        let is_other = |period: &pb::ExperimentPeriod| learn.by.iter().all(|segment| segment.as_str() != period.group);
+        let mut weights = learned(chosen(&is_other), None).unwrap_or(of_all);
+        for segment in &learn.by {
+            weights.extend(
+                learned(chosen(&|period| period.group == segment.as_str()), Some(segment)).into_iter().flatten(),
+            );
+        }
+
+        let written: Vec<_> = split.variants.iter().map(|variant| variant.weight).collect();
+        let fit = Fit {
+            observations: chosen(&|_| true).into_iter().flatten().map(|tally| tally.units).sum(),
+            quality: split::quality(&chosen(&|period| period.fit > Some(0)), &written, metric).into_iter().collect(),
+            split: Some(SplitFit { seed: split.seed.clone(), weights, stopped: stops.into_iter().cloned().collect() }),
+            ..model.next_fit()
+        };
+        let differs = |group: Option<&SegmentId>| {
+            let (before, after) = (split.weights(current, group), split.weights(Some(&fit), group));
+            before.into_iter().zip(after).any(|(before, after)| (before - after).abs() >= CHANGE_MIN)
+        };
+        let is_different = learn.by.iter().map(Some).chain([None]).any(differs);
+        Ok(Fitted::New { fit: Box::new(fit), is_different })
+    }
+
+    /// Stops the variants that exceed a guardrail, except the last one, and leaves a note for the journey's owner.
+    pub(super) async fn guard(&self, deadline: Deadline, model: &Model<'_>) -> Result<(), Failure> {
+        let Some(adaptive) = model.split().filter(|it| !it.adaptation.guardrails.is_empty()) else { return Ok(()) };
+        let (split, current) = (adaptive.split, adaptive.split.fit(model.definitions));
+        let by = vec![pb::Dimension::Variant.into()];
+        let request =
+            pb::StatsRequest { journey: adaptive.journey.id.to_string(), days: GUARDED_DAYS, by, ..Default::default() };
+        let mut exceeded = exceeded(&self.journeys.stats_of_all(deadline, &request).await?.rows, adaptive);
+        let mut stopped: Vec<Stop> = split.stops(current).into_iter().cloned().collect();
+        exceeded.retain(|stop| stopped.iter().all(|known| known.variant != stop.variant));
+        let (before, proposals) =
+            (stopped.len(), if exceeded.is_empty() { Vec::new() } else { self.store().proposals().await? });
+        for stop in exceeded {
+            // A variant without weight was retired, and must not get the others' customers.
+            let mut others = split.variants.iter().filter(|it| it.weight > 0.0 && it.id != stop.variant);
+            let is_last = others.all(|other| stopped.iter().any(|known| known.variant == other.id));
+            let note = note(model, adaptive, &stop, is_last);
+            let subject =
+                |it: &pb::Proposal| it.finding.as_ref().map(|finding| (finding.kind.clone(), finding.subject.clone()));
+            // The note comes first. After a crash in between, the next check finds the same variant and stops it.
+            if proposals.iter().all(|known| subject(known) != subject(&note)) {
+                tracing::warn!(model = %model.id, variant = stop.variant, reason = stop.reason(), "a variant has exceeded a guardrail");
+                if let Err(error) = self.store().propose(note).await {
+                    tracing::warn!(%error, "the note about a guardrail cannot be stored");
+                }
+            }
+            stopped.extend((!is_last).then_some(stop));
+        }
+        if stopped.len() > before {
+            let (mut fit, next) = (current.cloned().unwrap_or_else(|| model.next_fit()), model.next_fit());
+            let weights = fit.split.take().map(|known| known.weights).unwrap_or_default();
+            let split = Some(SplitFit { seed: split.seed.clone(), weights, stopped });
+            self.publish_fit(
+                &Fit { number: next.number, based_on: next.based_on, split, ..fit },
+                "guardrail".to_owned(),
+            )
+            .await?;
+        }
+        Ok(())
+    }
+}
+
+/// What is compared, and the tallies of each period in which the split adapted. The outcome is the value if the goal says so. Otherwise it
+/// is the conversion, at the mean value of all conversions, which varies much less. Without a value, costs have no unit to be set against.
+fn tallies<'e>(
+    experiment: &'e pb::Experiment,
+    AdaptiveSplit { journey, split, .. }: AdaptiveSplit<'_>,
+) -> (&'static str, Vec<(&'e pb::ExperimentPeriod, Period)>) {
+    let has_value = journey.goal.as_ref().is_some_and(|goal| goal.value.is_some());
+    let is_by_value = journey.goal.as_ref().is_some_and(|goal| goal.outcome == Outcome::Value);
+    let periods = || experiment.periods.iter().filter(|period| period.fit.is_some() && period.has_value == has_value);
+    let closed = |period: &pb::ExperimentPeriod, id: &str| {
+        let found = period.arms.iter().zip(&period.open).find(|(arm, _)| arm.name == id);
+        found.map(|(all, open)| from_pb(all).minus(from_pb(open))).unwrap_or_default()
+    };
+    let arms = |period| split.variants.iter().map(move |variant| closed(period, &variant.id));
+    let all = periods().flat_map(arms).fold(Arm::default(), Arm::plus);
+    let worth = if has_value { all.value / real(all.goals.max(1)) } else { 1.0 };
+    let tally = |Arm { units, goals, value, squares, cost, .. }| {
+        let (sum, squares) =
+            if is_by_value { (value, squares) } else { (real(goals) * worth, real(goals) * worth * worth) };
+        Tally { units, goals, sum, squares, cost: if has_value { cost } else { 0.0 } }
+    };
+    let metric = if has_value { "Value per participant, after costs" } else { "Conversions per participant" };
+    (metric, periods().map(|period| (period, arms(period).map(tally).collect())).collect())
+}
+
+/// What a split has, and what it needs to learn.
+fn lack(periods: &[&Period], variants: &[(&str, bool)]) -> String {
+    let running = || variants.iter().enumerate().filter(|(_, (_, is_stopped))| !is_stopped);
+    let total = |index: usize, of: fn(&Tally) -> u64| periods.iter().map(|period| of(&period[index])).sum::<u64>();
+    let units: Vec<_> = running().map(|(index, (id, _))| format!("{id} has {}", total(index, |it| it.units))).collect();
+    let goals: u64 = running().map(|(index, _)| total(index, |it| it.goals)).sum();
+    format!(
+        "each variant needs {UNITS_MIN} participants whose window has ended ({}), and all need {GOALS_MIN} conversions (they have {goals})",
+        units.join(", ")
+    )
+}
+
+/// A stop for each variant that exceeds a guardrail, the worst first.
+fn exceeded(rows: &[pb::Figures], AdaptiveSplit { step, split, adaptation, .. }: AdaptiveSplit<'_>) -> Vec<Stop> {
+    let is_variant =
+        |row: &&pb::Figures| row.split == step.as_str() && split.variants.iter().any(|it| it.id == row.variant);
+    let stop = |row: &pb::Figures| {
+        adaptation.guardrails.iter().find_map(|guardrail| {
+            let count = match guardrail.status {
+                MessageStatus::Unsubscribed => row.unsubscribed,
+                MessageStatus::Complained => row.complained,
+                _ => row.bounced,
+            };
+            guardrail.stop(&row.variant, count, row.sent)
+        })
+    };
+    let mut stops: Vec<_> = rows.iter().filter(is_variant).filter_map(stop).collect();
+    let excess = |stop: &Stop| real(stop.count) / real(stop.sent) / f64::from(stop.limit);
+    stops.sort_by(|one, other| excess(other).total_cmp(&excess(one)));
+    stops
+}
+
+fn note(
+    model: &Model<'_>,
+    AdaptiveSplit { journey, .. }: AdaptiveSplit<'_>,
+    stop: &Stop,
+    is_last: bool,
+) -> pb::Proposal {
+    let (variant, id) = (&stop.variant, &journey.id);
+    let (title, consequence) = if is_last {
+        (
+            format!("The last variant of {id}, {variant}, exceeds a guardrail"),
+            "It continues, because no other variant is left. Pause or change the journey.",
+        )
+    } else {
+        let consequence = "It gets no new customers. To try it again, give it a new id or change the guardrail.";
+        (format!("A guardrail has stopped {variant} in {id}"), consequence)
+    };
+    let owner = journey.owner.as_ref().map_or_else(String::new, |owner| format!("For {owner}: "));
+    let subject = format!("{} {variant} {} {} {is_last}", model.id, stop.status.name(), stop.limit);
+    pb::Proposal {
+        title,
+        author: LEARNING.to_owned(),
+        documents: vec![format!("Journey/{id}")],
+        base_version: model.definitions.version.0,
+        is_note: true,
+        finding: Some(pb::ReviewFinding {
+            kind: "guardrail".to_owned(),
+            subject,
+            observations: stop.sent,
+            monthly_gain: None,
+        }),
+        details: Some(pb::ProposalDetails {
+            reason: format!("{owner}{}. {consequence}", stop.reason()),
+            ..Default::default()
+        }),
+        ..Default::default()
+    }
+}

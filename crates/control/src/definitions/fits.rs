@@ -1,0 +1,29 @@
+//! The earlier fits of a model, which are revisions of one document.
+
+use baton_journey::document::{Document, Kind};
+use baton_journey::parse::parse;
+use baton_journey::text::Source;
+use baton_model::ids::DefinitionsVersion;
+use baton_ports::errors::DefinitionsError;
+use baton_storage::records::{PublishedDocument, ReadError, revisions};
+
+use super::requests::DocumentView;
+use super::{DefinitionStore, invalid, unavailable, view};
+
+impl DefinitionStore {
+    /// At most `limit` fits of a model since it was last deleted, newest first, each as it was published and parsed.
+    pub async fn fits(&self, id: &str, limit: usize) -> Result<Vec<(DocumentView, Document)>, DefinitionsError> {
+        let (id, versions) = (id.to_owned(), DefinitionsVersion(0)..=self.version());
+        let rows = self.system.read(move |records| {
+            let rows = revisions(records, Kind::Fit.name(), &id, versions).take(limit);
+            rows.take_while(|row| !row.as_ref().is_ok_and(PublishedDocument::is_deletion))
+                .collect::<Result<Vec<_>, ReadError>>()
+        });
+        let mut fits = Vec::new();
+        for row in rows.await.map_err(|error| unavailable(&error))? {
+            let parsed = parse(&Source::new(&row.file, &row.text)).map_err(|errors| invalid(&errors))?;
+            fits.extend(parsed.into_iter().next().map(|document| (view(row), document)));
+        }
+        Ok(fits)
+    }
+}

@@ -1,0 +1,130 @@
+//! `baton model`
+
+use baton_client::Node;
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use baton_wire::summary::model_state;
+use tonic::{Code, Status};
+
+use super::by::by;
+use crate::reading::when;
+use crate::table::filled;
+use crate::{Answer, Connection, Failure};
+
+/// Show, fit and restore what Baton learns.
+#[derive(Debug, clap::Subcommand)]
+pub enum ModelVerb {
+    /// List the models that the published documents use
+    List,
+    /// Show what a model has learned, how well it does, and its latest fits
+    Show {
+        /// ID of the model, which is engagement, the ID of a score, or JOURNEY/EXPERIMENT
+        id: String,
+    },
+    /// Fit a model now, and check its guardrails
+    ///
+    /// The fit is published if the model has `approve: automatic`, and otherwise becomes a proposal.
+    Fit {
+        /// ID of the model
+        id: String,
+    },
+    /// Restore an earlier fit of a model
+    Restore {
+        /// ID of the model
+        id: String,
+        /// Number of the fit, from `baton model show`
+        number: u32,
+        /// Your name, for the audit log
+        #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+        by: String,
+    },
+}
+
+impl ModelVerb {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        self.call(connection.client()).await.map_err(|status| match status.code() {
+            Code::NotFound => Failure { advice: "see `baton model list`".to_owned(), ..status.into() },
+            _ => status.into(),
+        })
+    }
+
+    async fn call(self, client: &baton_client::Client) -> Result<Answer, Status> {
+        let list = async |id| {
+            let request = pb::ListModelsRequest { workspace: 0, id };
+            client.ask(request, async |node: Node, request| node.models().list(request).await).await
+        };
+        let fitted = match self {
+            Self::List => {
+                let all = list(String::new()).await?;
+                return Ok(Answer::new(json::from_pb(&all), overview(&all.models)));
+            }
+            Self::Show { id } => {
+                let model = list(id).await?.models.pop().unwrap_or_default();
+                return Ok(Answer::new(json::from_pb(&model), details(&model)));
+            }
+            Self::Fit { id } => {
+                let request = pb::FitModelRequest { workspace: 0, id };
+                client.tell(request, async |node: Node, request| node.models().fit(request).await).await?
+            }
+            Self::Restore { id, number, by } => {
+                let request = pb::RestoreFitRequest { workspace: 0, id, number, by };
+                client.tell(request, async |node: Node, request| node.models().restore(request).await).await?
+            }
+        };
+        Ok(Answer::new(json::from_pb(&fitted), fitted.detail.clone()))
+    }
+}
+
+fn overview(models: &[pb::Model]) -> String {
+    filled(["MODEL", "STATE"], models.iter().map(|model| [model.id.clone(), model_state(model)])).unwrap_or_else(|| {
+        "nothing is learned: use `learn` or `guardrails` in a split, `predicts` in a score, or `send_time` or `strategy: affinity` in a message".to_owned()
+    })
+}
+
+fn details(model: &pb::Model) -> String {
+    let percent = |share: f64| format!("{:.1}%", 100.0 * share);
+    let has_segments = model.weights.iter().any(|weight| !weight.segment.is_empty());
+    let weights = model.weights.iter().map(|it| {
+        let others = if has_segments { "(others)" } else { "(all)" };
+        let [outcome, chance] = [it.outcome.map(|outcome| outcome.to_string()), it.chance_best.map(percent)];
+        [
+            if it.segment.is_empty() { others.to_owned() } else { it.segment.clone() },
+            it.variant.clone(),
+            if it.stopped.is_empty() { percent(it.weight) } else { "stopped".to_owned() },
+            it.units.to_string(),
+            outcome.unwrap_or_else(|| "-".to_owned()),
+            chance.unwrap_or_else(|| "-".to_owned()),
+        ]
+    });
+    let stops = model.weights.iter().filter(|it| it.segment.is_empty() && !it.stopped.is_empty());
+    let stops: Vec<_> = stops.map(|it| format!("{} is stopped: {}", it.variant, it.stopped)).collect();
+    let hours = model.hours.iter().enumerate().filter(|(_, share)| **share > 0.0);
+    let mut channels: Vec<_> = model.channels.iter().map(|(channel, rate)| [channel.clone(), percent(*rate)]).collect();
+    channels.sort();
+    let quality = model.fits.iter().take(1).flat_map(|fit| &fit.quality).map(|it| {
+        [
+            it.metric.clone(),
+            it.fit.to_string(),
+            format!("{} ({})", it.baseline, it.baseline_method),
+            it.cases.to_string(),
+        ]
+    });
+    let fits = model
+        .fits
+        .iter()
+        .map(|it| [it.number.to_string(), when(it.publish_time), it.version.to_string(), it.observations.to_string()]);
+    let parts = [
+        Some(model_state(model)),
+        filled(
+            ["SEGMENT", "VARIANT", "WEIGHT", "PARTICIPANTS", "OUTCOME AFTER COSTS", "CHANCE OF BEING BEST"],
+            weights,
+        ),
+        (!stops.is_empty()).then(|| stops.join("\n")),
+        filled(["HOUR", "INTERACTIONS"], hours.map(|(hour, share)| [format!("{hour:02}:00"), percent(*share)])),
+        filled(["CHANNEL", "INTERACTION RATE"], channels.into_iter()),
+        filled(["SIGNAL", "POINTS"], model.signals.iter().map(|it| [it.name.clone(), format!("{:+}", it.points)])),
+        filled(["QUALITY", "LEARNED", "BASELINE", "CASES"], quality),
+        filled(["FIT", "PUBLISHED", "VERSION", "OBSERVATIONS"], fits),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n")
+}

@@ -1,0 +1,124 @@
+//! `trial`: a policy is waived for some customers, to find out what it does for a goal.
+
+use baton_model::bucket::HashVersion;
+use baton_model::span::Span;
+use baton_model::text_id::{CustomerId, EventName, PolicyId};
+use baton_rules::{Expression, Names, Rule, RuleDocument, RuleError, RulePlace};
+use serde::Deserialize;
+
+use super::document::{CheckDocument, fault};
+
+/// The most bytes of a seed, which each participant stores.
+const SEED_BYTES_MAX: usize = 256;
+
+/// Waives a policy for some customers, and compares them with the others. A customer takes part from the first message
+/// that the policy blocks, or would block. The policy can only have `frequency_cap`, `min_gap`, `spacing` and
+/// `suppress_while` checks.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PolicyTrial")]
+pub struct TrialDocument {
+    /// The fraction of customers for whom the policy is waived.
+    #[schemars(range(min = 0, max = 1))]
+    pub share: f64,
+    /// What the groups are compared by.
+    pub goal: TrialGoalDocument,
+    /// The seed of the hash. Change it to start the trial again with new groups. Defaults to `trial` followed by a space
+    /// and the policy's id.
+    #[serde(default)]
+    #[schemars(length(min = 1, max = SEED_BYTES_MAX))]
+    pub seed: Option<String>,
+}
+
+/// What counts as a conversion in the trial of a policy.
+#[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "TrialGoal")]
+pub struct TrialGoalDocument {
+    /// The name of the event.
+    pub event: EventName,
+    /// A rule that the event must match.
+    #[serde(rename = "where", default)]
+    pub filter: Option<RuleDocument>,
+    /// For how long each participant is observed.
+    pub within: Span,
+    /// A CEL expression for the value of the conversion, such as `event.properties.total`.
+    #[serde(default)]
+    pub value: Option<String>,
+}
+
+/// The trial of a policy, compiled.
+#[derive(Debug, Clone, PartialEq)]
+pub struct PolicyTrial {
+    /// The share of customers for whom the policy is waived.
+    pub share: f64,
+    /// What the hash starts from.
+    pub seed: String,
+    /// The event of the goal.
+    pub event: EventName,
+    /// What must be true of it.
+    pub filter: Option<Rule>,
+    /// For how long each participant is observed.
+    pub within: Span,
+    /// What a conversion is worth.
+    pub value: Option<Expression>,
+}
+
+impl PolicyTrial {
+    /// Whether the policy is waived for a customer.
+    pub fn waives(&self, customer: &CustomerId) -> bool {
+        HashVersion::V2.place(&self.seed, customer.as_str()) < self.share
+    }
+
+    /// What identifies its results. They start again when this changes.
+    pub fn design(&self) -> String {
+        let value = self.value.as_ref().map_or("", Expression::source);
+        format!("{}\n{}\n{}\n{value}", self.seed, self.event, self.within)
+    }
+}
+
+impl TrialDocument {
+    /// Compiles the trial of a policy that has these checks, and adds its faults to `errors`.
+    pub(super) fn compile(
+        &self,
+        (policy, checks): (&PolicyId, &[CheckDocument]),
+        names: &Names<'_>,
+        errors: &mut Vec<RuleError>,
+    ) -> PolicyTrial {
+        use CheckDocument::{FrequencyCap, MinGap, Spacing, SuppressWhile};
+        let Self { share, goal, seed } = self;
+        if !(*share > 0.0 && *share < 1.0) {
+            errors.push(fault(
+                "trial.share",
+                format!("invalid share `{share}`: expected a number between 0 and 1, such as 0.5"),
+            ));
+        }
+        if !goal.within.is_positive() {
+            errors.push(fault("trial.goal.within", "must be a positive duration, such as `30d`"));
+        }
+        if seed.as_ref().is_some_and(|seed| seed.is_empty() || seed.len() > SEED_BYTES_MAX) {
+            errors.push(fault("trial.seed", format!("expected 1 to {SEED_BYTES_MAX} bytes")));
+        }
+        for (index, check) in checks.iter().enumerate() {
+            if !matches!(check, FrequencyCap(_) | MinGap(_) | Spacing(_) | SuppressWhile(_)) {
+                let message = "a `trial` can waive only `frequency_cap`, `min_gap`, `spacing` and `suppress_while`: move \
+                     this check to another policy";
+                errors.push(fault(format!("checks[{index}]"), message));
+            }
+        }
+        let mut report = |field: &str, found: Vec<RuleError>| {
+            let path = |inner: &str| format!("trial.goal.{field}{}{inner}", if inner.is_empty() { "" } else { "." });
+            errors.extend(found.into_iter().map(|error| RuleError { path: path(&error.path), ..error }));
+        };
+        let filter = goal.filter.as_ref().map(|rule| Rule::compile(rule, RulePlace::ENTRY, names));
+        let value = goal.value.as_ref().map(|source| Expression::compile(source, RulePlace::ENTRY));
+        PolicyTrial {
+            share: *share,
+            seed: seed.clone().unwrap_or_else(|| format!("trial {policy}")),
+            event: goal.event.clone(),
+            filter: filter.and_then(|compiled| compiled.map_err(|found| report("where", found)).ok()),
+            within: goal.within,
+            value: value.and_then(|compiled| compiled.map_err(|found| report("value", found)).ok()),
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! Scores, with the points that their authors wrote or that their fits have learned.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use baton_learning::Fit;
+use baton_model::span::Span;
+use baton_model::text_id::{EventName, FitId, ScoreId};
+use baton_rules::{DidDocument, Names, Reads, Rule, RuleDocument, RulePlace, Scale, Signal, Times};
+
+use crate::digest::Digest;
+use crate::document::score::{PredictsDocument, ScoreDocument, SignalDocument};
+use crate::document::step::split::Approve;
+use crate::document::{Body, Document, WORD_BYTES_MAX};
+use crate::error::{Faults, Reporter};
+use crate::publish::reporter;
+use crate::score::{Prediction, Score};
+use crate::text::node::Node;
+use crate::text::path::Path;
+
+/// The longest window of `history`.
+pub(super) const HISTORY_DAYS: i32 = 270;
+
+/// The rules that `history` stands for: the least number of events, and within how many days. Fits depend on their order.
+#[rustfmt::skip]
+const HISTORY: [(u32, i32); 17] = [
+    (1, 7), (1, 14), (1, 30), (1, 60), (1, 90), (1, 180), (1, HISTORY_DAYS),
+    (2, HISTORY_DAYS), (3, HISTORY_DAYS), (5, HISTORY_DAYS), (10, HISTORY_DAYS), (20, HISTORY_DAYS),
+    (2, 90), (4, 90), (8, 90), (2, 30), (4, 30),
+];
+
+/// The scores among `documents`. What has a fault is left out of them.
+pub(super) fn compile(
+    documents: &[Document],
+    names: &Names<'_>,
+    fits: &BTreeMap<FitId, Arc<Fit>>,
+    faults: &mut Faults,
+) -> BTreeMap<ScoreId, Score> {
+    let mut scores = BTreeMap::new();
+    for document in documents {
+        let Body::Score(body) = &document.body else { continue };
+        let mut reporter = reporter(document, faults);
+        let prediction =
+            body.predicts.as_ref().and_then(|predicts| prediction(document, body, predicts, &mut reporter));
+        if body.predicts.is_none() && body.learn.is_some() {
+            reporter.add(&Path::root().field("learn"), "there is nothing to learn: add `predicts`, or remove `learn`");
+        }
+        let (mut signals, mut digest) =
+            (signals(body, names, &mut reporter), Digest::of(std::slice::from_ref(document)));
+        let mut scale = if body.predicts.is_some() { Scale::Unfitted } else { Scale::Points };
+        let fit = fits.get(body.id.as_str()).map(Arc::as_ref);
+        if let Some((fit, learned)) = fit.zip(prediction.as_ref().and_then(|prediction| prediction.points(fit))) {
+            signals.iter_mut().zip(&learned.signals).for_each(|(signal, learned)| signal.points = learned.points);
+            scale = Scale::Chance { fit: fit.number, base: learned.base };
+            digest = digest.with(Digest(u128::from(fit.based_on) + 1));
+        }
+        let rule = Arc::new(baton_rules::Score { id: body.id.clone(), signals, scale });
+        scores.insert(body.id.clone(), Score { rule, prediction, digest });
+    }
+    scores
+}
+
+pub(super) fn days(count: i32) -> Span {
+    jiff::Span::new().days(count).into()
+}
+
+fn prediction(
+    document: &Document,
+    body: &ScoreDocument,
+    PredictsDocument { event, not, within }: &PredictsDocument,
+    reporter: &mut Reporter<'_>,
+) -> Option<Prediction> {
+    let (root, id) = (Path::root(), body.id.as_str());
+    if id == baton_learning::engagement::ID || id.contains('/') {
+        let message = "other models have such ids: choose one that is not `engagement` and has no `/`";
+        reporter.add(&root.field("id"), message);
+    }
+    if !within.is_positive() {
+        reporter.add(&root.join("predicts.within"), "expected a positive duration, such as `90d`");
+    }
+    let every = body.learn.as_ref().and_then(|learn| learn.every).unwrap_or(days(7));
+    if every.nominal_seconds() < days(1).nominal_seconds() {
+        reporter.add(&root.join("learn.every"), "models are fitted when a day begins: expected at least `1d`");
+    }
+    let Some(name) = event.clone().xor(not.clone()) else {
+        reporter.add(&root.field("predicts"), "expected either `event` or `not`, with the name of an event");
+        return None;
+    };
+    let signals = document.tree.get("signals").map(Node::items).unwrap_or_default().iter();
+    let rules = signals.filter_map(|signal| signal.get("when").or(signal.get("history")));
+    Some(Prediction {
+        event: name,
+        occurs: event.is_some(),
+        within: *within,
+        every,
+        is_automatic: body.learn.as_ref().is_some_and(|learn| learn.approve == Approve::Automatic),
+        digest: Digest::of_parts(document.tree.get("predicts").into_iter().chain(rules)).to_string(),
+    })
+}
+
+fn signals(body: &ScoreDocument, names: &Names<'_>, reporter: &mut Reporter<'_>) -> Vec<Signal> {
+    let (list, is_learned, mut all) = (Path::root().field("signals"), body.predicts.is_some(), Vec::<Signal>::new());
+    let count: usize = body.signals.iter().map(|it| if it.history.is_some() { HISTORY.len() } else { 1 }).sum();
+    if !(1..=baton_rules::Score::SIGNALS_MAX).contains(&count) {
+        let (most, each) = (baton_rules::Score::SIGNALS_MAX, HISTORY.len());
+        reporter.add(&list, format!("expected 1 to {most} rules, found {count} (each `history` counts as {each})"));
+        return all;
+    }
+    for (index, written) in body.signals.iter().enumerate() {
+        let path = list.item(index);
+        for (name, rule) in
+            rules(written, is_learned).map_err(|message| reporter.add(&path, message)).unwrap_or_default()
+        {
+            let rule = match Rule::compile(&rule, RulePlace::SEGMENT, names) {
+                Ok(rule) => rule,
+                Err(errors) => {
+                    for error in errors {
+                        reporter.add(&path.field("when").join(&error.path), error.message);
+                    }
+                    continue;
+                }
+            };
+            if is_learned && !reads_only_the_past(rule.reads()) {
+                let message = "with `predicts`, a signal can only read events and messages, because Baton does not keep \
+                    earlier traits, segments or consents: move this condition to the segment that reads the score";
+                reporter.add(&path.field("when"), message);
+            }
+            let name = name.unwrap_or_else(|| rule.name().chars().take(WORD_BYTES_MAX / 4).collect());
+            if all.iter().any(|known| known.name == name) {
+                reporter.add(&path, format!("two signals are called `{name}`: remove one, or give it a `name`"));
+                break;
+            }
+            all.push(Signal { name, rule, points: written.points.unwrap_or(0) });
+        }
+    }
+    all
+}
+
+/// The rules of a signal, each with its name if it has one.
+fn rules(signal: &SignalDocument, is_learned: bool) -> Result<Vec<(Option<String>, RuleDocument)>, &'static str> {
+    match signal {
+        SignalDocument { points: Some(_), .. } if is_learned => {
+            Err("with `predicts`, Baton learns the points: remove `points`")
+        }
+        SignalDocument { history: Some(_), .. } if !is_learned => {
+            Err("`history` needs learned points: add `predicts` to the score, or write `when` and `points`")
+        }
+        SignalDocument { points: None, .. } if !is_learned => {
+            Err("the signal has no `points`: add them, or add `predicts` to the score to have them learned")
+        }
+        SignalDocument { name: Some(name), .. } if name.is_empty() || name.len() > WORD_BYTES_MAX => {
+            Err("`name` is empty or too long: expected a few words")
+        }
+        SignalDocument { when: Some(rule), history: None, name, .. } => Ok(vec![(name.clone(), rule.clone())]),
+        SignalDocument { when: None, history: Some(event), name: None, .. } => {
+            Ok(HISTORY.into_iter().map(|(times, within)| history(event, times, within)).collect())
+        }
+        _ => Err("expected either `when`, with an optional `name`, or `history`"),
+    }
+}
+
+fn history(event: &EventName, at_least: u32, within: i32) -> (Option<String>, RuleDocument) {
+    let often = if at_least > 1 { format!(" at least {at_least} times") } else { String::new() };
+    let times = Some(Times { at_least: Some(at_least), ..Times::default() });
+    let did = DidDocument {
+        event: event.clone(),
+        filter: None,
+        times,
+        within: Some(days(within)),
+        since: None,
+        between: None,
+    };
+    (Some(format!("{event}{often} within {within}d")), RuleDocument::Did(did))
+}
+
+/// Whether a rule can be evaluated as of an earlier time.
+fn reads_only_the_past(reads: &Reads) -> bool {
+    let Reads { events, all_events, sends, zone, now, .. } = reads.clone();
+    *reads == Reads { events, all_events, sends, zone, now, ..Reads::default() }
+}

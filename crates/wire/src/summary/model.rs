@@ -1,0 +1,20 @@
+//! The state of a model, for people.
+
+use crate::pb::v1 as pb;
+
+/// What is in effect, and how that changes, such as `Fit 3 is in effect. A new fit is proposed every 1d.`
+pub fn model_state(model: &pb::Model) -> String {
+    let now = match model.fits.first().filter(|_| model.fallback.is_empty()) {
+        Some(fit) => format!("Fit {} is in effect.", fit.number),
+        None => format!("Baton uses {}.", model.fallback),
+    };
+    let next = match (model.every.as_str(), model.proposal) {
+        ("", _) => "Only guardrails change them.".to_owned(),
+        (every, 0) => {
+            let verb = if model.is_automatic { "published" } else { "proposed" };
+            format!("With enough new data, a fit is {verb} every {every}.")
+        }
+        (_, proposal) => format!("The next fit waits for approval as proposal {proposal}."),
+    };
+    format!("{now} {next}")
+}

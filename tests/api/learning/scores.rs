@@ -1,0 +1,97 @@
+//! A score learns its points from what became of customers, and segments follow its fits.
+
+use baton_wire::pb::v1 as pb;
+use jiff::{SignedDuration, Timestamp};
+use serde_json::json;
+
+use super::replay;
+use crate::figures::Shop;
+use crate::harness::track;
+
+const DOCUMENTS: &str = "
+kind: Score
+id: lapsing
+predicts: {not: Ordered, within: 30d}
+signals: [{history: Ordered}]
+learn: {every: 365d, approve: automatic}
+---
+{kind: Segment, id: fading, rule: {score: {id: lapsing, at_least: 70}}}
+---
+{kind: Journey, id: offer, category: service, entry: {segment: {enters: fading}}, steps: [{id: tell, message: {channel: bell, template: note}}]}
+";
+
+/// Everybody ordered 200 days ago. Those who ordered again 35 days ago, 80 days ago or not at all returned with a chance of 90, 50 or 10 %.
+async fn import(shop: &Shop, customers: std::ops::Range<u64>, again: [Option<i64>; 3]) {
+    let now: Timestamp = "2024-01-01T18:00:00Z".parse().unwrap();
+    let orders = |number: u64| {
+        let group = usize::try_from(number % 3).unwrap();
+        let days = [Some(200), again[group], (number / 3 % 10 < [9, 5, 1][group]).then_some(10)];
+        days.into_iter().flatten().map(move |days| pb::Event {
+            timestamp: (now - SignedDuration::from_hours(24 * days)).to_string(),
+            historical: true,
+            ..track(&format!("c{number}"), &format!("order {days}"), "Ordered", &json!({}))
+        })
+    };
+    shop.sees(customers.flat_map(orders)).await;
+}
+
+/// Publishes documents, and gives the warnings.
+async fn warnings(shop: &Shop, text: &str) -> String {
+    let files = vec![pb::DocumentFile { name: "scores.yaml".to_owned(), text: text.to_owned() }];
+    let request = pb::ApplyRequest { files, ..Default::default() };
+    let call = async |node: baton_client::Node, request| node.definitions().apply(request).await;
+    shop.caller.client().ask(request, call).await.unwrap().warnings.join("\n")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fitted_score_starts_a_journey_and_says_which_signals_raised_it() {
+    let (shop, again) = (Shop::open(3, DOCUMENTS).await, [Some(35), Some(80), None]);
+    let explained = async |id: &str| shop.caller.does(&format!("customer explain {id} --segment fading")).await;
+    import(&shop, 0..90, again).await;
+    let fitted = shop.caller.does("model fit lapsing").await;
+    assert!(fitted.contains("too little data") && fitted.contains("are 45 and 45"), "{fitted}");
+    assert!(explained("c5").await.contains("none yet"));
+
+    import(&shop, 90..600, again).await;
+    shop.caller.does("model fit lapsing").await;
+    let fit = shop.json("model show lapsing").await["fits"][0].take();
+    let [own, baseline] = ["fit", "baseline"].map(|field| fit["quality"][0][field].as_f64().unwrap());
+    assert!(fit["observations"] == 600 && own > 0.8 && own > baseline, "{fit}");
+    shop.sees([track("ada", "first", "Ordered", &json!({}))]).await;
+    shop.at("2024-01-02T00:00:00Z").await;
+    assert!(explained("c5").await.starts_with("In the segment") && explained("ada").await.starts_with("Not in"));
+    assert!(shop.messages().await.is_empty(), "new points trigger nothing");
+
+    shop.at("2024-07-15T00:00:00Z").await;
+    let why = explained("ada").await;
+    assert!(why.starts_with("In the segment") && why.contains("points for not Ordered within 90d"), "{why}");
+    assert!(shop.messages().await.iter().any(|message| message.customer_id == "ada"));
+
+    let before = replay(&shop, "ada").await;
+    let number = fit["number"].as_u64().unwrap();
+    shop.caller.does(&format!("model restore lapsing {number}")).await;
+    assert!(warnings(&shop, &DOCUMENTS.replace("within: 30d", "within: 40d")).await.contains("lose their members"));
+    assert!(explained("ada").await.contains("none yet"), "the fit was learned for another prediction");
+    assert!(
+        shop.caller.tries(&format!("model restore lapsing {number}")).await.unwrap_err().contains("other `predicts`")
+    );
+    assert_eq!(replay(&shop, "ada").await[..before.len()], before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fit_that_does_not_beat_one_rule_is_only_proposed() {
+    let single = DOCUMENTS.replace("{history: Ordered}", "{when: {did: {event: Ordered, within: 7d}}}");
+    let shop = Shop::open(1, &single).await;
+    let existing = single.replace("{enters: fading}", "{enters: fading}, existing: enter");
+    assert!(warnings(&shop, &existing).await.contains("has no fit yet"));
+    shop.caller.applies(&single).await;
+    import(&shop, 0..600, [Some(35), None, None]).await;
+    let fitted = shop.json("model fit lapsing").await;
+    assert!(fitted["detail"].as_str().unwrap().contains("no better than its baseline"), "{fitted}");
+    shop.caller.does(&format!("proposal approve {}", fitted["proposal"])).await;
+    assert!(shop.caller.does("model show lapsing").await.starts_with("Fit 1 is in effect"));
+    assert_eq!(warnings(&shop, &single.replace("{when:", "{name: active, when:")).await, "");
+    assert!(shop.caller.does("customer explain c5 --segment fading").await.contains("points for not active"));
+    let refusal = shop.caller.tries("delete score lapsing").await.unwrap_err();
+    assert!(refusal.contains("fading"), "{refusal}");
+}
