@@ -1,5 +1,8 @@
 //! How well Baton learns on public data, through its API, beside simple baselines. The data is not part of the repository.
 
+mod classifiers;
+mod drift;
+mod recommenders;
 mod scores;
 mod send_time;
 mod splits;
@@ -23,7 +26,7 @@ const CONTENT: &str = "{kind: Channel, id: bell, type: inbox}\n---\n{kind: Templ
 /// Prints each result beside its baselines.
 #[derive(Debug, Parser)]
 struct Options {
-    /// Directory with `cdnow/CDNOW_master.txt`, `hillstrom/customers.csv` and `online-retail/orders.csv`
+    /// Directory with the folders `banking77`, `cdnow`, `goemotions`, `hillstrom` and `online-retail`
     #[arg(long, env = "BATON_DATA")]
     data: PathBuf,
     /// Runs of each experiment with splits, in different random orders
@@ -38,6 +41,9 @@ struct Options {
     /// Day on which the score is fitted on Online Retail
     #[arg(long, default_value = "2011-07-01")]
     retail_day: Date,
+    /// Day on which the recommender is fitted
+    #[arg(long, default_value = "2011-09-01")]
+    recommender_day: Date,
     /// Only time the fit of a score on so many generated customers
     #[arg(long, value_name = "CUSTOMERS", value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
     time_fit: Option<u32>,
@@ -54,8 +60,11 @@ async fn main() -> anyhow::Result<()> {
     if let Some(customers) = options.time_fit {
         return Ok(writeln!(out, "{}", scores::time(&binary, customers).await?)?);
     }
+    writeln!(out, "{}", classifiers::run(&binary, &options.data).await?)?;
+    writeln!(out, "{}", recommenders::run(&binary, &options.data, options.recommender_day).await?)?;
     writeln!(out, "{}", scores::run(&binary, &options.data, [options.cdnow_day, options.retail_day]).await?)?;
     writeln!(out, "{}", splits::run(&binary, &options.data, options.runs).await?)?;
+    writeln!(out, "{}", drift::run())?;
     writeln!(out, "{}", send_time::run(&binary, &options.data, &options.from).await?)?;
     Ok(())
 }
@@ -69,6 +78,7 @@ fn rows(path: &Path) -> anyhow::Result<Vec<Vec<String>>> {
 /// One node with a test clock.
 struct Shop {
     caller: Caller,
+    client: baton_client::Client,
     _cluster: LocalCluster,
 }
 
@@ -79,11 +89,11 @@ impl Shop {
         let cluster = LocalCluster::start(config).await?;
         let caller = Caller::to(cluster.node(1).endpoint());
         caller.applies(&format!("{CONTENT}{documents}")).await;
-        Ok(Self { caller, _cluster: cluster })
+        Ok(Self { client: caller.client(), caller, _cluster: cluster })
     }
 
     async fn ingest(&self, events: Vec<pb::Event>) -> anyhow::Result<()> {
-        let client = self.caller.client();
+        let client = &self.client;
         for batch in events.chunks(2_000) {
             let answers = client.ingest(batch.to_vec()).await;
             let refused = answers.iter().find(|answer| !matches!(answer, Answer::Accepted(_)));

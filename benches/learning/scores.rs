@@ -85,9 +85,9 @@ async fn judge(binary: &Path, mut orders: Orders) -> anyhow::Result<String> {
     let shop = import(binary, &orders).await?;
     let proposed = shop.json("model fit lapsing").await?;
     shop.json(&format!("proposal approve {}", proposed["proposal"])).await?;
-    let client = shop.caller.client();
+    let client = &shop.client;
     let scores: Vec<i64> =
-        futures::stream::iter(orders.keys()).map(|id| score(&client, id)).buffered(16).try_collect().await?;
+        futures::stream::iter(orders.keys()).map(|id| score(client, id)).buffered(16).try_collect().await?;
     let lapsed: Vec<_> = orders.values().map(|days| !days.iter().any(|day| (0..HORIZON_DAYS).contains(day))).collect();
     let silence: Vec<_> =
         orders.values().filter_map(|days| days.iter().filter(|day| **day < 0).map(|day| -day).min()).collect();

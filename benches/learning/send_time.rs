@@ -71,7 +71,7 @@ async fn predict(binary: &Path, before: &Orders, after: &Orders, has_fit: bool) 
 
 /// Each round takes two days: the messages are sent on the first, and opened on the second.
 async fn play(shop: &Shop, orders: &Orders, day: &mut i64) -> anyhow::Result<f64> {
-    let (client, mut hits, mut cases) = (shop.caller.client(), 0, 0);
+    let (client, mut hits, mut cases) = (&shop.client, 0, 0);
     for round in 0..orders.values().map(Vec::len).max().unwrap_or(0) {
         let due = || orders.iter().filter_map(|(id, orders)| Some((id, *orders.get(round)?)));
         shop.ingest(due().map(|(id, _)| track(id, &format!("day {day}"), "Published", &json!({}))).collect()).await?;

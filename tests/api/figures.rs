@@ -41,11 +41,16 @@ pub(crate) struct Shop {
 
 impl Shop {
     pub(crate) async fn open(nodes: usize, documents: &str) -> Self {
+        let shop = Self::empty(nodes).await;
+        shop.caller.applies(&format!("{CONTENT}{documents}")).await;
+        shop
+    }
+
+    pub(crate) async fn empty(nodes: usize) -> Self {
         let mut config = Config { shard_count: 3, elections: Some(Elections::CALM), ..Config::new(baton(), nodes) };
         config.every_node.settings = SETTINGS.parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();
         let caller = Caller::to(cluster.node(1).endpoint());
-        caller.applies(&format!("{CONTENT}{documents}")).await;
         Self { cluster, caller }
     }
 

@@ -1,6 +1,8 @@
 //! Splits learn their weights, guardrails stop variants, and fits take effect only as their model says.
 
+mod classifiers;
 mod engagement;
+mod recommenders;
 mod scores;
 mod trials;
 

@@ -1,5 +1,6 @@
 //! Hands events to the shards of their customers. `baton.v1.EventService` itself is in `baton-rpc`, with the routing of batches.
 
+pub(crate) mod labels;
 pub mod warnings;
 
 use std::collections::BTreeMap;
@@ -89,11 +90,12 @@ impl Events for LocalEvents {
 
 impl LocalEvents {
     async fn ingest_part(&self, shard: ShardId, part: Part, parked: WhenParked) -> Vec<(usize, EventAnswer)> {
-        let Part { places, events } = part;
+        let Part { places, mut events } = part;
         let Some(served) = self.shards.get(shard) else {
             let refused = EventAnswer::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
             return places.into_iter().map(|place| (place, refused.clone())).collect();
         };
+        labels::add(&self.definitions, &mut events).await;
         let (odd, watched) = (self.odd(&events), self.list.watch(&events));
         let mut answers = served.handle.ingest(events, parked).await;
         self.list.follow_up(&served.replica, watched, &mut answers).await;

@@ -1,8 +1,10 @@
 //! `baton.v1.ModelService`. The leader of the system group fits models from what the shards count, and publishes or proposes the fits.
 
+mod classifiers;
 mod engagement;
 mod listing;
 mod publishing;
+mod recommenders;
 mod schedule;
 mod scores;
 mod splits;
@@ -10,8 +12,10 @@ mod splits;
 use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
+use baton_journey::classifier::Classifier;
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
+use baton_journey::recommender::Recommender;
 use baton_journey::score::Prediction;
 use baton_journey::step::split::{Adaptation, Split};
 use baton_learning::Fit;
@@ -21,7 +25,7 @@ use baton_model::text_id::{FitId, StepId};
 use baton_ports::errors::AskError;
 use baton_rpc::deadline::{Deadline, WALK_MAX};
 use baton_rpc::method;
-use baton_rpc::request::{check_workspace, who};
+use baton_rpc::request::{check_workspace, who, wrong};
 use baton_rpc::status::{Failure, answer};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
@@ -50,6 +54,8 @@ enum Learner<'d> {
     Split(AdaptiveSplit<'d>),
     Engagement,
     Score(&'d Prediction),
+    Classifier(&'d Classifier),
+    Recommender(&'d Recommender),
 }
 
 #[derive(Clone, Copy)]
@@ -64,6 +70,8 @@ struct AdaptiveSplit<'d> {
 enum Fitted {
     /// A fit, and whether it differs enough from what is in effect to be worth a scheduled publish.
     New { fit: Box<Fit>, is_different: bool },
+    /// A fit, and the encoded table that it is to name.
+    WithTable { fit: Box<Fit>, table: Vec<u8> },
     /// What is missing.
     TooLittleData(String),
     /// The split only has guardrails.
@@ -144,6 +152,47 @@ impl pb::model_service_server::ModelService for ModelService {
         })
         .await
     }
+
+    async fn sample_baskets(
+        &self,
+        request: Request<pb::SampleBasketsRequest>,
+    ) -> Result<Response<pb::Baskets>, Status> {
+        answer(async {
+            self.begin(request.get_ref().workspace, &request)?;
+            let forwarder = &self.publisher.forwarder;
+            self.sample(forwarder, forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?, request.get_ref()).await
+        })
+        .await
+    }
+
+    async fn recommend(
+        &self,
+        request: Request<pb::RecommendRequest>,
+    ) -> Result<Response<pb::RecommendResponse>, Status> {
+        self.begin(request.get_ref().workspace, &request)?;
+        if request.get_ref().customer_id.is_empty() || !request.get_ref().item_ids.is_empty() {
+            return answer(self.recommend_here(request.into_inner(), None)).await;
+        }
+        let here = |request, customer| self.recommend_here(request, Some(customer));
+        self.publisher.forwarder.ask_owner(request, here, method!(ModelServiceClient::recommend)).await
+    }
+
+    async fn train(&self, request: Request<pb::TrainRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
+        answer(async {
+            let (deadline, here) =
+                (self.begin(request.get_ref().workspace, &request)?, |request| self.train_here(request));
+            self.publisher
+                .forwarder
+                .ask_system(deadline, request.into_inner(), here, method!(ModelServiceClient::train))
+                .await
+        })
+        .await
+    }
+
+    async fn classify(&self, request: Request<pb::ClassifyRequest>) -> Result<Response<pb::ClassifyResponse>, Status> {
+        self.begin(request.get_ref().workspace, &request)?;
+        answer(self.classify_here(request.get_ref())).await
+    }
 }
 
 impl ModelService {
@@ -162,6 +211,12 @@ impl ModelService {
         match model.learner {
             Learner::Split(split) => Box::pin(self.fit_split(deadline, model, split)).await,
             Learner::Score(prediction) => Box::pin(self.fit_score(deadline, model, prediction)).await,
+            Learner::Recommender(_) => Box::pin(self.fit_recommender(deadline, model)).await,
+            Learner::Classifier(_) => Err(wrong(
+                "id",
+                format!("is a classifier, which learns from examples: run `baton model upload {} FILE`", model.id),
+            )
+            .into()),
             Learner::Engagement => Box::pin(self.fit_engagement(deadline, model)).await,
         }
     }
@@ -178,12 +233,16 @@ impl<'d> Model<'d> {
                 Some(Self { id: adaptation.id.clone(), definitions, learner })
             }));
         }
-        let id = engagement::users(definitions).next().and(FitId::new(baton_learning::engagement::ID).ok());
-        all.extend(id.map(|id| Self { id, definitions, learner: Learner::Engagement }));
-        all.extend(definitions.scores.iter().filter_map(|(id, score)| {
-            let learner = Learner::Score(score.prediction.as_ref()?);
-            Some(Self { id: FitId::new(id.as_str()).ok()?, definitions, learner })
-        }));
+        let engagement =
+            engagement::users(definitions).next().map(|_| (baton_learning::engagement::ID, Learner::Engagement));
+        let scores = definitions
+            .scores
+            .iter()
+            .filter_map(|(id, it)| Some((id.as_str(), Learner::Score(it.prediction.as_ref()?))));
+        let classifiers = definitions.classifiers.iter().map(|(id, it)| (id.as_str(), Learner::Classifier(it)));
+        let recommenders = definitions.recommenders.iter().map(|(id, it)| (id.as_str(), Learner::Recommender(it)));
+        let others = engagement.into_iter().chain(scores).chain(classifiers).chain(recommenders);
+        all.extend(others.filter_map(|(id, learner)| Some(Self { id: FitId::new(id).ok()?, definitions, learner })));
         all.sort_by(|one, other| one.id.cmp(&other.id));
         all
     }
@@ -204,6 +263,8 @@ impl<'d> Model<'d> {
             Learner::Split(adaptive) => adaptive.split.learn().map(|learn| learn.every),
             Learner::Engagement => Some(engagement::every()),
             Learner::Score(prediction) => Some(prediction.every),
+            Learner::Classifier(_) => None,
+            Learner::Recommender(recommender) => Some(recommender.every),
         }
     }
 
@@ -212,6 +273,19 @@ impl<'d> Model<'d> {
             Learner::Split(adaptive) => adaptive.split.learn().is_some_and(|learn| learn.is_automatic),
             Learner::Engagement => false,
             Learner::Score(prediction) => prediction.is_automatic,
+            Learner::Classifier(classifier) => classifier.is_automatic,
+            Learner::Recommender(recommender) => recommender.is_automatic,
+        }
+    }
+
+    /// Its kind, as the API calls it.
+    fn kind(&self) -> &'static str {
+        match self.learner {
+            Learner::Split(_) => "split",
+            Learner::Engagement => "engagement",
+            Learner::Score(_) => "score",
+            Learner::Classifier(_) => "classifier",
+            Learner::Recommender(_) => "recommender",
         }
     }
 
@@ -231,6 +305,7 @@ impl<'d> Model<'d> {
             split: None,
             engagement: None,
             score: None,
+            table: None,
         }
     }
 

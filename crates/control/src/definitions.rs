@@ -43,6 +43,7 @@ mod archive;
 mod changes;
 mod checked;
 mod deleting;
+mod fit_tables;
 mod fits;
 mod guarded;
 mod link_faults;
@@ -73,6 +74,7 @@ pub struct DefinitionStore {
     /// Told when there is something new.
     loaded: Notify,
     settings: OnceLock<Arc<SettingsKeeper>>,
+    tables: fit_tables::Tables,
 }
 
 /// Why the documents of the disk cannot be used.
@@ -116,6 +118,7 @@ impl DefinitionStore {
             checking: Arc::default(),
             loaded: Notify::new(),
             settings: OnceLock::new(),
+            tables: fit_tables::Tables::default(),
         })
     }
 

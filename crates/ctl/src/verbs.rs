@@ -82,7 +82,7 @@ pub enum Verb {
     Measure(measure::Measure),
     /// Show whether the policies that have a trial help their goal
     Trial(trial::Trial),
-    /// Show, fit and restore what Baton learns: the weights of splits, send times, channels and scores
+    /// Show, fit and restore what Baton learns: splits, send times, scores, classifiers and recommenders
     #[command(subcommand)]
     Model(model::ModelVerb),
     /// Propose changes of documents, and approve or reject proposals

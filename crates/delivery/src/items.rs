@@ -1,5 +1,6 @@
 //! The items that a message shows: those of the document, those that were uploaded, and what a service says, one over the other.
 
+mod recommendations;
 mod services;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use baton_storage::records::item;
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
 
+pub use recommendations::{Basis, Recommended};
 pub use services::Services;
 
 /// The most ids of one variable. Those after them are left out: no message shows so many.
@@ -66,7 +68,17 @@ impl CatalogItems {
                 variables.push(self.variable(name, vars.get(name).unwrap_or(&Value::Null), (id, catalog)));
             }
         }
-        let items: Fields = try_join_all(variables).await?.into_iter().collect();
+        let mut items: Fields = try_join_all(variables).await?.into_iter().collect();
+        for (name, (id, count)) in documents.templates.get(template).into_iter().flat_map(Template::recommendations) {
+            let basis = Basis::of(name, vars.get(name).unwrap_or(&Value::Null))?;
+            let (fit, picks) = self.recommend(documents, id, &basis, *count).await?;
+            let mut picks: Vec<_> = picks.into_iter().map(|pick| pick.into_value(fit)).collect();
+            // Baton has chosen these, so their size must not cost the message.
+            items.insert(name.clone(), Value::List(picks.clone()));
+            while weight(&items) > WEIGHT_MAX && picks.pop().is_some() {
+                items.insert(name.clone(), Value::List(picks.clone()));
+            }
+        }
         if weight(&items) > WEIGHT_MAX {
             return Err(ItemsError::Unfit(format!(
                 "the message's catalog items exceed {WEIGHT_MAX} bytes: use fewer or smaller items"

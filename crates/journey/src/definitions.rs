@@ -8,16 +8,20 @@ use baton_learning::Fit;
 use baton_learning::engagement::{self, Engagement};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::taxonomy::Taxonomy;
-use baton_model::text_id::{CatalogId, FitId, JourneyId, MeasureId, ScoreId, SourceId, TemplateId, TopicId};
+use baton_model::text_id::{
+    CatalogId, ClassifierId, FitId, JourneyId, MeasureId, RecommenderId, ScoreId, SourceId, TemplateId, TopicId,
+};
 use baton_rules::Selectors;
 
 use crate::catalog::Catalog;
+use crate::classifier::Classifier;
 use crate::concerned::Concerned;
 use crate::document::Kind;
 use crate::index::Index;
 use crate::journey::{Journey, RunningPolicy, Trigger};
 use crate::measure::EventMeasure;
 use crate::publish::TopicTexts;
+use crate::recommender::Recommender;
 use crate::score::Score;
 use crate::segment::Segment;
 use crate::template::Template;
@@ -41,6 +45,10 @@ pub struct Definitions {
     pub measures: BTreeMap<MeasureId, Arc<EventMeasure>>,
     /// Scores by id.
     pub scores: BTreeMap<ScoreId, Score>,
+    /// Classifiers by id.
+    pub classifiers: BTreeMap<ClassifierId, Arc<Classifier>>,
+    /// Recommenders by id.
+    pub recommenders: BTreeMap<RecommenderId, Arc<Recommender>>,
     /// What has been learned, by model.
     pub fits: BTreeMap<FitId, Arc<Fit>>,
     /// Topics, purposes and channels.
@@ -89,6 +97,8 @@ impl Definitions {
             catalogs: BTreeMap::new(),
             measures: BTreeMap::new(),
             scores: BTreeMap::new(),
+            classifiers: BTreeMap::new(),
+            recommenders: BTreeMap::new(),
             fits: BTreeMap::new(),
             taxonomy: Taxonomy::default(),
             topic_texts: BTreeMap::new(),
@@ -156,6 +166,8 @@ impl Definitions {
             Kind::Catalog => drop(self.catalogs.remove(id)),
             Kind::Measure => drop(self.measures.remove(id)),
             Kind::Score => drop(self.scores.remove(id)),
+            Kind::Classifier => drop(self.classifiers.remove(id)),
+            Kind::Recommender => drop(self.recommenders.remove(id)),
             Kind::Fit => drop(self.fits.remove(id)),
         }
     }

@@ -12,12 +12,14 @@ use crate::text::node::Node;
 pub mod binding;
 pub mod catalog;
 pub mod channel;
+pub mod classifier;
 pub mod clock_time;
 pub mod goal;
 pub mod journey;
 pub mod local_date_time;
 pub mod measure;
 pub mod purpose;
+pub mod recommender;
 pub mod score;
 pub mod segment;
 pub mod step;
@@ -27,9 +29,11 @@ pub mod topic;
 
 use catalog::CatalogDocument;
 use channel::ChannelDocument;
+use classifier::ClassifierDocument;
 use journey::JourneyDocument;
 use measure::MeasureDocument;
 use purpose::PurposeDocument;
+use recommender::RecommenderDocument;
 use score::ScoreDocument;
 use segment::SegmentDocument;
 use template::TemplateDocument;
@@ -92,13 +96,17 @@ pub enum Kind {
     Measure,
     /// Points for what a customer does.
     Score,
+    /// Labels for texts.
+    Classifier,
+    /// Recommendations of items.
+    Recommender,
     /// What Baton has learned.
     Fit,
 }
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::Journey,
         Self::Segment,
         Self::Policy,
@@ -110,6 +118,8 @@ impl Kind {
         Self::Catalog,
         Self::Measure,
         Self::Score,
+        Self::Classifier,
+        Self::Recommender,
         Self::Fit,
     ];
 
@@ -127,6 +137,8 @@ impl Kind {
             Self::Catalog => "Catalog",
             Self::Measure => "Measure",
             Self::Score => "Score",
+            Self::Classifier => "Classifier",
+            Self::Recommender => "Recommender",
             Self::Fit => "Fit",
         }
     }
@@ -157,6 +169,8 @@ pub(crate) enum Body {
     Catalog(CatalogDocument),
     Measure(Box<MeasureDocument>),
     Score(Box<ScoreDocument>),
+    Classifier(Box<ClassifierDocument>),
+    Recommender(Box<RecommenderDocument>),
     Fit(Box<Fit>),
 }
 

@@ -115,6 +115,8 @@ fn body(kind: Kind, tree: &Node, reporter: &mut Reporter<'_>) -> Option<Body> {
         Kind::Catalog => typed(tree, &root, reporter).map(Body::Catalog),
         Kind::Measure => typed(tree, &root, reporter).map(Box::new).map(Body::Measure),
         Kind::Score => typed(tree, &root, reporter).map(Box::new).map(Body::Score),
+        Kind::Classifier => typed(tree, &root, reporter).map(Box::new).map(Body::Classifier),
+        Kind::Recommender => typed(tree, &root, reporter).map(Box::new).map(Body::Recommender),
         Kind::Fit => typed(tree, &root, reporter).map(Box::new).map(Body::Fit),
     }
 }

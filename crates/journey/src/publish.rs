@@ -33,6 +33,7 @@ mod known;
 mod links;
 mod measures;
 mod migrations;
+mod models;
 mod named_segments;
 mod names;
 mod newer_fields;
@@ -103,7 +104,9 @@ fn compile(
     taxonomy::compile(documents, &mut set.taxonomy, &mut faults);
     set.topic_texts.extend(topic_texts::compile(documents, &mut faults));
     set.catalogs.extend(catalogs::compile(documents, &mut faults));
-    set.templates.extend(template::compile(documents, &set.taxonomy, &set.catalogs, &mut faults));
+    models::compile(documents, &mut set, &mut faults);
+    let templates = template::compile(documents, &set, &mut faults);
+    set.templates.extend(templates);
     let names = Names { segments: &all.segments, journeys: &all.journeys, taxonomy: &set.taxonomy, scores: None };
     let shared = Shared { names, started: &all.started, policies: &all.policies, templates: &set.templates };
     set.fits.extend(documents.iter().filter_map(Document::fit).map(|fit| (fit.id.clone(), Arc::new(fit.clone()))));

@@ -15,9 +15,11 @@ use serde_json::{Map, Value, json};
 use crate::document::Kind;
 use crate::document::catalog::CatalogDocument;
 use crate::document::channel::ChannelDocument;
+use crate::document::classifier::ClassifierDocument;
 use crate::document::journey::JourneyDocument;
 use crate::document::measure::MeasureDocument;
 use crate::document::purpose::PurposeDocument;
+use crate::document::recommender::RecommenderDocument;
 use crate::document::score::ScoreDocument;
 use crate::document::segment::SegmentDocument;
 use crate::document::step::TYPE_KEYS;
@@ -63,6 +65,8 @@ fn define(kind: Kind, generator: &mut SchemaGenerator) -> Schema {
         Kind::Catalog => generator.subschema_for::<CatalogDocument>(),
         Kind::Measure => generator.subschema_for::<MeasureDocument>(),
         Kind::Score => generator.subschema_for::<ScoreDocument>(),
+        Kind::Classifier => generator.subschema_for::<ClassifierDocument>(),
+        Kind::Recommender => generator.subschema_for::<RecommenderDocument>(),
         Kind::Fit => generator.subschema_for::<Fit>(),
     };
     // The parser reads `kind` itself, so the document types do not have that field.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_model::language::Language;
-use baton_model::text_id::{CatalogId, TemplateId};
+use baton_model::text_id::{CatalogId, RecommenderId, TemplateId};
 use baton_model::tracking::Tracking;
 use baton_model::value::Value;
 
@@ -32,6 +32,11 @@ impl Template {
     /// The variables that stand for items, with their catalogs.
     pub fn lookups(&self) -> impl Iterator<Item = (&String, &CatalogId)> {
         self.variables.iter().filter_map(|(name, variable)| Some((name, variable.catalog.as_ref()?)))
+    }
+
+    /// The variables that stand for recommendations, with their recommenders and numbers of items.
+    pub fn recommendations(&self) -> impl Iterator<Item = (&String, &(RecommenderId, usize))> {
+        self.variables.iter().filter_map(|(name, variable)| Some((name, variable.recommender.as_ref()?)))
     }
 }
 
@@ -85,4 +90,6 @@ pub struct Variable {
     pub default: Option<Value>,
     /// It is given the id of an item of this catalog, or a list of such, and the texts see the items.
     pub catalog: Option<CatalogId>,
+    /// The texts see so many items of this recommender. No message has to give it.
+    pub recommender: Option<(RecommenderId, usize)>,
 }

@@ -7,7 +7,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::classifier::Classifier;
 use crate::engagement::Engagement;
+use crate::recommender::Recommender;
 use crate::score::ScoreFit;
 use crate::split::SplitFit;
 
@@ -16,13 +18,13 @@ use crate::split::SplitFit;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Fit {
-    /// The id of the model: `engagement`, the id of a score, or a journey's id and the name of its experiment, joined by `/`.
+    /// The id of the model: `engagement`, the id of a score, classifier or recommender, or a journey's id and the name of its experiment, joined by `/`.
     pub id: FitId,
     /// The number of this fit among those of its model, counted from 1.
     pub number: u32,
     /// The latest version of the documents when the fit was made.
     pub based_on: u64,
-    /// The number of participants, interactions or customers that it was learned from.
+    /// The number of participants, interactions, customers or examples that it was learned from.
     pub observations: u64,
     /// How well it does on data that it was not learned from.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -36,6 +38,32 @@ pub struct Fit {
     /// The points of a score.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub score: Option<ScoreFit>,
+    /// Identifies what a classifier or recommender has learned, which is too large for a document.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub table: Option<String>,
+}
+
+/// The part of a fit that is stored beside its document.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Table {
+    /// The weights of a classifier.
+    Classifier(Classifier),
+    /// The similar items of a recommender.
+    Recommender(Recommender),
+}
+
+impl Table {
+    /// Its stored form, which is JSON.
+    pub fn encode(&self) -> Vec<u8> {
+        // It has no maps, whose keys are all that could fail.
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+
+    /// The inverse of [`Table::encode`].
+    pub fn decode(stored: &[u8]) -> Option<Self> {
+        serde_json::from_slice(stored).ok()
+    }
 }
 
 /// One result of a fit, beside that of a trivial method on the same data.

@@ -2,17 +2,20 @@
 //!
 //! Learning writes documents, and decisions only read them. Shards count, one node turns the counts into a [`Fit`], and the fit is
 //! published like any other document. A decision therefore depends only on its version of the documents, and can be replayed. Whatever
-//! a decision reads from a fit is an integer, so that all platforms decide alike.
+//! a decision reads from a fit is an integer, so that all platforms decide alike. Decisions never read a [`Table`]: its
+//! labels are stored with the event, and its items with the message.
 //!
 //! The crate is pure: the same counts always give the same fit. Of Baton's crates, it may depend only on `baton-model`.
 
+pub mod classifier;
 pub mod engagement;
 pub mod fit;
 pub mod guardrail;
+pub mod recommender;
 pub mod score;
 pub mod split;
 
-pub use fit::Fit;
+pub use fit::{Fit, Table};
 
 /// The integer that stands for a share of 1.
 pub const WHOLE: u32 = 10_000;

@@ -10,6 +10,9 @@ use crate::value::{Fields, Packed, weight};
 /// The event that Baton adds when a provider reports a customer's reply.
 pub const MESSAGE_RECEIVED: &str = "Message Received";
 
+/// The field of an event's context that has, for each classifier, its `labels` and why it gave them.
+pub const CLASSIFIERS: &str = "classifiers";
+
 /// What kind of call an event came by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum EventKind {

@@ -197,6 +197,14 @@ text_id!(
     ScoreId, "score id", 64
 );
 text_id!(
+    /// What gives labels to the texts in events.
+    ClassifierId, "classifier id", 64
+);
+text_id!(
+    /// What recommends the items of a catalog.
+    RecommenderId, "recommender id", 64
+);
+text_id!(
     /// What Baton has learned for one model.
     FitId, "fit id", 400
 );

@@ -83,6 +83,7 @@ mod experiments;
 pub mod expiry;
 mod failures;
 mod figures;
+pub mod fit_tables;
 mod head;
 mod history;
 mod identity;

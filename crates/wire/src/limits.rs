@@ -43,6 +43,9 @@ pub const NOTE_BYTES_MAX: usize = 1_024;
 /// customer. A request with more is refused before they are decoded.
 pub const LIST_ENTRIES_MAX: usize = 10_000;
 
+/// The most examples of a classifier, which all come in one request.
+const EXAMPLES_MAX: usize = 50_000;
+
 /// The most entries of a list or map in a request.
 pub(crate) fn entries_max(field: &FieldDescriptor) -> usize {
     match field.full_name() {
@@ -52,6 +55,9 @@ pub(crate) fn entries_max(field: &FieldDescriptor) -> usize {
         | "baton.v1.ImportSuppressionsRequest.suppressions"
         | "baton.v1.UploadItemsRequest.items"
         | "baton.v1.UploadItemsRequest.removed" => PAGE_SIZE_MAX,
+        "baton.v1.TrainRequest.examples" => EXAMPLES_MAX,
+        // Those of all examples together.
+        "baton.v1.Example.labels" => 4 * EXAMPLES_MAX,
         _ => LIST_ENTRIES_MAX,
     }
 }

@@ -411,6 +411,7 @@ async function aMarketerAsksWhatIsLearned() {
   await follow(page, "Learning");
   const split = page.locator("section", { hasText: "promo/discount" });
   await sees(split, "Baton uses the weights in the document.");
+  await sees(page.locator("section", { hasText: "Classifier tone" }), "Baton uses its word lists.");
   await look(page);
   await press(split, "Fit now");
   await sees(page, "each variant needs 100 participants");

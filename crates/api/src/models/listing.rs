@@ -3,7 +3,7 @@
 use baton_control::definitions::requests::DocumentView;
 use baton_journey::score::Prediction;
 use baton_learning::fit::Quality;
-use baton_learning::{Fit, to_share};
+use baton_learning::{Fit, Table, to_share};
 use baton_rpc::status::Failure;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -26,6 +26,7 @@ impl ModelService {
             let open = proposals_of(&model, &proposals).into_iter().find(|proposal| proposal.state == OPEN);
             models.push(pb::Model {
                 id: model.id.to_string(),
+                kind: model.kind().to_owned(),
                 every: text(model.every().map(|every| every.short())),
                 is_automatic: model.is_automatic(),
                 fits: fits.iter().filter_map(|(view, document)| Some(summary(view, document.fit()?))).collect(),
@@ -34,10 +35,24 @@ impl ModelService {
                     Learner::Split(adaptive) => split(&model, adaptive),
                     Learner::Engagement => engagement(&model),
                     Learner::Score(prediction) => score(&model, prediction),
+                    Learner::Classifier(_) => self.with_table(&model, "its word lists").await?,
+                    Learner::Recommender(_) => self.with_table(&model, "the items in its `fallback`").await?,
                 }
             });
         }
         Ok(pb::ListModelsResponse { models })
+    }
+
+    async fn with_table(&self, model: &Model<'_>, fallback: &str) -> Result<pb::Model, Failure> {
+        let table = self.store().table_in_effect(model.id.as_str()).await?;
+        Ok(match (table.as_ref().map(|(_, table)| &**table), model.learner) {
+            (Some(Table::Classifier(learned)), Learner::Classifier(_)) => pb::Model {
+                labels: learned.labels.iter().map(|it| (it.name.clone(), it.examples)).collect(),
+                ..Default::default()
+            },
+            (Some(Table::Recommender(_)), Learner::Recommender(_)) => pb::Model::default(),
+            _ => pb::Model { fallback: fallback.to_owned(), ..Default::default() },
+        })
     }
 }
 
@@ -59,12 +74,11 @@ fn summary(view: &DocumentView, fit: &Fit) -> pb::FitSummary {
 }
 
 fn engagement(model: &Model<'_>) -> pb::Model {
-    let kind = "engagement".to_owned();
     let Some((_, fit)) = model.definitions.engagement() else {
-        return pb::Model { kind, fallback: "each customer's own history".to_owned(), ..Default::default() };
+        return pb::Model { fallback: "each customer's own history".to_owned(), ..Default::default() };
     };
     let channels = fit.channels.iter().map(|(channel, rate)| (channel.to_string(), to_share(*rate))).collect();
-    pb::Model { kind, hours: fit.hours.iter().copied().map(to_share).collect(), channels, ..Default::default() }
+    pb::Model { hours: fit.hours.iter().copied().map(to_share).collect(), channels, ..Default::default() }
 }
 
 fn split(model: &Model<'_>, AdaptiveSplit { journey, split, .. }: AdaptiveSplit<'_>) -> pb::Model {
@@ -86,7 +100,7 @@ fn split(model: &Model<'_>, AdaptiveSplit { journey, split, .. }: AdaptiveSplit<
         }
     }
     let fallback = text(split.learned(fit, None).is_none().then_some("the weights in the document"));
-    pb::Model { kind: "split".to_owned(), journey: journey.id.to_string(), fallback, weights, ..Default::default() }
+    pb::Model { journey: journey.id.to_string(), fallback, weights, ..Default::default() }
 }
 
 fn score(model: &Model<'_>, prediction: &Prediction) -> pb::Model {
@@ -98,7 +112,6 @@ fn score(model: &Model<'_>, prediction: &Prediction) -> pb::Model {
         "no points yet, so rules on the score are false"
     };
     pb::Model {
-        kind: "score".to_owned(),
         fallback: text(learned.is_none().then_some(fallback)),
         signals: signals.map(|it| pb::SignalPoints { name: it.name.clone(), points: it.points }).collect(),
         ..Default::default()

@@ -19,8 +19,15 @@ impl ModelService {
     pub(super) async fn submit(&self, model: &Model<'_>, fitted: Fitted) -> Result<pb::FitModelResponse, Failure> {
         let without_fit =
             |result: &str, detail| pb::FitModelResponse { result: result.to_owned(), detail, ..Default::default() };
-        let fit = match fitted {
-            Fitted::New { fit, .. } => fit,
+        let (fit, _held) = match fitted {
+            Fitted::New { fit, .. } => (fit, None),
+            Fitted::WithTable { mut fit, table } => {
+                self.publisher.check_disk()?;
+                self.store().sweep_tables().await?;
+                let held = self.store().hold_tables().await;
+                fit.table = Some(self.store().store_table(&table).await?);
+                (fit, Some(held))
+            }
             Fitted::TooLittleData(lack) => {
                 return Ok(without_fit(
                     "too_little_data",
@@ -32,7 +39,8 @@ impl ModelService {
                 return Ok(without_fit("not_learning", detail.to_owned()));
             }
         };
-        let is_poor = fit.score.is_some() && fit.quality.first().is_none_or(|ranking| ranking.fit <= ranking.baseline);
+        let is_poor = (fit.score.is_some() || fit.table.is_some())
+            && fit.quality.first().is_none_or(|ranking| ranking.fit <= ranking.baseline);
         if model.is_automatic() && !is_poor {
             return Ok(self.publish_fit(&fit, "standing approval (approve: automatic)".to_owned()).await?);
         }
@@ -80,6 +88,14 @@ impl ModelService {
             let message = format!("fit {number} was learned for other `predicts` or `signals`: choose a later one");
             return Err(wrong("number", message).into());
         }
+        let _held = self.store().hold_tables().await;
+        if let Some(digest) = &fit.table
+            && self.store().stored_table(digest).await?.is_none()
+        {
+            let message =
+                format!("fit {number} is too old: only the latest three of a {} can be restored", model.kind());
+            return Err(wrong("number", message).into());
+        }
         Ok(self.publish_fit(&fit, by).await?)
     }
 
@@ -90,6 +106,8 @@ impl ModelService {
             Learner::Split(split) => Some(format!("Journey/{}", split.journey.id)),
             Learner::Engagement => None,
             Learner::Score(_) => Some(format!("Score/{}", model.id)),
+            Learner::Classifier(_) => Some(format!("Classifier/{}", model.id)),
+            Learner::Recommender(_) => Some(format!("Recommender/{}", model.id)),
         };
         let (title, reason) = describe(model, fit);
         let (kind, subject) = (FIT.to_owned(), model.id.to_string());
@@ -131,6 +149,12 @@ fn request(fit: &Fit) -> ApplyRequest {
 
 /// The title and the reason of a proposal.
 fn describe(model: &Model<'_>, fit: &Fit) -> (String, String) {
+    if fit.table.is_some() {
+        let (noun, applies) =
+            if model.every().is_some() { ("customer", "messages and requests") } else { ("example", "events") };
+        let reason = format!("Learned from {}. It applies to later {applies} only.", counted(fit.observations, noun));
+        return (format!("A new fit for the {} {}", model.kind(), model.id), reason);
+    }
     if let Learner::Score(_) = model.learner {
         let reason = format!(
             "Learned from {}. The segments that read the score will be evaluated again. Customers who enter or leave them because \

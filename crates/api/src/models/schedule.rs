@@ -119,7 +119,7 @@ impl ModelService {
             return Ok(());
         }
         let fitted = self.fit_model(deadline, &model).await?;
-        if matches!(fitted, Fitted::New { is_different: true, .. }) {
+        if matches!(fitted, Fitted::New { is_different: true, .. } | Fitted::WithTable { .. }) {
             self.submit(&model, fitted).await?;
         }
         attempts.insert(id.clone(), calendar.now);
@@ -150,6 +150,6 @@ impl ModelService {
                     .await?;
             }
         }
-        Ok(())
+        Ok(self.store().sweep_tables().await?)
     }
 }

@@ -3,15 +3,17 @@
 use baton_wire::pb::v1::DocumentFile;
 
 /// Name and text.
-const FILES: [(&str, &str); 10] = [
+const FILES: [(&str, &str); 12] = [
     ("journeys/cart-recovery.yaml", include_str!("../../../../journeys/cart-recovery.yaml")),
     ("journeys/catalogue.yaml", include_str!("../../../../journeys/catalogue.yaml")),
     ("journeys/measures.yaml", include_str!("../../../../journeys/measures.yaml")),
     ("journeys/policies.yaml", include_str!("../../../../journeys/policies.yaml")),
     ("journeys/post-purchase.yaml", include_str!("../../../../journeys/post-purchase.yaml")),
     ("journeys/promo.yaml", include_str!("../../../../journeys/promo.yaml")),
+    ("journeys/recommendations.yaml", include_str!("../../../../journeys/recommendations.yaml")),
     ("journeys/scores.yaml", include_str!("../../../../journeys/scores.yaml")),
     ("journeys/segments.yaml", include_str!("../../../../journeys/segments.yaml")),
+    ("journeys/tone.yaml", include_str!("../../../../journeys/tone.yaml")),
     ("journeys/welcome.yaml", include_str!("../../../../journeys/welcome.yaml")),
     ("journeys/win-back.yaml", include_str!("../../../../journeys/win-back.yaml")),
 ];

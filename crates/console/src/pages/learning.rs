@@ -52,11 +52,16 @@ fn describe(forms: Forms<'_>, model: &pb::Model) -> Markup {
     html! {
         div.apart {
             h2 {
-                @if model.kind == "score" { "Score " bdi { (model.id) } }
-                @else if model.journey.is_empty() { "Send times and channels" }
-                @else { "Split " a href=(Address::journey(&model.journey)) { bdi { (model.id) } } }
+                @match model.kind.as_str() {
+                    "engagement" => "Send times and channels",
+                    "split" => { "Split " a href=(Address::journey(&model.journey)) { bdi { (model.id) } } },
+                    "score" => { "Score " bdi { (model.id) } },
+                    "classifier" => { "Classifier " bdi { (model.id) } },
+                    _ => { "Recommender " bdi { (model.id) } },
+                }
             }
-            (forms.button(Act::Fit, &[("id", &model.id)], "Fit now"))
+            @if model.kind == "classifier" { code { "baton model upload " (model.id) " FILE" } }
+            @else { (forms.button(Act::Fit, &[("id", &model.id)], "Fit now")) }
         }
         p {
             (model_state(model))
@@ -130,7 +135,7 @@ fn quality(all: &[pb::FitQuality]) -> Markup {
         td.num { (number(it.cases)) }
     } } };
     html! {
-        @if all.is_empty() { p.soft { "The quality is measured once the windows of customers with learned weights have ended." } }
+        @if all.is_empty() { p.soft { "There is no unseen data yet on which to measure the quality." } }
         @else { (table_with_numbers(&["Quality on unseen data", "Learned", "Baseline", "Cases"], 1..4, &rows)) }
     }
 }

@@ -1,4 +1,5 @@
-//! The rows of a file as the items of a catalog: one column is the id, and every other one a field.
+//! The rows of a file as the items of a catalog: one column is the id, and every other one a field. Or as the examples of a
+//! classifier.
 
 use std::io;
 use std::path::Path;
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value};
 
 use super::row::Said;
-use super::{Import, Mapping, OpenError, Options, Row, RowError, Table, ids};
+use super::{FileOptions, Import, Mapping, OpenError, Options, Row, RowError, Table, ids};
 
 /// An item and where it stands.
 #[derive(Debug, Clone, PartialEq)]
@@ -62,12 +63,27 @@ impl Import {
         Ok(self.rows(self.source.bytes()?).map(|row| self.item(row?)))
     }
 
-    fn item(&self, Row { line, bytes, mut said, .. }: Row) -> Result<ImportedItem, RowError> {
+    /// Opens a file of which only two columns are read: a text and its labels.
+    pub fn of_examples(path: &Path, columns: [&str; 2], file: FileOptions) -> Result<Self, OpenError> {
+        let columns =
+            ["text", "label"].into_iter().zip(columns).map(|(field, it)| Mapping::of_column(field.to_owned(), it));
+        let import = Self::look(path, Options { columns: columns.collect(), constants: Vec::new(), file })?;
+        import.check()?;
+        Ok(import)
+    }
+
+    /// The line and the mapped cells of each row. An empty cell is `null`.
+    pub fn examples(&self) -> io::Result<impl Iterator<Item = Result<(u64, Vec<Value>), RowError>>> {
+        Ok(self.rows(self.source.bytes()?).map(|row| row.and_then(|row| Ok((row.line, self.values(row)?.0)))))
+    }
+
+    /// The value of each mapped column, and the other fields of a JSON object.
+    fn values(&self, Row { line, mut said, .. }: Row) -> Result<(Vec<Value>, Map<String, Value>), RowError> {
         let columns = &self.options.columns;
         if self.options.file.integer_ids {
             ids::make_integers(&mut said, columns);
         }
-        let (cells, mut fields) = match said {
+        let (cells, others) = match said {
             Said::Cells(cells) => (cells, Map::new()),
             Said::Object(mut object) => {
                 let cells = self.cells(&object);
@@ -75,14 +91,18 @@ impl Import {
                 (cells, object)
             }
         };
-        let mut id = None;
-        for (place, (mapping, cell)) in columns.iter().zip(&cells).enumerate() {
-            let value = self.read(mapping, cell, &|| self.proofs(place)).map_err(|fault| RowError::new(line, fault))?;
-            match place {
-                0 => id = value,
-                _ => drop(fields.insert(mapping.field(), value.unwrap_or_default())),
-            }
-        }
+        let read =
+            |(place, (mapping, cell))| self.read(mapping, cell, &|| self.proofs(place)).map(Option::unwrap_or_default);
+        let values: Result<_, _> = columns.iter().zip(&cells).enumerate().map(read).collect();
+        Ok((values.map_err(|fault| RowError::new(line, fault))?, others))
+    }
+
+    fn item(&self, row: Row) -> Result<ImportedItem, RowError> {
+        let (line, bytes, columns) = (row.line, row.bytes, &self.options.columns);
+        let (values, mut fields) = self.values(row)?;
+        let mut values = values.into_iter();
+        let id = values.next();
+        fields.extend(columns[1..].iter().map(Mapping::field).zip(values));
         let Some(Value::String(id)) = id else {
             return Err(RowError::new(
                 line,

@@ -3,8 +3,20 @@
 use crate::{Exit, Failure};
 
 /// As documents write them.
-const KINDS: [&str; 12] = [
-    "Journey", "Segment", "Policy", "Template", "Topic", "Purpose", "Channel", "Source", "Catalog", "Measure", "Score",
+const KINDS: [&str; 14] = [
+    "Journey",
+    "Segment",
+    "Policy",
+    "Template",
+    "Topic",
+    "Purpose",
+    "Channel",
+    "Source",
+    "Catalog",
+    "Measure",
+    "Score",
+    "Classifier",
+    "Recommender",
     "Fit",
 ];
 

@@ -1,5 +1,7 @@
 //! `baton model`
 
+mod examples;
+
 use baton_client::Node;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
@@ -18,7 +20,7 @@ pub enum ModelVerb {
     List,
     /// Show what a model has learned, how well it does, and its latest fits
     Show {
-        /// ID of the model, which is engagement, the ID of a score, or JOURNEY/EXPERIMENT
+        /// ID of the model, which is engagement, the ID of its document, or JOURNEY/EXPERIMENT
         id: String,
     },
     /// Fit a model now, and check its guardrails
@@ -27,6 +29,32 @@ pub enum ModelVerb {
     Fit {
         /// ID of the model
         id: String,
+    },
+    /// Upload examples of texts with their labels, and fit a classifier to them
+    ///
+    /// The file must have all examples, because Baton does not store them. The fit is published if the classifier has
+    /// `approve: automatic`, and otherwise becomes a proposal.
+    Upload(examples::Upload),
+    /// Show the labels that a classifier gives to a text
+    Classify {
+        /// ID of the classifier
+        id: String,
+        /// The text
+        text: String,
+    },
+    /// Show what a recommender gives for a customer, or to go with other items
+    Recommend {
+        /// ID of the recommender
+        id: String,
+        /// ID of the customer
+        #[arg(long, value_name = "ID", conflicts_with = "items")]
+        customer: Option<String>,
+        /// ID of an item; repeat the option for several
+        #[arg(long = "item", value_name = "ID")]
+        items: Vec<String>,
+        /// Number of items to show
+        #[arg(long, default_value_t = 3)]
+        count: u32,
     },
     /// Restore an earlier fit of a model
     Restore {
@@ -42,37 +70,76 @@ pub enum ModelVerb {
 
 impl ModelVerb {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        self.call(connection.client()).await.map_err(|status| match status.code() {
-            Code::NotFound => Failure { advice: "see `baton model list`".to_owned(), ..status.into() },
-            _ => status.into(),
-        })
-    }
-
-    async fn call(self, client: &baton_client::Client) -> Result<Answer, Status> {
+        let client = connection.client();
         let list = async |id| {
             let request = pb::ListModelsRequest { workspace: 0, id };
             client.ask(request, async |node: Node, request| node.models().list(request).await).await
         };
         let fitted = match self {
             Self::List => {
-                let all = list(String::new()).await?;
+                let all = list(String::new()).await.map_err(failed)?;
                 return Ok(Answer::new(json::from_pb(&all), overview(&all.models)));
             }
             Self::Show { id } => {
-                let model = list(id).await?.models.pop().unwrap_or_default();
+                let model = list(id).await.map_err(failed)?.models.pop().unwrap_or_default();
                 return Ok(Answer::new(json::from_pb(&model), details(&model)));
             }
             Self::Fit { id } => {
                 let request = pb::FitModelRequest { workspace: 0, id };
-                client.tell(request, async |node: Node, request| node.models().fit(request).await).await?
+                client
+                    .ask_for_long(request, async |node: Node, request| node.models().fit(request).await)
+                    .await
+                    .map_err(failed)?
+            }
+            Self::Upload(upload) => {
+                let train = async |node: Node, request| node.models().train(request).await;
+                client.ask_for_long(upload.request()?, train).await.map_err(failed)?
+            }
+            Self::Classify { id, text } => {
+                let request = pb::ClassifyRequest { workspace: 0, id, text };
+                let call = async |node: Node, request| node.models().classify(request).await;
+                let given = client.ask(request, call).await.map_err(failed)?;
+                let rows = given.labels.iter().map(|label| [label.name.clone(), label.words.join(", ")]);
+                let text = filled(["LABEL", "BECAUSE OF"], rows).unwrap_or_else(|| "no label".to_owned());
+                return Ok(Answer::new(json::from_pb(&given), text));
+            }
+            Self::Recommend { id, customer, items, count } => {
+                let request = pb::RecommendRequest {
+                    workspace: 0,
+                    id,
+                    customer_id: customer.unwrap_or_default(),
+                    item_ids: items,
+                    count,
+                };
+                let call = async |node: Node, request| node.models().recommend(request).await;
+                let picks = client.ask(request, call).await.map_err(failed)?;
+                return Ok(Answer::new(json::from_pb(&picks), recommended(&picks.recommendations)));
             }
             Self::Restore { id, number, by } => {
                 let request = pb::RestoreFitRequest { workspace: 0, id, number, by };
-                client.tell(request, async |node: Node, request| node.models().restore(request).await).await?
+                client
+                    .tell(request, async |node: Node, request| node.models().restore(request).await)
+                    .await
+                    .map_err(failed)?
             }
         };
         Ok(Answer::new(json::from_pb(&fitted), fitted.detail.clone()))
     }
+}
+
+fn failed(status: Status) -> Failure {
+    match status.code() {
+        Code::NotFound => Failure { advice: "see `baton model list`".to_owned(), ..status.into() },
+        _ => status.into(),
+    }
+}
+
+fn recommended(picks: &[pb::Recommendation]) -> String {
+    let id = |item: Option<&pb::Item>| item.map_or_else(|| "-".to_owned(), |item| item.id.clone());
+    let rows = picks.iter().map(|pick| [id(pick.item.as_ref()), pick.reason.clone(), id(pick.because.as_ref())]);
+    filled(["ITEM", "REASON", "BECAUSE OF"], rows).unwrap_or_else(|| {
+        "no items: check the fit with `baton model show`, the catalog, and the recommender's `where`".to_owned()
+    })
 }
 
 fn overview(models: &[pb::Model]) -> String {
@@ -101,6 +168,7 @@ fn details(model: &pb::Model) -> String {
     let hours = model.hours.iter().enumerate().filter(|(_, share)| **share > 0.0);
     let mut channels: Vec<_> = model.channels.iter().map(|(channel, rate)| [channel.clone(), percent(*rate)]).collect();
     channels.sort();
+    let labels: std::collections::BTreeMap<_, _> = model.labels.iter().collect();
     let quality = model.fits.iter().take(1).flat_map(|fit| &fit.quality).map(|it| {
         [
             it.metric.clone(),
@@ -123,6 +191,7 @@ fn details(model: &pb::Model) -> String {
         filled(["HOUR", "INTERACTIONS"], hours.map(|(hour, share)| [format!("{hour:02}:00"), percent(*share)])),
         filled(["CHANNEL", "INTERACTION RATE"], channels.into_iter()),
         filled(["SIGNAL", "POINTS"], model.signals.iter().map(|it| [it.name.clone(), format!("{:+}", it.points)])),
+        filled(["LABEL", "EXAMPLES"], labels.into_iter().map(|(name, count)| [name.clone(), count.to_string()])),
         filled(["QUALITY", "LEARNED", "BASELINE", "CASES"], quality),
         filled(["FIT", "PUBLISHED", "VERSION", "OBSERVATIONS"], fits),
     ];

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use baton_governance::{Attempt, Carried, PermitAnswer as Governed};
+use baton_journey::definitions::Definitions;
+use baton_journey::recommender::Recommender;
 use baton_journey::step::StepKind;
 use baton_journey::step::message::Message;
 use baton_journey::template::Template;
 use baton_model::budget::Charge;
 use baton_model::decision::Cause;
 use baton_model::format::Format;
-use baton_model::history::StoredEvent;
+use baton_model::history::{Past as _, StoredEvent};
 use baton_model::ids::{Epoch, SendId};
 use baton_model::language::Language;
 use baton_model::money::Money;
@@ -140,7 +142,7 @@ fn device(turn: &mut Turn<'_>, send: &Send) -> Option<(String, Device)> {
 fn lacks_items(turn: &Turn<'_>, send: &Send) -> bool {
     let template =
         turn.environment.library.version(send.kind.version).and_then(|it| it.templates.get(&send.kind.template));
-    template.is_some_and(|template| template.lookups().next().is_some())
+    template.is_some_and(|template| template.lookups().next().is_some() || template.recommendations().next().is_some())
         && !turn.state.ledger.contents().items.contains_key(&send.id)
 }
 
@@ -178,6 +180,8 @@ fn given(
     }
     if let Some(items) = items {
         vars.extend(items.to_fields());
+    } else if let Some((definitions, template)) = definitions.zip(template) {
+        add_own_items(turn, definitions, template, &mut vars);
     }
     let call = match step {
         Some(StepKind::Call(call)) => Some(call::request(turn, call, &journey, send.enrolment)),
@@ -280,6 +284,18 @@ fn subscribed_at(turn: &Turn<'_>, send: &Send) -> Option<Timestamp> {
 pub(crate) fn defaults(template: &Template) -> Fields {
     let variables = template.variables.iter();
     variables.filter_map(|(name, variable)| Some((name.clone(), variable.default.clone()?))).collect()
+}
+
+/// Gives the customer's items to each variable with a recommender that has no items from the step.
+pub(crate) fn add_own_items(turn: &Turn<'_>, definitions: &Definitions, template: &Template, vars: &mut Fields) {
+    for (name, (id, _)) in template.recommendations() {
+        let is_given =
+            vars.get(name.as_str()).is_some_and(|given| *given != Value::Null && *given != Value::List(Vec::new()));
+        if let Some(recommender) = definitions.recommenders.get(id).filter(|_| !is_given) {
+            let own = recommender.basket(turn.log.events(), turn.at).items.into_iter().map(Value::String).collect();
+            vars.insert(name.clone(), Value::Map(Fields::from_iter([(Recommender::OWN.to_owned(), Value::List(own))])));
+        }
+    }
 }
 
 /// The `vars` of a message step, as far as they have a value.

@@ -11,7 +11,7 @@ use baton_model::value::{Fields, Packed};
 use jiff::Timestamp;
 
 use super::Customer;
-use crate::commands::permit::{defaults, event_fields, variables};
+use crate::commands::permit::{add_own_items, defaults, event_fields, variables};
 use crate::phases::entries;
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
@@ -84,6 +84,9 @@ impl Customer {
             vars.extend(variables(&mut turn, message, view));
         }
         vars.extend(of.vars);
+        if let Some(template) = current.templates.get(template) {
+            add_own_items(&turn, &current, template, &mut vars);
+        }
         Sample {
             step: sender.map(|(journey, step, _)| (journey.id.clone(), step.clone())),
             channels: sender.map(|(.., message)| message.channels.clone()).unwrap_or_default(),

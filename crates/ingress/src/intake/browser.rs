@@ -2,7 +2,7 @@
 
 use baton_customer::restrict_unsigned;
 use baton_model::access::{Key, SigningSecret};
-use baton_model::event::EventWarning;
+use baton_model::event::{CLASSIFIERS, EventWarning};
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::IngestEvent;
@@ -17,6 +17,12 @@ pub(super) fn as_trusted(
     taxonomy: &Taxonomy,
     now: Timestamp,
 ) -> Result<(IngestEvent, Option<EventWarning>), Unreadable> {
+    // Labels come from Baton or from a service.
+    if event.event.context.contains(CLASSIFIERS) {
+        let mut context = event.event.context.to_fields();
+        context.remove(CLASSIFIERS);
+        event.event.context = context.into();
+    }
     if let Identity::Signed(signature) = &identity
         && key.signing_secrets(now).any(|secret| signs(secret, &event.customer, signature))
     {

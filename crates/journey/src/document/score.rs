@@ -25,7 +25,7 @@ pub struct ScoreDocument {
     pub signals: Vec<SignalDocument>,
     /// When and how the points are learned. Requires `predicts`.
     #[serde(default)]
-    pub learn: Option<ScoreLearnDocument>,
+    pub learn: Option<FitScheduleDocument>,
 }
 
 /// What a score is the chance of. Set either `event` or `not`.
@@ -63,16 +63,16 @@ pub struct SignalDocument {
     pub history: Option<EventName>,
 }
 
-/// How a score learns its points.
+/// When a score or recommender is fitted, and how its fits take effect.
 #[derive(Debug, Clone, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(rename = "ScoreLearn")]
-pub struct ScoreLearnDocument {
-    /// How often the points are learned again: at least `1d`.
+#[schemars(rename = "FitSchedule")]
+pub struct FitScheduleDocument {
+    /// How often it is fitted: at least `1d`.
     #[serde(default)]
     #[schemars(extend("default" = "7d"))]
     pub every: Option<Span>,
-    /// How new points take effect. A fit that does not beat the best single rule always becomes a proposal.
+    /// How a new fit takes effect. One that does not beat its baseline always becomes a proposal.
     #[serde(default)]
     pub approve: Approve,
 }

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::iter;
 
 use baton_model::format::Format;
-use baton_model::text_id::{CatalogId, Owner, TemplateId};
+use baton_model::text_id::{CatalogId, Owner, RecommenderId, TemplateId};
 use baton_model::tracking::Tracking;
 use baton_model::value::Value;
 
+use crate::recommender::{COUNT_DEFAULT, COUNT_MAX};
 use crate::template::{Held, Texts};
 use crate::text::path::Path;
 
@@ -94,6 +95,14 @@ pub struct VariableDocument {
     /// the items.
     #[serde(default)]
     pub catalog: Option<CatalogId>,
+    /// A recommender whose items the template sees. They suit the customer, or go with the item ids that the step
+    /// supplies.
+    #[serde(default)]
+    pub recommender: Option<RecommenderId>,
+    /// The most items that the `recommender` gives.
+    #[serde(default)]
+    #[schemars(range(min = 1, max = COUNT_MAX), extend("default" = COUNT_DEFAULT))]
+    pub count: Option<usize>,
 }
 
 impl TemplateDocument {

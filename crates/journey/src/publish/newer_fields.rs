@@ -51,7 +51,9 @@ fn newest_word(body: &Body) -> Option<(Path, Format)> {
     match body {
         Body::Policy(policy) if policy.customers.is_some() => Some((Path::root().field("for"), Format::LEARNING)),
         Body::Policy(policy) if policy.trial.is_some() => Some((Path::root().field("trial"), Format::LEARNING)),
-        Body::Fit(_) | Body::Score(_) => Some((Path::root().field("kind"), Format::LEARNING)),
+        Body::Fit(_) | Body::Score(_) | Body::Classifier(_) | Body::Recommender(_) => {
+            Some((Path::root().field("kind"), Format::LEARNING))
+        }
         Body::Policy(policy) => {
             let (place, field) = policy.newest_field()?;
             Some((Path::root().field("checks").item(place).join(field), Format::CHANNELS_TOGETHER))
@@ -85,6 +87,9 @@ fn journey_field(document: &Document, format: Format) -> Option<(Path, Format)> 
 
 /// Where a step, a rule or a wait, however deeply it is nested, has a word that is too new for `format`.
 fn nested_word(node: &Node, path: &Path, format: Format) -> Option<(Path, Format)> {
+    if format < Format::LEARNING && node.as_str().is_some_and(|text| text.contains("event.labels.")) {
+        return Some((path.clone(), Format::LEARNING));
+    }
     if let Some(message) = node.get("message") {
         // A rule has the status within `message`, and a wait has it beside that.
         let status = message.get("status").or(node.get("status"));

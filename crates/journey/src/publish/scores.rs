@@ -10,10 +10,9 @@ use baton_rules::{DidDocument, Names, Reads, Rule, RuleDocument, RulePlace, Scal
 
 use crate::digest::Digest;
 use crate::document::score::{PredictsDocument, ScoreDocument, SignalDocument};
-use crate::document::step::split::Approve;
 use crate::document::{Body, Document, WORD_BYTES_MAX};
 use crate::error::{Faults, Reporter};
-use crate::publish::reporter;
+use crate::publish::{models, reporter};
 use crate::score::{Prediction, Score};
 use crate::text::node::Node;
 use crate::text::path::Path;
@@ -70,17 +69,9 @@ fn prediction(
     PredictsDocument { event, not, within }: &PredictsDocument,
     reporter: &mut Reporter<'_>,
 ) -> Option<Prediction> {
-    let (root, id) = (Path::root(), body.id.as_str());
-    if id == baton_learning::engagement::ID || id.contains('/') {
-        let message = "other models have such ids: choose one that is not `engagement` and has no `/`";
-        reporter.add(&root.field("id"), message);
-    }
+    let (root, (every, is_automatic)) = (Path::root(), models::schedule(body.learn.as_ref(), reporter));
     if !within.is_positive() {
         reporter.add(&root.join("predicts.within"), "expected a positive duration, such as `90d`");
-    }
-    let every = body.learn.as_ref().and_then(|learn| learn.every).unwrap_or(days(7));
-    if every.nominal_seconds() < days(1).nominal_seconds() {
-        reporter.add(&root.join("learn.every"), "models are fitted when a day begins: expected at least `1d`");
     }
     let Some(name) = event.clone().xor(not.clone()) else {
         reporter.add(&root.field("predicts"), "expected either `event` or `not`, with the name of an event");
@@ -93,7 +84,7 @@ fn prediction(
         occurs: event.is_some(),
         within: *within,
         every,
-        is_automatic: body.learn.as_ref().is_some_and(|learn| learn.approve == Approve::Automatic),
+        is_automatic,
         digest: Digest::of_parts(document.tree.get("predicts").into_iter().chain(rules)).to_string(),
     })
 }

@@ -5,22 +5,22 @@ use std::sync::Arc;
 
 use baton_model::language::Language;
 use baton_model::taxonomy::Taxonomy;
-use baton_model::text_id::{CatalogId, PurposeId, TemplateId};
+use baton_model::text_id::{CatalogId, PurposeId, RecommenderId, TemplateId};
 
-use crate::catalog::Catalog;
+use crate::definitions::Definitions;
 use crate::document::template::{TemplateDocument, VariableDocument};
 use crate::document::{Body, Document};
 use crate::error::{Faults, Reporter};
 use crate::publish::known::absent;
 use crate::publish::reporter;
+use crate::recommender::{COUNT_DEFAULT, COUNT_MAX};
 use crate::template::{Held, PARAMETERS_MAX, Template, Texts, Variable, Variant};
 use crate::text::path::Path;
 
 /// The templates of a set. What their texts say is checked by whoever renders them.
 pub(crate) fn compile(
     documents: &[Document],
-    taxonomy: &Taxonomy,
-    catalogs: &BTreeMap<CatalogId, Catalog>,
+    set: &Definitions,
     faults: &mut Faults,
 ) -> BTreeMap<TemplateId, Template> {
     let mut templates = BTreeMap::new();
@@ -42,20 +42,37 @@ pub(crate) fn compile(
                 check_held(held, &path.field("held"), &mut reporter);
             }
         }
-        check_tracking(body, taxonomy, &mut reporter);
-        let mut variables = BTreeMap::new();
-        for (name, VariableDocument { default, catalog }) in body.vars.clone() {
-            if let Some(id) = catalog.as_ref().filter(|id| !catalogs.contains_key(*id)) {
-                let message = absent("catalog", id.as_str(), catalogs.keys().map(CatalogId::as_str));
-                reporter.add(&Path::root().field("vars").field(&name).field("catalog"), message);
-            }
-            variables.insert(name, Variable { default, catalog });
-        }
+        check_tracking(body, &set.taxonomy, &mut reporter);
+        let variables = body
+            .vars
+            .iter()
+            .map(|(name, written)| (name.clone(), variable(name, written, set, &mut reporter)))
+            .collect();
         let (texts, languages) = (Arc::new(body.texts()), Arc::new(languages(body, &mut reporter)));
         let (id, variables, tracking) = (body.id.clone(), Arc::new(variables), body.track.clone());
         templates.insert(id.clone(), Template { id, texts, languages, variables, tracking });
     }
     templates
+}
+
+fn variable(name: &str, written: &VariableDocument, set: &Definitions, reporter: &mut Reporter<'_>) -> Variable {
+    let (VariableDocument { default, catalog, recommender, count }, path) =
+        (written.clone(), Path::root().field("vars").field(name));
+    if let Some(id) = catalog.as_ref().filter(|id| !set.catalogs.contains_key(*id)) {
+        reporter
+            .add(&path.field("catalog"), absent("catalog", id.as_str(), set.catalogs.keys().map(CatalogId::as_str)));
+    }
+    if let Some(id) = recommender.as_ref().filter(|id| !set.recommenders.contains_key(*id)) {
+        let known = set.recommenders.keys().map(RecommenderId::as_str);
+        reporter.add(&path.field("recommender"), absent("recommender", id.as_str(), known));
+    }
+    if recommender.is_some() && (catalog.is_some() || default.is_some()) {
+        reporter.add(&path, "a recommender has its own `catalog` and `fallback`: remove `catalog` and `default` here");
+    }
+    if count.is_some_and(|count| recommender.is_none() || !(1..=COUNT_MAX).contains(&count)) {
+        reporter.add(&path.field("count"), format!("expected 1 to {COUNT_MAX} items, together with `recommender`"));
+    }
+    Variable { default, catalog, recommender: recommender.map(|id| (id, count.unwrap_or(COUNT_DEFAULT))) }
 }
 
 /// The texts by language. A message never mixes two, so each language has every text that there is for everybody.

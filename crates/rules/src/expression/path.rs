@@ -8,11 +8,13 @@
 //! | `customer.segments` | the ids of the segments the customer is in |
 //! | `customer.timezone` | the name of the zone in use |
 //! | `event.name`, `event.timestamp`, `event.properties.<name>`, `event.context.<name>` | the event at hand |
+//! | `event.labels.<classifier>` | its labels, which are stored in its context |
 //! | `context.<name>` | what the enrolment carries |
 //! | `now` | the instant of the decision |
 
 use std::borrow::Cow;
 
+use baton_model::event::CLASSIFIERS;
 use baton_model::profile::Consent;
 use baton_model::value::{Fields, Packed, Value};
 
@@ -103,6 +105,15 @@ impl Path {
             ["event", "timestamp", ..] => (Root::EventTimestamp, 2),
             ["event", "properties", ..] => (Root::EventProperties, 2),
             ["event", "context", ..] => (Root::EventContext, 2),
+            ["event", "labels", classifier] => {
+                let fields = [CLASSIFIERS, classifier, "labels"].map(str::to_owned).into();
+                return Ok(Self { root: Root::EventContext, fields, text });
+            }
+            ["event", "labels", ..] => {
+                return Err(format!(
+                    "invalid field path `{text}`: expected `event.labels.<classifier>`, which is a list"
+                ));
+            }
             ["event", name, ..] => return Err(format!("unknown field `{text}`: use `event.properties.{name}`")),
             ["customer"] => return Err("`customer` needs a field, such as `customer.traits.<name>`".to_owned()),
             _ => {

@@ -24,8 +24,8 @@ pub fn offset_rows() -> KeyRange {
 }
 
 /// What every shard decides under, and what signs its links: the key of links, the published documents, the numbers that said stop, the
-/// items of catalogs, what budgets have spent, proposals, the restore and the kill switches, in the system group. These come last: they count with the last piece of a backup.
-pub fn shared_rows() -> [KeyRange; 9] {
+/// items of catalogs, what budgets have spent, proposals, the tables of fits, the restore and the kill switches, in the system group. These come last: they count with the last piece of a backup.
+pub fn shared_rows() -> [KeyRange; 10] {
     [
         key::Kind::LinkKey,
         key::Kind::Document,
@@ -34,6 +34,7 @@ pub fn shared_rows() -> [KeyRange; 9] {
         key::Kind::Budget,
         key::Kind::Proposal,
         key::Kind::ProposalDetails,
+        key::Kind::FitTable,
         key::Kind::Restoration,
         key::Kind::KillSwitches,
     ]

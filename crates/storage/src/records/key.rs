@@ -122,6 +122,8 @@ pub(crate) enum Kind {
     Proposal = 0x5d,
     /// Its changes and evidence.
     ProposalDetails = 0x5e,
+    /// A piece of what a classifier or recommender has learned, in the system group.
+    FitTable = 0x5f,
 }
 
 /// Under a customer, what comes before this byte is a section, and what it begins tells of events.

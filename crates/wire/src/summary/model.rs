@@ -9,7 +9,8 @@ pub fn model_state(model: &pb::Model) -> String {
         None => format!("Baton uses {}.", model.fallback),
     };
     let next = match (model.every.as_str(), model.proposal) {
-        ("", _) => "Only guardrails change them.".to_owned(),
+        ("", 0) if model.kind == "classifier" => "Upload examples for a new fit.".to_owned(),
+        ("", 0) => "Only guardrails change them.".to_owned(),
         (every, 0) => {
             let verb = if model.is_automatic { "published" } else { "proposed" };
             format!("With enough new data, a fit is {verb} every {every}.")

@@ -163,9 +163,9 @@ fn check_template(
         return;
     };
     let given = &document.vars;
-    for name in
-        template.variables.iter().filter(|(name, variable)| variable.default.is_none() && !given.contains_key(*name))
-    {
+    for name in template.variables.iter().filter(|(name, variable)| {
+        variable.default.is_none() && variable.recommender.is_none() && !given.contains_key(*name)
+    }) {
         let message = format!(
             "the template needs the variable `{0}`: add `vars: {{{0}: ...}}`, or give the variable a default in \
              the template",

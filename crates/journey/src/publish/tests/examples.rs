@@ -8,8 +8,10 @@ pub(super) const FILES: &[(&str, &str)] = &[
     ("catalogue.yaml", include_str!("../../../../../journeys/catalogue.yaml")),
     ("measures.yaml", include_str!("../../../../../journeys/measures.yaml")),
     ("policies.yaml", include_str!("../../../../../journeys/policies.yaml")),
+    ("recommendations.yaml", include_str!("../../../../../journeys/recommendations.yaml")),
     ("scores.yaml", include_str!("../../../../../journeys/scores.yaml")),
     ("segments.yaml", include_str!("../../../../../journeys/segments.yaml")),
+    ("tone.yaml", include_str!("../../../../../journeys/tone.yaml")),
     ("welcome.yaml", include_str!("../../../../../journeys/welcome.yaml")),
     ("post-purchase.yaml", include_str!("../../../../../journeys/post-purchase.yaml")),
     ("win-back.yaml", include_str!("../../../../../journeys/win-back.yaml")),
@@ -29,7 +31,7 @@ fn the_examples_are_published() {
         definitions.entered_by(&Trigger::Event(order)).iter().map(|journey| journey.id.as_str()).collect();
     assert_eq!(entered, ["welcome", "post-purchase", "win-back"]);
     let segments: Vec<_> = definitions.segments.iter().map(|segment| segment.id.as_str()).collect();
-    assert_eq!(segments, ["customers", "hesitant", "big-spenders", "regulars", "fading"]);
+    assert_eq!(segments, ["customers", "frustrated", "hesitant", "big-spenders", "regulars", "fading"]);
 }
 
 #[test]

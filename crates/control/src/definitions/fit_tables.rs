@@ -1,0 +1,91 @@
+//! The tables of fits. One is written before the fit that names it, so an interrupted write leaves only rows that the next sweep removes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use baton_journey::document::Document;
+use baton_learning::Table;
+use baton_ports::errors::DefinitionsError;
+use baton_storage::records::fit_tables::{table, table_removals, table_writes};
+use baton_wire::proposal::{OPEN, is_fit};
+use tokio::sync::{Mutex, MutexGuard};
+use xxhash_rust::xxh3::xxh3_128;
+
+use super::{DefinitionStore, unavailable};
+
+/// So many of a model's latest fits keep their tables.
+const TABLES_KEPT: usize = 3;
+
+#[derive(Default)]
+pub(super) struct Tables {
+    /// Those of the fits in effect that this node has used, by digest. The lock makes concurrent callers read a table only once.
+    in_memory: Mutex<BTreeMap<String, Arc<Table>>>,
+    sweeping: Mutex<()>,
+}
+
+impl DefinitionStore {
+    /// The table of a model's latest fit, with the number of that fit.
+    pub async fn table_in_effect(&self, model: &str) -> Result<Option<(u32, Arc<Table>)>, DefinitionsError> {
+        let library = self.newest();
+        let fits = &library.current().fits;
+        let Some((number, digest)) = fits.get(model).and_then(|fit| Some((fit.number, fit.table.as_ref()?))) else {
+            return Ok(None);
+        };
+        let mut in_memory = self.tables.in_memory.lock().await;
+        if !in_memory.contains_key(digest) {
+            let missing =
+                || unavailable(&format!("the table of fit {number} of `{model}` is missing: fit the model again"));
+            let read = self.stored_table(digest).await?.ok_or_else(missing)?;
+            in_memory.retain(|known, _| fits.values().any(|fit| fit.table.as_ref() == Some(known)));
+            in_memory.insert(digest.clone(), Arc::new(read));
+        }
+        Ok(Some((number, Arc::clone(&in_memory[digest]))))
+    }
+
+    /// A table, if all of it is stored.
+    pub async fn stored_table(&self, digest: &str) -> Result<Option<Table>, DefinitionsError> {
+        let Ok(digest) = u128::from_str_radix(digest, 16) else { return Ok(None) };
+        let stored =
+            self.system.read(move |records| table(records, digest)).await.map_err(|error| unavailable(&error))?;
+        let decode = move || Table::decode(&stored).filter(|_| xxh3_128(&stored) == digest);
+        tokio::task::spawn_blocking(decode).await.map_err(|error| unavailable(&error))
+    }
+
+    /// Keeps sweeps away, from before a table is written or found until a fit or proposal names it.
+    pub async fn hold_tables(&self) -> MutexGuard<'_, ()> {
+        self.tables.sweeping.lock().await
+    }
+
+    /// Stores an encoded table, and gives its digest.
+    pub async fn store_table(&self, encoded: &[u8]) -> Result<String, DefinitionsError> {
+        let digest = xxh3_128(encoded);
+        for piece in table_writes(digest, encoded) {
+            let mut writer = self.writer().await?;
+            writer.write(vec![piece], writer.version()).await.map_err(|error| unavailable(&error))?;
+        }
+        Ok(format!("{digest:032x}"))
+    }
+
+    /// Deletes the tables that neither an open proposal nor one of a model's latest fits names.
+    pub async fn sweep_tables(&self) -> Result<(), DefinitionsError> {
+        let _alone = self.hold_tables().await;
+        // As the writer, this node has all fits, and nobody can approve one meanwhile.
+        let (mut writer, mut needed) = (self.writer().await?, String::new());
+        for open in self.proposals().await?.into_iter().filter(|it| it.state == OPEN && is_fit(it)) {
+            let changes = self.proposal(open.number).await?.details.unwrap_or_default().changes;
+            needed.extend(changes.into_iter().map(|change| change.text));
+        }
+        for id in self.newest().current().fits.keys() {
+            let fits = self.fits(id.as_str(), TABLES_KEPT).await?;
+            needed.extend(fits.iter().filter_map(|(_, document)| Document::fit(document)?.table.as_deref()));
+        }
+        let removals = self
+            .system
+            .read(move |records| table_removals(records, |digest| needed.contains(&format!("{digest:032x}"))));
+        let removals = removals.await.map_err(|error| unavailable(&error))?;
+        if !removals.is_empty() {
+            writer.write(removals, writer.version()).await.map_err(|error| unavailable(&error))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,149 @@
+//! The best items of a recommender that its catalog has and its filter accepts.
+
+use std::time::Duration;
+
+use baton_journey::catalog::Catalog;
+use baton_journey::definitions::Definitions;
+use baton_journey::recommender::Recommender;
+use baton_learning::Table;
+use baton_model::text_id::{CatalogId, ItemId, RecommenderId};
+use baton_model::value::{Fields, Value};
+use baton_ports::items::ItemsError;
+use baton_rules::Budget;
+use futures::future::join_all;
+use tokio::time::Instant;
+
+use super::{CatalogItems, IDS_MAX, id_of};
+
+/// The most items of a fit that are looked up for one recommendation.
+const CANDIDATES_MAX: usize = 200;
+
+/// After this time, a slow service is asked only for the fallback.
+const LOOKUPS_WITHIN: Duration = Duration::from_secs(5);
+
+/// What items are recommended for.
+#[derive(Debug, Clone)]
+pub enum Basis {
+    /// A customer who has these items, the latest first.
+    Customer(Vec<String>),
+    /// These items, such as those in a cart.
+    Items(Vec<String>),
+}
+
+/// One recommended item.
+#[derive(Debug, Clone)]
+pub struct Recommended {
+    /// Its id.
+    pub id: String,
+    /// Its fields in the catalog.
+    pub fields: Fields,
+    /// `similar`, `popular` or `fallback`.
+    pub reason: &'static str,
+    /// The id and the fields of the item that a similar one goes with most.
+    pub because: Option<(String, Fields)>,
+}
+
+impl Basis {
+    /// From the value of a template's variable.
+    pub(super) fn of(name: &str, value: &Value) -> Result<Self, ItemsError> {
+        let own = value.at([Recommender::OWN]);
+        let given = own.unwrap_or(value);
+        let given = if let Value::List(list) = given { list.as_slice() } else { std::slice::from_ref(given) };
+        let unfit = || {
+            ItemsError::Unfit(format!(
+                "`vars.{name}` is not a valid item id: expected a string, a whole number, or a list of those"
+            ))
+        };
+        let ids: Vec<_> = given.iter().map(|one| id_of(one).ok_or_else(unfit)).collect::<Result<_, _>>()?;
+        let ids = ids.iter().flatten().map(|id| id.as_str().to_owned());
+        Ok(if own.is_some() { Self::Customer(ids.collect()) } else { Self::Items(ids.take(IDS_MAX).collect()) })
+    }
+}
+
+impl Recommended {
+    /// As a template sees it.
+    pub(super) fn into_value(self, fit: u32) -> Value {
+        let because = self.because.map_or(Value::Null, |(_, fields)| Value::Map(fields));
+        let mut fields = self.fields;
+        for (name, value) in [("reason", self.reason.into()), ("because", because), ("fit", i64::from(fit).into())] {
+            fields.insert(name.to_owned(), value);
+        }
+        Value::Map(fields)
+    }
+}
+
+impl CatalogItems {
+    /// The number of the latest fit, or 0, and at most `count` items by it. The recommender and its catalog are those of `documents`.
+    pub async fn recommend(
+        &self,
+        documents: &Definitions,
+        id: &RecommenderId,
+        basis: &Basis,
+        count: usize,
+    ) -> Result<(u32, Vec<Recommended>), ItemsError> {
+        let known =
+            documents.recommenders.get(id).and_then(|it| Some((it, documents.catalogs.get_key_value(&it.catalog)?)));
+        let (recommender, catalog) =
+            known.ok_or_else(|| ItemsError::Unfit(format!("the recommender `{id}` is not published")))?;
+        let table = self
+            .definitions
+            .table_in_effect(id.as_str())
+            .await
+            .map_err(|error| ItemsError::Unavailable(error.to_string()))?;
+        let (fit, picks) = match (table.as_ref().map(|(number, table)| (*number, &**table)), basis) {
+            (Some((fit, Table::Recommender(learned))), Basis::Customer(own)) => {
+                (fit, learned.for_customer(own, CANDIDATES_MAX))
+            }
+            (Some((fit, Table::Recommender(learned))), Basis::Items(given)) => {
+                (fit, learned.like(given, CANDIDATES_MAX))
+            }
+            _ => (0, Vec::new()),
+        };
+        let (Basis::Customer(excluded) | Basis::Items(excluded)) = basis;
+        let fallback =
+            recommender.fallback.iter().map(ItemId::as_str).filter(|id| excluded.iter().all(|known| known != id));
+        let picks = picks
+            .iter()
+            .map(|pick| (pick.id, pick.because, if pick.because.is_some() { "similar" } else { "popular" }));
+        let (picks, fallback): (Vec<_>, Vec<_>) =
+            (picks.collect(), fallback.map(|id| (id, None, "fallback")).collect());
+        let (began, mut chosen) = (Instant::now(), Vec::<Recommended>::new());
+        let is_in_time = || began.elapsed() < LOOKUPS_WITHIN;
+        let mut groups = picks.chunks(count.max(1));
+        let mut fallback = Some(fallback.as_slice());
+        while let Some(some) = groups.next().filter(|_| is_in_time()).or_else(|| fallback.take()) {
+            let found = join_all(some.iter().map(|(id, ..)| self.listed(catalog, id))).await;
+            for (&(id, source, reason), fields) in some.iter().zip(found) {
+                let is_wanted =
+                    |fields: &Fields| passes(recommender, fields) && chosen.iter().all(|known| known.id != id);
+                let Some(fields) = fields.filter(is_wanted) else { continue };
+                let mut because = None;
+                if let Some(source) = source {
+                    let bare = || Fields::from_iter([("id".to_owned(), Value::from(source))]);
+                    let known = if is_in_time() { self.listed(catalog, source).await } else { None };
+                    because = Some((source.to_owned(), known.unwrap_or_else(bare)));
+                }
+                chosen.push(Recommended { id: id.to_owned(), fields, reason, because });
+                if chosen.len() == count {
+                    return Ok((fit, chosen));
+                }
+            }
+        }
+        Ok((fit, chosen))
+    }
+
+    /// An item, unless the catalog lacks it or cannot say. No message waits for an item that it did not ask for.
+    async fn listed(&self, (name, catalog): (&CatalogId, &Catalog), id: &str) -> Option<Fields> {
+        let id = ItemId::new(id).ok()?;
+        let uploaded = self.uploaded(name.clone(), vec![id.clone()]).await.ok()?.remove(&id);
+        self.item((name, &Catalog { fallback: None, ..catalog.clone() }), Some(&id), uploaded).await.ok()?
+    }
+}
+
+fn passes(recommender: &Recommender, item: &Fields) -> bool {
+    let item = Value::Map(item.clone());
+    let accepts = |filter: &baton_rules::Formula| {
+        filter.evaluate(&[&item], &mut Budget::default()).is_ok_and(|value| *value == Value::Bool(true))
+    };
+    recommender.filter.as_ref().is_none_or(accepts)
+}

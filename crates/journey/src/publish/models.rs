@@ -1,0 +1,160 @@
+//! Classifiers and recommenders, and what they have in common with learned scores.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use baton_learning::classifier::{ABSTAIN_MAX, Labelling, words};
+use baton_learning::to_parts;
+use baton_model::span::Span;
+use baton_model::text_id::CatalogId;
+use baton_rules::Formula;
+
+use super::known::absent;
+use super::reporter;
+use super::scores::days;
+use crate::catalog::Catalog;
+use crate::classifier::{Classifier, LABELS_MAX, check_label};
+use crate::definitions::Definitions;
+use crate::document::classifier::ClassifierDocument;
+use crate::document::recommender::RecommenderDocument;
+use crate::document::score::FitScheduleDocument;
+use crate::document::step::split::Approve;
+use crate::document::{Body, Document};
+use crate::error::{Faults, Reporter};
+use crate::property_path::PropertyPath;
+use crate::recommender::Recommender;
+use crate::text::path::Path;
+
+/// The most classifiers and recommenders together. Every node holds what they have learned in memory.
+const MODELS_MAX: usize = 20;
+
+/// The most words and phrases of a classifier, all of which are looked for in each text.
+const PHRASES_MAX: usize = 1_000;
+
+const FALLBACK_MAX: usize = 50;
+
+/// Adds the classifiers and recommenders among `documents` to a set that has its catalogs.
+pub(super) fn compile(documents: &[Document], set: &mut Definitions, faults: &mut Faults) {
+    let mut ids = BTreeSet::from([baton_learning::engagement::ID]);
+    for document in documents {
+        let mut reporter = reporter(document, faults);
+        let before = set.classifiers.len() + set.recommenders.len();
+        match &document.body {
+            Body::Classifier(body) => {
+                set.classifiers.insert(body.id.clone(), Arc::new(classifier(body, &mut reporter)));
+            }
+            Body::Recommender(body) => {
+                set.recommenders.insert(body.id.clone(), Arc::new(recommender(body, &set.catalogs, &mut reporter)));
+            }
+            Body::Score(body) if body.predicts.is_some() => {}
+            _ => continue,
+        }
+        if before == MODELS_MAX && set.classifiers.len() + set.recommenders.len() > before {
+            reporter.add(
+                &Path::root(),
+                format!("at most {MODELS_MAX} classifiers and recommenders can be published, so delete some"),
+            );
+        }
+        if !ids.insert(&document.id) || document.id.contains('/') {
+            let message = "each model needs an id of its own: choose one without `/` that is not `engagement`, and that no \
+                other score, classifier or recommender has";
+            reporter.add(&Path::root().field("id"), message);
+        }
+    }
+}
+
+/// The time between fits, and whether they need no approval.
+pub(super) fn schedule(learn: Option<&FitScheduleDocument>, reporter: &mut Reporter<'_>) -> (Span, bool) {
+    let every = learn.and_then(|learn| learn.every).unwrap_or(days(7));
+    if every.nominal_seconds() < days(1).nominal_seconds() {
+        reporter.add(&Path::root().join("learn.every"), "models are fitted when a day begins: expected at least `1d`");
+    }
+    (every, learn.is_some_and(|learn| learn.approve == Approve::Automatic))
+}
+
+fn classifier(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Classifier {
+    let (root, id) = (Path::root(), body.id.as_str());
+    if !id.starts_with(|first: char| first.is_ascii_alphabetic())
+        || !id.chars().all(|one| one.is_ascii_alphanumeric() || one == '_')
+    {
+        let message =
+            format!("rules could not read `event.labels.{id}`: expected a letter followed by letters, digits or `_`");
+        reporter.add(&root.field("id"), message);
+    }
+    for (field, _) in
+        [("events", body.events.len()), ("text", body.text.0.len())].into_iter().filter(|(_, count)| *count == 0)
+    {
+        reporter.add(&root.field(field), "the list is empty: name at least one");
+    }
+    let abstain = to_parts(body.abstain).div_ceil(100) as usize;
+    if body.abstain < 0.0 || abstain > ABSTAIN_MAX || (abstain > 0 && !body.exclusive) {
+        reporter.add(
+            &root.field("abstain"),
+            "expected a share from 0 to 0.5, such as 0.05, together with `exclusive: true`",
+        );
+    }
+    if body.labels.len() > LABELS_MAX
+        || body.labels.values().map(|label| label.words.len()).sum::<usize>() > PHRASES_MAX
+    {
+        reporter.add(
+            &root.field("labels"),
+            format!("expected at most {LABELS_MAX} labels, with {PHRASES_MAX} `words` in all"),
+        );
+    }
+    let mut phrases = BTreeMap::new();
+    for (name, label) in &body.labels {
+        let (path, all): (_, Vec<_>) =
+            (root.field("labels").field(name), label.words.iter().map(|it| words(it)).collect());
+        if let Err(message) = check_label(name) {
+            reporter.add(&path, message);
+        }
+        if let Some(empty) = all.iter().position(Vec::is_empty) {
+            reporter.add(
+                &path.field("words").item(empty),
+                "this could never match: expected letters, digits, `!`, `?` or an emoji",
+            );
+        }
+        phrases.insert(name.clone(), all);
+    }
+    let text =
+        body.text.0.iter().map(|text| PropertyPath::parse(text).map_err(|it| reporter.add(&root.field("text"), it)));
+    Classifier {
+        events: body.events.clone(),
+        text: text.flatten().collect(),
+        labelling: Labelling { phrases, is_exclusive: body.exclusive, abstain },
+        is_automatic: body.approve == Approve::Automatic,
+    }
+}
+
+fn recommender(
+    body: &RecommenderDocument,
+    catalogs: &BTreeMap<CatalogId, Catalog>,
+    reporter: &mut Reporter<'_>,
+) -> Recommender {
+    let (root, mut sources) = (Path::root(), Vec::new());
+    if !catalogs.contains_key(&body.catalog) {
+        reporter.add(
+            &root.field("catalog"),
+            absent("catalog", body.catalog.as_str(), catalogs.keys().map(CatalogId::as_str)),
+        );
+    }
+    if body.from.is_empty() || body.from.iter().filter_map(|source| source.within).any(|within| !within.is_positive()) {
+        reporter.add(&root.field("from"), "expected at least one event, and a positive duration in `within`");
+    }
+    for source in &body.from {
+        match PropertyPath::parse(&source.items) {
+            Ok(path) => sources.push((source.event.clone(), path, source.within)),
+            Err(message) => reporter.add(&root.field("from"), message),
+        }
+    }
+    if body.fallback.len() > FALLBACK_MAX {
+        reporter.add(&root.field("fallback"), format!("expected at most {FALLBACK_MAX} item ids"));
+    }
+    let filter = body.filter.as_ref().map(|source| Formula::compile(source, &["item"])).transpose();
+    for error in filter.as_ref().err().into_iter().flatten() {
+        reporter.add(&root.field("where"), error.message.clone());
+    }
+    let (every, is_automatic) = schedule(body.learn.as_ref(), reporter);
+    let (catalog, fallback) = (body.catalog.clone(), body.fallback.clone());
+    Recommender { catalog, sources, filter: filter.unwrap_or_default(), fallback, every, is_automatic }
+}

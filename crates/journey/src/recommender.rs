@@ -1,0 +1,70 @@
+//! A recommender: where it finds a customer's items, and what it may recommend.
+
+use std::collections::BTreeSet;
+
+use baton_learning::recommender::{Basket, RECENT_DAYS};
+use baton_model::history::History;
+use baton_model::span::Span;
+use baton_model::text_id::{CatalogId, EventName, ItemId};
+use baton_rules::Formula;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use crate::property_path::PropertyPath;
+
+/// The most items of one recommendation.
+pub const COUNT_MAX: usize = 20;
+
+/// So many items are recommended unless somebody says otherwise.
+pub const COUNT_DEFAULT: usize = 3;
+
+/// So many of a customer's latest items are not recommended again.
+const OWN_MAX: usize = 1_000;
+
+/// One compiled recommender.
+#[derive(Debug, Clone)]
+pub struct Recommender {
+    /// Where its items are.
+    pub catalog: CatalogId,
+    /// The events that name items, where they do, and how long they count.
+    pub sources: Vec<(EventName, PropertyPath, Option<Span>)>,
+    /// What the variable `item` must pass.
+    pub filter: Option<Formula>,
+    /// What it recommends last.
+    pub fallback: Vec<ItemId>,
+    /// The time between fits.
+    pub every: Span,
+    /// Whether good fits are published without a proposal.
+    pub is_automatic: bool,
+}
+
+impl Recommender {
+    /// The field of a variable in which a customer passes their own items, if the step gives none.
+    pub const OWN: &str = "own_items";
+
+    /// The items in a customer's events.
+    pub fn basket(&self, history: &History, now: Timestamp) -> Basket {
+        let before = |span: Span| span.before(now, &TimeZone::UTC);
+        let events = self.sources.iter().flat_map(|(name, path, within)| {
+            history.named_within(name, within.map(before), now).rev().take(OWN_MAX).map(move |event| (event, path))
+        });
+        let mut events: Vec<_> = events.collect();
+        events.sort_by_key(|(event, _)| std::cmp::Reverse((event.occurred_at, event.number)));
+        let (mut basket, mut known, recent) =
+            (Basket::default(), BTreeSet::new(), before(jiff::Span::new().days(RECENT_DAYS).into()));
+        for (event, path) in events {
+            let (mut items, is_latest) = (path.texts(&event.properties), basket.items.is_empty());
+            basket.newest.retain(|id| !items.contains(id));
+            items.retain(|id| ItemId::new(id).is_ok() && known.len() < OWN_MAX && known.insert(id.clone()));
+            basket.recent += if event.occurred_at > recent { items.len() } else { 0 };
+            if is_latest {
+                basket.newest.clone_from(&items);
+            }
+            basket.items.extend(items);
+            if known.len() == OWN_MAX {
+                break;
+            }
+        }
+        basket
+    }
+}

@@ -1,0 +1,75 @@
+//! Word lists, and what examples add to them.
+
+use super::*;
+
+fn examples() -> Vec<Example> {
+    let subjects = [
+        ("refund", "I want my money back for the"),
+        ("delivery", "when will you ship the"),
+        ("", "thanks for the lovely"),
+    ];
+    let things = ["record", "poster", "shirt", "book", "mug", "lamp", "scarf", "cable", "radio", "chair"];
+    let example = |label: &str, start: &str, thing: &str| Example {
+        labels: Some(label.to_owned()).filter(|label| !label.is_empty()).into_iter().collect(),
+        text: format!("{start} {thing}"),
+    };
+    subjects.iter().flat_map(|(label, start)| things.map(|thing| example(label, start, thing))).collect()
+}
+
+fn labelling(is_exclusive: bool) -> Labelling {
+    let lists = [("delivery", vec![]), ("refund", vec!["lovely"]), ("urgent", vec!["ASAP", "doesn't work"])];
+    let phrases = lists.map(|(label, phrases)| (label.to_owned(), phrases.into_iter().map(words).collect()));
+    Labelling { phrases: phrases.into(), is_exclusive, abstain: 0 }
+}
+
+fn labels(labelling: &Labelling, learned: Option<&Classifier>, text: &str) -> String {
+    labelling.label(learned, text).into_iter().map(|given| given.label).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn phrases_match_whole_words_in_any_case() {
+    for (text, expected) in
+        [("Fix it, asap!", "urgent"), ("It DOESN’T\nwork", "urgent"), ("wasapple", ""), ("work doesn't", ""), ("", "")]
+    {
+        assert_eq!(labels(&labelling(false), None, text), expected, "{text}");
+    }
+}
+
+#[test]
+fn examples_replace_the_phrases_of_their_labels_only() {
+    for (is_exclusive, both) in [(false, "urgent refund"), (true, "urgent")] {
+        let labelling = labelling(is_exclusive);
+        let (learned, quality) = train(examples(), &labelling).unwrap();
+        assert!(quality[0].fit > 0.99 && quality[0].baseline < 0.6, "{quality:?}");
+        let cases = [
+            ("I want my money back ASAP", both),
+            ("When will you ship my hat?", "delivery"),
+            ("thanks for the lovely hat", ""),
+            ("", ""),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(labels(&labelling, Some(&learned), text), expected, "{text}");
+        }
+        assert!(
+            labelling.label(Some(&learned), "I want my money back for the hat")[0].words.contains(&"money".to_owned())
+        );
+        let table = crate::Table::Classifier(learned);
+        assert_eq!(crate::Table::decode(&table.encode()), Some(table));
+    }
+}
+
+#[test]
+fn a_classifier_that_abstains_refuses_other_subjects() {
+    let mut known = examples();
+    known.retain(|example| !example.labels.is_empty());
+    let (learned, _) = train(known, &labelling(true)).unwrap();
+    let foreign = "what is the weather like in Lisbon";
+    assert_ne!(labels(&labelling(true), Some(&learned), foreign), "");
+    assert_eq!(labels(&Labelling { abstain: 25, ..labelling(true) }, Some(&learned), foreign), "");
+}
+
+#[test]
+fn a_label_with_too_few_examples_is_named() {
+    let repeated = vec![examples()[0].clone(); 9].into_iter().chain(examples().split_off(10));
+    assert!(train(repeated.collect(), &labelling(false)).unwrap_err().ends_with("`refund` has 1 and 20"));
+}

@@ -1,0 +1,216 @@
+//! Learns a classifier. Each label is a linear support vector machine with the squared hinge loss, solved by dual coordinate descent
+//! (Hsieh and others, 2008). That takes a few passes over sparse vectors, and has no learning rate to choose.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::features::{Vector, Vocabulary, words};
+use super::{Classifier, Label, Labelling};
+use crate::fit::Quality;
+use crate::{real, rounded};
+
+/// The least examples of a label.
+pub const EXAMPLES_MIN: u64 = 5;
+
+/// The highest [`Labelling::abstain`].
+pub const ABSTAIN_MAX: usize = 50;
+
+/// The most weights of all labels together, and of one.
+const WEIGHTS_MAX: usize = 4_000_000;
+const FEATURES_MAX: usize = 200_000;
+
+/// One of so many examples is set aside to choose the thresholds and the cost, and to measure the quality.
+const TEST_ONE_IN: usize = 5;
+
+/// The costs of an error that are tried: a low one suits noisy labels, and a high one clean labels.
+const COSTS: [f32; 2] = [0.05, 0.5];
+
+const PASSES_MAX: u64 = 12;
+
+/// The passes end when no example's gradient is larger.
+const CONVERGED: f32 = 0.05;
+
+/// A text with its labels, which may be none.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Example {
+    /// Its labels.
+    pub labels: BTreeSet<String>,
+    /// The text.
+    pub text: String,
+}
+
+/// An example and its words.
+type Case<'e> = (&'e Example, &'e [String]);
+
+/// The classifier and its quality, the overall result first. The error says which examples are missing.
+pub fn train(mut examples: Vec<Example>, labelling: &Labelling) -> Result<(Classifier, Vec<Quality>), String> {
+    // This order gives each label its share of the test examples. A repeated example would be tested on itself.
+    examples.sort_by_cached_key(|example| (example.labels.clone(), xxh3_64(example.text.as_bytes())));
+    examples.dedup();
+    let counts = counts(&examples)?;
+    let texts: Vec<_> = examples.iter().map(|example| words(&example.text)).collect();
+    let all: Vec<Case<'_>> = examples.iter().zip(texts.iter().map(Vec::as_slice)).collect();
+    let part = |is_test| -> Vec<_> {
+        all.iter()
+            .enumerate()
+            .filter(|(place, _)| (place % TEST_ONE_IN == 0) == is_test)
+            .map(|(_, case)| *case)
+            .collect()
+    };
+    let (training, test) = (part(false), part(true));
+    let [low, high] = COSTS.map(|cost| {
+        let mut tried = fit(&training, &counts, cost);
+        let quality = judge(&mut tried, &test, labelling);
+        (cost, tried, quality)
+    });
+    let (cost, tried, quality) = if low.2[0].fit > high.2[0].fit { low } else { high };
+    let mut classifier = Classifier { floors: tried.floors, ..fit(&all, &counts, cost) };
+    classifier.labels.iter_mut().zip(tried.labels).for_each(|(label, tried)| label.threshold = tried.threshold);
+    Ok((classifier, quality))
+}
+
+/// The number of examples of each label, if they are enough.
+fn counts(examples: &[Example]) -> Result<BTreeMap<&str, u64>, String> {
+    let mut counts = BTreeMap::new();
+    for label in examples.iter().flat_map(|example| &example.labels) {
+        *counts.entry(label.as_str()).or_default() += 1;
+    }
+    for (label, count) in &counts {
+        let others = examples.len() as u64 - count;
+        if others.min(*count) < EXAMPLES_MIN {
+            return Err(format!(
+                "each label needs {EXAMPLES_MIN} different examples with it and as many without it, but `{label}` has {count} and {others}"
+            ));
+        }
+    }
+    if counts.is_empty() { Err("no example has a label".to_owned()) } else { Ok(counts) }
+}
+
+/// A classifier whose thresholds are still to be chosen.
+fn fit(cases: &[Case<'_>], counts: &BTreeMap<&str, u64>, cost: f32) -> Classifier {
+    let texts: Vec<_> = cases.iter().map(|(_, words)| *words).collect();
+    let vocabulary = Vocabulary::of(&texts, (WEIGHTS_MAX / counts.len()).min(FEATURES_MAX));
+    let vectors: Vec<_> = texts.iter().map(|words| vocabulary.vector(words)).collect();
+    let shuffled = |pass| {
+        let mut order: Vec<_> = (0..cases.len()).collect();
+        order.sort_by_cached_key(|place| xxh3_64_with_seed(&(*place as u64).to_be_bytes(), pass));
+        order
+    };
+    let orders: Vec<_> = (0..PASSES_MAX).map(shuffled).collect();
+    let (mut weights, mut labels) = (vec![0; vocabulary.len() * counts.len()], Vec::new());
+    for (index, (name, examples)) in counts.iter().enumerate() {
+        let signs: Vec<_> = cases.iter().map(|(it, _)| if it.labels.contains(*name) { 1.0 } else { -1.0 }).collect();
+        let (exact, bias) = solve(&vectors, &signs, &orders, vocabulary.len(), cost);
+        let scale = exact.iter().fold(f32::EPSILON, |most, weight| weight.abs().max(most)) / f32::from(i8::MAX);
+        for (weight, exact) in weights.iter_mut().skip(index).step_by(counts.len()).zip(exact) {
+            *weight = (exact / scale).round() as i8;
+        }
+        labels.push(Label { name: (*name).to_owned(), examples: *examples, scale, bias, threshold: 0.0 });
+    }
+    Classifier { vocabulary, weights, labels, floors: Vec::new() }
+}
+
+/// The weights and the bias that separate the vectors by their signs. Each of the `orders` is one pass.
+fn solve(vectors: &[Vector], signs: &[f32], orders: &[Vec<usize>], features: usize, cost: f32) -> (Vec<f32>, f32) {
+    let (mut weights, mut bias, mut duals, ridge) =
+        (vec![0.0; features], 0.0, vec![0.0_f32; vectors.len()], 0.5 / cost);
+    for order in orders {
+        let mut largest = 0.0_f32;
+        for &case in order {
+            let margin =
+                vectors[case].iter().map(|(feature, value)| weights[*feature as usize] * value).sum::<f32>() + bias;
+            let gradient = signs[case] * margin - 1.0 + ridge * duals[case];
+            if duals[case] <= 0.0 && gradient >= 0.0 {
+                continue;
+            }
+            largest = largest.max(gradient.abs());
+            let curvature = vectors[case].iter().map(|(_, value)| value * value).sum::<f32>() + 1.0 + ridge;
+            let change = (-gradient / curvature).max(-duals[case]);
+            duals[case] += change;
+            bias += change * signs[case];
+            for (feature, value) in &vectors[case] {
+                weights[*feature as usize] += change * signs[case] * value;
+            }
+        }
+        if largest < CONVERGED {
+            break;
+        }
+    }
+    (weights, bias)
+}
+
+/// Chooses the thresholds that do best on the test examples, and gives the results with them.
+fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Vec<Quality> {
+    let margins: Vec<_> = test.iter().map(|(_, words)| tried.margins(&tried.vocabulary.vector(words))).collect();
+    let by_phrases: Vec<Vec<_>> =
+        test.iter().map(|(_, words)| labelling.by_phrases(words).map(|it| it.label).collect()).collect();
+    let quality = |metric: String, [fit, baseline]: [f64; 2], method: &str| Quality {
+        metric,
+        fit: rounded(fit),
+        baseline: rounded(baseline),
+        baseline_method: method.to_owned(),
+        cases: test.len() as u64,
+    };
+    let mut by_label = Vec::new();
+    for (index, label) in tried.labels.iter_mut().enumerate() {
+        let truth = || test.iter().map(|(example, _)| example.labels.contains(&label.name));
+        let with = truth().filter(|is_true| *is_true).count();
+        let f1 = |hits: usize, given: usize| 2.0 * hits as f64 / (with + given).max(1) as f64;
+        let (threshold, own) =
+            best_cut(margins.iter().map(|all| all[index]).zip(truth().map(i64::from)).collect(), |hits, given| {
+                f1(hits.try_into().unwrap_or(0), given)
+            });
+        let listed: Vec<_> = truth().zip(&by_phrases).filter(|(_, given)| given.contains(&label.name)).collect();
+        let (of_list, of_all) =
+            (f1(listed.iter().filter(|(is_true, _)| *is_true).count(), listed.len()), f1(with, test.len()));
+        let (baseline, method) =
+            if of_list > of_all { (of_list, "the word list") } else { (of_all, "labelling every text") };
+        by_label.push(quality(format!("F1 of {}", label.name), [own, baseline], method));
+        label.threshold = threshold;
+    }
+    let accuracy = choose_floors(tried, test, &margins);
+    if labelling.is_exclusive {
+        let share = |hits: usize| hits as f64 / test.len() as f64;
+        let commonest = test.chunk_by(|one, other| one.0.labels == other.0.labels).map(<[_]>::len).max().unwrap_or(0);
+        let listed = test.iter().zip(&by_phrases).filter(|((it, _), given)| it.labels.first() == given.first()).count();
+        let method = if listed > commonest { "the word lists" } else { "the most common label" };
+        return vec![quality("Accuracy".to_owned(), [accuracy, share(listed.max(commonest))], method)];
+    }
+    let mean = |of: fn(&Quality) -> f64| by_label.iter().map(of).sum::<f64>() / real(by_label.len() as u64);
+    let overall = quality("Mean F1".to_owned(), [mean(|it| it.fit), mean(|it| it.baseline)], "that of each label");
+    [overall].into_iter().chain(by_label).collect()
+}
+
+/// Sets the least margins of a single label, and gives the accuracy with the lowest of them.
+fn choose_floors(tried: &mut Classifier, test: &[Case<'_>], margins: &[Vec<f32>]) -> f64 {
+    // What giving the best label gains over giving none.
+    let gain = |((example, _), margins): (&Case<'_>, &Vec<f32>)| {
+        let best = margins.iter().zip(&tried.labels).max_by(|one, other| one.0.total_cmp(other.0))?;
+        Some((*best.0, i64::from(example.labels.contains(&best.1.name)) - i64::from(example.labels.is_empty())))
+    };
+    let gains: Vec<_> = test.iter().zip(margins).filter_map(gain).collect();
+    let mut known: Vec<_> = gains.iter().filter(|(_, gain)| *gain >= 0).map(|(margin, _)| *margin).collect();
+    known.sort_by(f32::total_cmp);
+    let (cut, gained) = best_cut(gains, |gained, _| gained as f64);
+    let unlabelled = test.len() - known.len();
+    let lowest = if unlabelled > 0 { cut } else { f32::MIN };
+    let floor =
+        |percent: usize| (known.len() * percent / 100).checked_sub(1).map_or(lowest, |last| known[last].max(lowest));
+    tried.floors = (0..=ABSTAIN_MAX).map(floor).collect();
+    (gained + unlabelled as f64) / test.len() as f64
+}
+
+/// The margin above which labelling is worth most, and that worth. `worth` gets the sum of the gains above a cut, and their number.
+fn best_cut(mut cases: Vec<(f32, i64)>, worth: impl Fn(i64, usize) -> f64) -> (f32, f64) {
+    cases.sort_by(|one, other| other.0.total_cmp(&one.0));
+    let (mut best, mut sum) = ((cases.first().map_or(0.0, |(margin, _)| margin.max(0.0)), worth(0, 0)), 0);
+    for (place, (margin, gain)) in cases.iter().enumerate() {
+        sum += gain;
+        let next = cases.get(place + 1).map_or(margin - 0.01, |(next, _)| *next);
+        if next < *margin && worth(sum, place + 1) > best.1 {
+            best = (margin.midpoint(next), worth(sum, place + 1));
+        }
+    }
+    best
+}
