@@ -140,10 +140,3 @@ fn a_throwaway_node_hears_the_environment_of_nodes() {
         "{said}"
     );
 }
-
-#[test]
-fn memory_that_one_thread_has_freed_in_part_is_there_for_all() {
-    let ended = Command::new(baton()).arg("--version").env("MIMALLOC_VERBOSE", "1").output().unwrap();
-    let said = String::from_utf8(ended.stderr).unwrap();
-    assert!(said.contains("'page_max_reclaim': 0"), "built without the flags of .cargo/config.toml: {said}");
-}

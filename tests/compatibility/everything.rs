@@ -84,7 +84,7 @@ fn profile(format: Format) -> Profile {
     let known = Profile {
         traits: fields(),
         devices: SmallMap::from_iter([("token".to_owned(), Device { kind: "ios".to_owned(), seen_at: at(5) })]),
-        last_seen: LastSeen { timezone: Some("Europe/Prague".to_owned()), locale: Some("cs".to_owned()) },
+        last_seen: LastSeen { timezone: Some("Europe/Prague".into()), locale: Some("cs".into()) },
         consents: SmallMap::from_iter([
             (id("ads"), Stated { value: Consent::Denied, at: stated, source: "form".to_owned() }),
             (id("news"), Stated { value: Consent::Granted, at: stated, source: String::new() }),
@@ -131,7 +131,7 @@ fn enrolment(number: u128, waiting: Waiting) -> (EnrolmentId, Enrolment) {
         event: event(1, EventKind::Track),
         context: Some(fields().into()),
         position: Position { step: id("wait"), visit: Visit(3), entered_at: at(10), base: at(11), tries: 4, waiting },
-        visits: BTreeMap::from([(id("wait"), Visit(3))]),
+        visits: [(id("wait"), Visit(3))].into_iter().collect(),
         exit_flip: Some(at(12)),
         goal_reached: true,
         held: Some(Departure { to: Some(id("next")), by: "elapsed".to_owned(), base: at(13) }),

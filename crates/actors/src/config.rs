@@ -17,7 +17,7 @@ pub struct ActorsConfig {
     /// How long a call may wait for its turn; then `retry: shard_busy`, and it comes back behind newer ones. It must be answered before
     /// clients give up and ask again, or an overload would feed itself.
     pub turn_wait_max: Duration,
-    /// Customers with an actor per shard. Beyond it the longest idle ones are evicted; none is refused.
+    /// Customers in memory per shard. Beyond it the longest idle ones are evicted; none is refused.
     pub active_customers_max: usize,
     /// A customer that was idle for this long is evicted.
     pub idle_max: Duration,

@@ -1,10 +1,17 @@
-//! The actor of one customer: receives a command, asks the core, hands the decision to its shard's writer.
+//! One active customer: receives a command, asks the core, and hands the decision to its shard's writer.
+//!
+//! Invariant: commands are decided one at a time, in the order in which they were sent. Most are decided in place. A command that must
+//! wait starts the customer's [actor](CustomerActor), and later commands go through its mailbox until that is empty again.
 
+mod actor;
+
+use std::cell::{Cell, RefCell};
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use actix::{Actor, ActorContext, ActorFutureExt, Addr, AsyncContext, Context, Handler, Message, WrapFuture};
+use actix::{Addr, Message};
 use baton_customer::{Answer, Command, Customer, Decision, Environment, IngestAnswer, PermitAnswer, RenderInputs};
 use baton_model::decision::Verdict;
 use baton_model::format::Format;
@@ -14,9 +21,12 @@ use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, CustomerRows};
+use futures::FutureExt;
+use futures::future::LocalBoxFuture;
 use jiff::Timestamp;
 use tokio::sync::oneshot;
 
+use self::actor::CustomerActor;
 use crate::memory::Footprint;
 use crate::merges;
 use crate::ports::Bound;
@@ -27,24 +37,37 @@ use crate::shard::decided::{CommandNumber, Decided, QueueChange, Written};
 use crate::shard::provider_ids;
 use crate::standby::WarmStandby;
 
-/// One active customer.
-pub(crate) struct CustomerActor {
-    id: CustomerId,
-    context: Rc<ShardContext>,
-    state: State,
+/// One customer in memory.
+pub(crate) struct ActiveCustomer {
+    pub(crate) id: CustomerId,
+    pub(crate) context: Rc<ShardContext>,
     /// What the customer takes, for its shard to see.
-    memory: Rc<Footprint>,
+    pub(crate) memory: Footprint,
+    /// The commands that were sent and are not answered yet.
+    in_flight: Cell<usize>,
+    /// Those of them that are not decided yet.
+    undecided: Cell<usize>,
+    /// The running actor, and the number of commands that it has yet to decide.
+    mailbox: RefCell<Option<(Addr<CustomerActor>, usize)>>,
+    state: RefCell<State>,
 }
 
+/// Counts one command as in flight until it is dropped.
+pub(crate) struct BusyGuard(Rc<ActiveCustomer>);
+
 /// Whether the customer's records are here.
+#[expect(clippy::large_enum_variant, reason = "nearly all are ready, and a box would cost each command a cache miss")]
 enum State {
-    /// They are being read; commands wait in the mailbox.
+    /// They are being read.
     Loading(Option<oneshot::Receiver<Loaded>>),
     /// They are here.
-    Ready(Box<Customer>),
-    /// They could not be read, or a decision failed: nothing is decided any more until the shard starts a new actor.
+    Ready(Customer),
+    /// They could not be read, or a decision failed. Nothing is decided until the shard loads the customer again.
     Faulted,
 }
+
+/// Resolves to a command when it can be tried again.
+type Wait = LocalBoxFuture<'static, Decide>;
 
 /// What was read of a customer: `None` if there is nothing.
 pub(crate) type Loaded = Result<Option<Box<Customer>>, String>;
@@ -63,43 +86,144 @@ pub(crate) struct Decide {
     pub(crate) alone: bool,
 }
 
-/// Ends the actor. Its shard sends this only when nothing is in flight.
-#[derive(Message)]
-#[rtype(result = "()")]
-pub(crate) struct Evict {
-    /// Awaits the customer.
-    pub(crate) hand_off_to: Option<Arc<WarmStandby>>,
+impl Drop for BusyGuard {
+    fn drop(&mut self) {
+        self.0.in_flight.update(|count| count - 1);
+    }
 }
 
-impl CustomerActor {
-    /// Starts an actor that decides as soon as its records have come over `loaded`.
-    pub(crate) fn start_with(
+impl ActiveCustomer {
+    /// A customer who decides as soon as the records have come over `loaded`.
+    pub(crate) fn new(
         id: CustomerId,
         context: Rc<ShardContext>,
         loaded: oneshot::Receiver<Loaded>,
-        memory: Rc<Footprint>,
-        queue_max: usize,
-    ) -> Addr<Self> {
-        Self::create(|ctx| {
-            // Here and not when it has started: its first commands are sent before.
-            ctx.set_mailbox_capacity(queue_max);
-            Self { id, context, state: State::Loading(Some(loaded)), memory }
+        memory: Footprint,
+    ) -> Rc<Self> {
+        let (in_flight, undecided, mailbox) = Default::default();
+        let state = RefCell::new(State::Loading(Some(loaded)));
+        Rc::new(Self { id, context, memory, in_flight, undecided, mailbox, state })
+    }
+
+    /// Admits a command, unless `queue_max` are undecided. The caller must then have it [run](Self::run).
+    pub(crate) fn admit(self: &Rc<Self>, queue_max: usize) -> Option<BusyGuard> {
+        (self.undecided.get() < queue_max).then(|| {
+            self.undecided.update(|count| count + 1);
+            self.in_flight.update(|count| count + 1);
+            BusyGuard(Rc::clone(self))
         })
     }
 
-    fn take_records(&mut self, loaded: Result<Loaded, oneshot::error::RecvError>) {
-        self.state = match loaded {
-            Ok(Ok(Some(customer))) => State::Ready(customer),
-            Ok(Ok(None)) => State::Ready(Box::new(Customer::new(self.id.clone()))),
-            Ok(Err(reason)) => {
-                tracing::error!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "the records of a customer could not be read");
-                State::Faulted
+    /// The number of commands that are not answered yet.
+    pub(crate) fn in_flight(&self) -> usize {
+        self.in_flight.get()
+    }
+
+    /// Gives the customer's rows to the warm standby.
+    pub(crate) fn hand_off(&self, standby: &WarmStandby) {
+        let rows = match &*self.state.borrow() {
+            State::Ready(customer) if !customer.is_erased() => Some(CustomerRows::of(customer)),
+            _ => None,
+        };
+        standby.take_hand_off(&self.id, self.context.epoch, rows);
+    }
+
+    /// Decides a command or gives it back, unless it must wait. A panic affects only this customer.
+    fn step(self: &Rc<Self>, decide: Decide) -> Option<Wait> {
+        let (number, state) = (decide.number, &mut *self.state.borrow_mut());
+        let wait = catch_unwind(AssertUnwindSafe(|| self.try_step(state, decide))).unwrap_or_else(|panic| {
+            *state = self.fault("a command failed", &panic_text(panic.as_ref()));
+            self.give_back(number, Failure::NotDecided);
+            None
+        });
+        self.undecided.update(|count| count - usize::from(wait.is_none()));
+        wait
+    }
+
+    fn try_step(self: &Rc<Self>, state: &mut State, decide: Decide) -> Option<Wait> {
+        if let State::Loading(loaded) = state
+            && let Some(loaded) = loaded.take()
+        {
+            return Some(Rc::clone(self).take_records(loaded).map(|()| decide).boxed_local());
+        }
+        let Decide { number, command, at, alone } = decide;
+        let State::Ready(customer) = state else {
+            // The state is not to be trusted: the shard loads the customer again once nothing is in flight.
+            self.give_back(number, Failure::NotDecided);
+            return None;
+        };
+        if alone {
+            customer.evict_older_events();
+        }
+        if let Command::Permit { send, .. } = command
+            && let Some(answer) = before_permit(&self.context, customer, send)
+        {
+            self.context.enqueue(Decided::unwritten(number, self.id.clone(), answer));
+            return None;
+        }
+        let again = move |command| move |()| Decide { number, command, at, alone: false };
+        match Self::decide(&self.context, customer, command.clone(), at) {
+            Ok((decision, _)) if decision.answer == Answer::EventsNeeded => {
+                return Some(Rc::clone(self).read_events(customer.events_on_disk()).map(again(command)).boxed_local());
             }
-            // The shard ended its epoch, and this actor with it.
+            // Other customers of this thread get their turn.
+            Ok((decision, _)) if decision.answer == Answer::Unfinished => {
+                return Some(tokio::task::yield_now().map(again(command)).boxed_local());
+            }
+            Ok((decision, mut written)) => {
+                if !customer.is_erased() {
+                    written.writes.extend(provider_ids::row(&self.context, &self.id, &command));
+                }
+                merges::follow_up(&self.context, &self.id, &command, &decision, &mut written.writes);
+                let settles = if let Command::Settle { send, .. } = command { Some(send) } else { None };
+                let mut decided = self.decided(number, decision, written, settles);
+                if at.is_none() {
+                    self.permit_ahead(state, &mut decided);
+                }
+                self.context.enqueue(decided);
+            }
+            Err(reason) => {
+                *state = self.fault("a decision failed", &reason);
+                self.give_back(number, Failure::Failed { command: Box::new(command), reason });
+            }
+        }
+        None
+    }
+
+    /// Logs a failure, and returns the state that follows it.
+    fn fault(&self, message: &str, reason: &str) -> State {
+        tracing::error!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "{message}");
+        State::Faulted
+    }
+
+    async fn take_records(self: Rc<Self>, loaded: oneshot::Receiver<Loaded>) {
+        let state = match loaded.await {
+            Ok(Ok(stored)) => {
+                let customer = self.context.empty_sections.share(&self.id, stored.map(|customer| *customer));
+                self.memory.set(customer.memory());
+                State::Ready(customer)
+            }
+            Ok(Err(reason)) => self.fault("the records of a customer could not be read", &reason),
+            // The epoch has ended, or the shard has logged that it cannot read.
             Err(_) => State::Faulted,
         };
-        if let State::Ready(customer) = &self.state {
-            self.memory.set(customer.memory());
+        self.state.replace(state);
+    }
+
+    /// Reads the events that are only on disk.
+    async fn read_events(self: Rc<Self>, inputs: Range<u64>) {
+        self.context.ports.observer.read(1);
+        let (id, replica) = (self.id.clone(), Arc::clone(&self.context.ports.replica));
+        let events = read_rows(replica, move |rows| records::load_events(rows, &id, inputs)).await;
+        let state = &mut *self.state.borrow_mut();
+        let State::Ready(customer) = state else { return };
+        let taken = match events {
+            Ok(Ok(events)) => customer.take_events(events).map_err(|error| error.to_string()),
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        if let Err(reason) = taken {
+            *state = self.fault("the events of a customer could not be read", &reason);
         }
     }
 
@@ -135,105 +259,11 @@ impl CustomerActor {
         }
         Ok((decision, written))
     }
-}
-
-impl Actor for CustomerActor {
-    type Context = Context<Self>;
-
-    fn started(&mut self, ctx: &mut Self::Context) {
-        if let State::Loading(loaded) = &mut self.state
-            && let Some(loaded) = loaded.take()
-        {
-            // Nothing else runs in this actor until the records are here.
-            ctx.wait(loaded.into_actor(self).map(|loaded, actor, _| actor.take_records(loaded)));
-        }
-    }
-}
-
-impl Handler<Decide> for CustomerActor {
-    type Result = ();
-
-    fn handle(&mut self, decide: Decide, ctx: &mut Context<Self>) {
-        let Decide { number, command, at, alone } = decide;
-        let State::Ready(customer) = &mut self.state else {
-            // The state is not to be trusted: the shard replaces this actor once nothing is in flight in it.
-            self.give_back(number, Failure::NotDecided);
-            return;
-        };
-        if alone {
-            customer.evict_older_events();
-        }
-        if let Command::Permit { send, .. } = command
-            && let Some(answer) = before_permit(&self.context, customer, send)
-        {
-            return self.context.enqueue(Decided::unwritten(number, self.id.clone(), answer));
-        }
-        let kept = command.clone();
-        match Self::decide(&self.context, customer, command, at) {
-            Ok((decision, _)) if decision.answer == Answer::EventsNeeded => {
-                self.read_events(Decide { number, command: kept, at, alone: false }, ctx);
-            }
-            Ok((decision, _)) if decision.answer == Answer::Unfinished => {
-                // Other customers of this thread get their turn. Other commands of this one wait in the mailbox.
-                let again = Decide { number, command: kept, at, alone: false };
-                ctx.wait(tokio::task::yield_now().into_actor(self).map(|(), actor, ctx| actor.handle(again, ctx)));
-            }
-            Ok((decision, mut written)) => {
-                if !customer.is_erased() {
-                    written.writes.extend(provider_ids::row(&self.context, &self.id, &kept));
-                }
-                merges::follow_up(&self.context, &self.id, &kept, &decision, &mut written.writes);
-                let settles = if let Command::Settle { send, .. } = kept { Some(send) } else { None };
-                let mut decided = self.decided(number, decision, written, settles);
-                if at.is_none() {
-                    self.permit_ahead(&mut decided);
-                }
-                self.context.enqueue(decided);
-            }
-            Err(reason) => {
-                tracing::error!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "a decision failed");
-                self.state = State::Faulted;
-                self.give_back(number, Failure::Failed { command: Box::new(kept), reason });
-            }
-        }
-    }
-}
-
-impl CustomerActor {
-    /// Has the events read that are only on disk, and decides again. Other commands wait in the mailbox.
-    fn read_events(&mut self, again: Decide, ctx: &mut Context<Self>) {
-        let State::Ready(customer) = &self.state else { return };
-        self.context.ports.observer.read(1);
-        let (id, inputs) = (self.id.clone(), customer.events_on_disk());
-        let (read, reading) = oneshot::channel();
-        let job = read_rows(Arc::clone(&self.context.ports.replica), move |rows| {
-            // The actor is gone if its epoch ended meanwhile.
-            let _ = read.send(records::load_events(rows, &id, inputs));
-        });
-        self.context.ports.runtime.spawn(async move {
-            if let Err(error) = job.await {
-                tracing::error!(%error, "the events of a customer could not be read");
-            }
-        });
-        ctx.wait(reading.into_actor(self).map(move |events, actor, ctx| {
-            let State::Ready(customer) = &mut actor.state else { return };
-            let taken = match events {
-                Ok(Ok(events)) => customer.take_events(events).map_err(|error| error.to_string()),
-                Ok(Err(error)) => Err(error.to_string()),
-                Err(_) => Err("the read task ended without a result".to_owned()),
-            };
-            if let Err(reason) = taken {
-                tracing::error!(customer = %actor.id.pseudonym(), shard = %actor.context.shard, reason, "the events of a customer could not be read");
-                actor.state = State::Faulted;
-            }
-            actor.handle(again, ctx);
-        }));
-    }
 
     /// Permits the sends that were just released, as far as providers admit them at once: release and permit are then one batch
     /// instead of two.
-    fn permit_ahead(&mut self, decided: &mut Decided) {
-        let State::Ready(customer) = &mut self.state else { return };
+    fn permit_ahead(&self, state: &mut State, decided: &mut Decided) {
+        let State::Ready(customer) = state else { return };
         let released = |change: &QueueChange| match change {
             QueueChange::Release(send, queue) => Some((*send, queue.clone())),
             QueueChange::Withdraw(_) => None,
@@ -261,7 +291,7 @@ impl CustomerActor {
                     // The send stays released: the shard asks again, and sets that command aside if it fails again.
                     tracing::warn!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "the final check before a delivery attempt failed");
                     self.context.give_up_attempt(send);
-                    self.state = State::Faulted;
+                    *state = State::Faulted;
                     return;
                 }
             }
@@ -291,21 +321,6 @@ impl CustomerActor {
         let (Decision { answer, timers, requests, .. }, Written { writes, outbox, facts }) = (decision, written);
         let (customer, permits) = (self.id.clone(), Vec::new());
         Decided { command, customer, writes, changes, facts, timers, outbox, requests, answer, settles, permits }
-    }
-}
-
-impl Handler<Evict> for CustomerActor {
-    type Result = ();
-
-    fn handle(&mut self, Evict { hand_off_to }: Evict, ctx: &mut Context<Self>) {
-        if let Some(standby) = hand_off_to {
-            let rows = match &self.state {
-                State::Ready(customer) if !customer.is_erased() => Some(CustomerRows::of(customer)),
-                _ => None,
-            };
-            standby.take_hand_off(&self.id, self.context.epoch, rows);
-        }
-        ctx.stop();
     }
 }
 

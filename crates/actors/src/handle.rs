@@ -47,7 +47,7 @@ pub struct ShardStatus {
     pub seq: Seq,
     /// The documents it decides under.
     pub definitions_version: DefinitionsVersion,
-    /// Customers with an actor.
+    /// Customers in memory.
     pub active_customers: usize,
     /// Some of them were evicted because the node has no memory for all.
     pub crowded: bool,

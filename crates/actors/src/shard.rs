@@ -25,6 +25,7 @@ mod old_rows;
 mod parked;
 pub(crate) mod provider_ids;
 mod requests;
+mod run_queue;
 mod timers;
 mod unheld;
 mod walk;
@@ -54,7 +55,6 @@ use jiff::Timestamp;
 use tokio::sync::{oneshot, watch};
 
 use crate::config::ActorsConfig;
-use crate::customer::Decide;
 use crate::handle::ShardStatus;
 use crate::ports::{Bound, ShardPorts};
 use crate::standby::WarmStandby;
@@ -218,7 +218,7 @@ impl ShardActor {
         }
     }
 
-    /// Has a customer decide as of that instant, or now, and starts its actor if there is none.
+    /// Has a customer decide as of that instant, or now.
     fn send_at(
         &mut self,
         context: &Rc<ShardContext>,
@@ -230,15 +230,14 @@ impl ShardActor {
         if self.erasures.is_pending(id) && !matches!(command, Command::Erase(_)) {
             return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
         }
-        let active = self.customers.get_or_start(id, context, &self.config);
-        let number = self.in_flight.begin(reply, Some(active.busy.begin()));
-        let decide = Decide { number, command, at, alone: active.busy.get() == 1 };
-        // While what a faulted actor has decided is on its way, nobody may follow: it would bar its replacement.
-        let refused = active.is_faulted() || active.address.try_send(decide).is_err();
-        if refused {
+        let customer = self.customers.get_or_load(id, context);
+        let busy = customer.as_ref().and_then(|customer| customer.admit(self.config.customer_queue_max));
+        let Some((customer, busy)) = customer.zip(busy) else {
             self.ports.observer.refused(Bound::CustomerQueue);
-            self.answer(number, Fate::Retry(RetryReason::CustomerBusy), ctx);
-        }
+            return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
+        };
+        let number = self.in_flight.begin(reply, Some(busy));
+        self.customers.run(customer, number, command, at);
     }
 
     /// Tells whoever asked. Every command that was sent comes by here once.
@@ -298,7 +297,6 @@ impl Handler<Ask> for ShardActor {
             let _ = done.send(fate);
         });
         self.send(&context, &customer, command, reply, ctx);
-        self.customers.start_loads(&context);
         self.take_given_back(&context, ctx);
         self.propose_batches(&context, ctx);
     }

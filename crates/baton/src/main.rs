@@ -18,15 +18,15 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use mimalloc::MiMalloc;
+use tikv_jemallocator::Jemalloc;
 use tokio::runtime::Runtime;
 
 use program::Program;
 
 /// A decision is many small allocations on one thread that are freed on another; the system's allocator takes a quarter of a
-/// node's time for them.
+/// node's time for them. jemalloc reuses the block that a thread freed last, which is still in the CPU's cache.
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: Jemalloc = Jemalloc;
 
 /// How long threads may take to end what nobody waits for any more.
 const LET_GO_MAX: Duration = Duration::from_secs(1);

@@ -1,5 +1,6 @@
 //! A customer in memory.
 
+pub(crate) mod empty_sections;
 pub(crate) mod erasure;
 mod explain;
 pub(crate) mod facts;
@@ -271,6 +272,7 @@ impl Customer {
         let Finished { removed, timers, wake_violations, too_expensive } = finished;
         if !removed.history.is_empty() {
             self.log.rules.remove_before(state.head.first_input);
+            self.log.remove_before(state.head.first_input);
         }
         let rules = self.log.save_rules((&self.state.head, &state.head), removed.forgets, format);
         let sections = state.changed_since(&self.state).with(rules);
@@ -282,7 +284,6 @@ impl Customer {
         };
         let requests = merge::claim::requests(&self.id, &self.state.identity, &state.identity);
         (self.state, self.absence) = (state, None);
-        self.log.remove_before(self.state.head.first_input);
         self.log.seen.forget(removed.seen.len());
         for seen in &removed.outliving {
             self.log.seen.insert(seen.clone());

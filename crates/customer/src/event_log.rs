@@ -57,8 +57,8 @@ static NOTHING: LazyLock<History> = LazyLock::new(History::default);
 /// So many of the newest events stay in memory when older ones are evicted: a repeat comes soon, if it comes.
 const NEWEST: usize = 2;
 
-/// As many may be in memory before older ones are evicted.
-const IN_MEMORY_MAX: usize = 2 * NEWEST;
+/// As many may be in memory before older ones are evicted. With the next event they fill the smallest allocation of their queue.
+const IN_MEMORY_MAX: usize = 3;
 
 impl Past for EventLog {
     fn events(&self) -> &History {
@@ -198,11 +198,10 @@ impl EventLog {
         }
     }
 
-    /// Makes `name` the one that another event of that name has, if one was read, so that both hold one text.
+    /// Makes `name` the one that another event of that name has, if the whole history is in memory, so that a long name is stored once.
     pub fn share_name(&self, name: &mut EventName) {
-        match self.history.get() {
-            Some(history) => history.share_name(name),
-            None => self.in_memory.share_name(name),
+        if let Some(history) = self.history.get() {
+            history.share_name(name);
         }
     }
 

@@ -44,6 +44,7 @@ pub use baton_governance::{Asked, Attempt, AttemptOutcome, Carried, OutboxChange
 pub use baton_rules::{EventFields, Match, StoredRules, Track};
 pub use command::{Choice, Command};
 pub use customer::Customer;
+pub use customer::empty_sections::EmptySections;
 pub use customer::erasure::opt_outs_in;
 pub use customer::facts::Before;
 pub use customer::prospect::Prospect;

@@ -91,7 +91,7 @@ pub struct StoredSections {
 }
 
 /// All sections but the history, shared until they are changed, and what follows from them.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct State {
     pub head: Head,
     pub profile: Arc<Profile>,
@@ -108,20 +108,12 @@ pub(crate) struct State {
     pub zone: Arc<OwnZone>,
 }
 
-impl Default for State {
-    fn default() -> Self {
-        let (head, profile, segments, enrolments, ledger, marks, timers, failures, live_journeys, zone) =
-            Default::default();
-        let identity = identity::shared(Identity::default());
-        Self { head, profile, segments, enrolments, ledger, marks, timers, failures, identity, live_journeys, zone }
-    }
-}
-
 impl State {
     /// The state that sections tell of.
     pub fn of_sections(sections: StoredSections) -> Self {
         let mut state = Self {
             head: sections.head,
+            zone: Arc::new(OwnZone::of(&sections.profile)),
             profile: Arc::new(sections.profile),
             segments: Arc::new(sections.segments),
             enrolments: Arc::new(sections.enrolments),
@@ -129,11 +121,9 @@ impl State {
             marks: Arc::new(sections.marks),
             timers: Arc::new(sections.timers),
             failures: Arc::new(sections.failures),
-            identity: identity::shared(sections.identity),
+            identity: Arc::new(sections.identity),
             live_journeys: Arc::default(),
-            zone: Arc::default(),
         };
-        state.zone = Arc::new(OwnZone::of(&state.profile));
         state.note_live_journeys();
         state
     }

@@ -59,7 +59,8 @@ fn name(name: &str) -> Option<EventWarning> {
     if name.len() > NAME_BYTES_MAX || SPECIAL.iter().any(|(_, special)| *special == name) {
         return None;
     }
-    let folded: String = name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect();
+    let mut folded = name.to_ascii_lowercase();
+    folded.retain(|c| c.is_ascii_alphanumeric());
     let meant = other_name(&folded).or_else(|| misspelt(&folded))?;
     let message = format!("`{name}` is treated as a custom event with no built-in effect: did you mean `{meant}`?");
     Some(EventWarning::new("near_special_event", "name", message))

@@ -108,7 +108,7 @@ mod tests {
         let check = |traits: &[(&str, &str)], seen: Option<&str>, expected: Option<&str>| {
             let traits_of_them = traits.iter().map(|(name, text)| ((*name).to_owned(), Value::from(*text))).collect();
             let mut profile = Profile { traits: traits_of_them, ..Profile::default() };
-            profile.last_seen.locale = seen.map(str::to_owned);
+            profile.last_seen.locale = seen.map(Into::into);
             let found = Language::of(&profile).map(|language| language.to_string());
             assert_eq!(found.as_deref(), expected, "{traits:?} {seen:?}");
         };

@@ -12,6 +12,7 @@ mod unsigned;
 use std::fmt;
 
 use jiff::Timestamp;
+use smol_str::SmolStr;
 
 use crate::address::AddressHash;
 use crate::redaction::Masked;
@@ -133,9 +134,9 @@ pub struct Device {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LastSeen {
     /// IANA zone name.
-    pub timezone: Option<String>,
+    pub timezone: Option<SmolStr>,
     /// BCP 47 locale.
-    pub locale: Option<String>,
+    pub locale: Option<SmolStr>,
 }
 
 /// An open support ticket.

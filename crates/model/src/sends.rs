@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use crate::address::AddressHash;
 use crate::ids::{EnrolmentId, SendId};
 use crate::send::{Send, SendState};
-use crate::small_map::SmallMap;
+use crate::small_map::{SmallMap, insert_exact};
 use crate::text_id::ChannelId;
 
 pub use ended::EndedSends;
@@ -104,7 +104,7 @@ impl Sends {
                 // Most customers have none, and would keep the room for one.
                 self.pending = SmallMap::new();
             }
-        } else if self.pending.insert(id, send).is_none() && self.ended.get(id).is_some() {
+        } else if insert_exact(&mut self.pending, id, send).is_none() && self.ended.get(id).is_some() {
             self.ended.retain(|ended| ended.id != id);
         }
     }

@@ -5,3 +5,13 @@
 
 /// A map over a sorted vector.
 pub type SmallMap<K, V> = litemap::LiteMap<K, V>;
+
+/// Inserts without reserving room for further entries, and returns the replaced value. An ordinary insert reserves room for four.
+pub fn insert_exact<K: Ord, V>(map: &mut SmallMap<K, V>, key: K, value: V) -> Option<V> {
+    if !map.contains_key(&key) {
+        let mut entries = std::mem::take(map).into_tuple_vec();
+        entries.reserve_exact(1);
+        *map = SmallMap::from_sorted_store_unchecked(entries);
+    }
+    map.insert(key, value)
+}

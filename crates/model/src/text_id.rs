@@ -1,9 +1,10 @@
 //! Identifiers that a person or a customer's system chose: bounded, non-empty UTF-8 without control characters.
 //!
-//! They are shared (`Arc<str>`), because one id stands in many rows, timers and records of a customer.
+//! Up to 23 bytes are stored inline, so comparing or copying a typical id touches no other memory. Copies of a longer id share its text.
 
 use std::fmt;
-use std::sync::Arc;
+
+use smol_str::SmolStr;
 
 use crate::redaction::{Masked, Pseudonym};
 
@@ -70,7 +71,7 @@ macro_rules! text_id {
     ($(#[$doc:meta])* $name:ident, $kind:literal, $bytes_max:literal, $shown:expr) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub struct $name(Arc<str>);
+        pub struct $name(SmolStr);
 
         impl $name {
             /// The most bytes this identifier may have.
@@ -84,10 +85,11 @@ macro_rules! text_id {
             /// Takes `text` if it is a valid identifier.
             pub fn new(text: &str) -> Result<Self, TextIdError> {
                 Self::check(text)?;
-                Ok(Self(Arc::from(text)))
+                Ok(Self(SmolStr::new(text)))
             }
 
             /// The text as it was given.
+            #[inline]
             pub fn as_str(&self) -> &str {
                 &self.0
             }

@@ -253,7 +253,10 @@ impl<T> Chain<T> {
     /// Takes the next batch's worth of decisions.
     fn collect(&mut self) -> (Vec<T>, Vec<RowWrite>) {
         self.lingers_since = None;
-        let (mut own, mut writes, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let candidates = self.waiting.iter().take(self.bounds.decisions_max);
+        let (mut own, mut bytes) = (Vec::with_capacity(candidates.len()), 0);
+        // The proposer may add a row of its own.
+        let mut writes = Vec::with_capacity(candidates.map(|(rows, _)| rows.len()).sum::<usize>() + 1);
         while let Some((mut rows, item)) = self.waiting.pop_front() {
             bytes += rows.iter().map(row_bytes).sum::<usize>();
             writes.append(&mut rows);

@@ -44,7 +44,8 @@ pub fn subscriptions(customer: &pb::Customer) -> BTreeMap<TopicId, Stated<Subscr
 fn stated_zones(profile: &Profile) -> Vec<pb::StatedZone> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let stated = profile.traits.get("timezone").filter(|value| **value != Value::Null).map(text);
-    let zones = [("trait timezone", stated), ("context.timezone", profile.last_seen.timezone.clone())];
+    let zones =
+        [("trait timezone", stated), ("context.timezone", profile.last_seen.timezone.clone().map(String::from))];
     let zone = |(source, text): (&str, Option<String>)| {
         let text = text?;
         let zone = time::zone(&text).map_or_else(String::new, |zone| time::zone_name(&zone).into_owned());

@@ -178,7 +178,6 @@ impl ShardActor {
             });
             self.send(context, customer, Command::Adopt, reply, ctx);
         }
-        self.customers.start_loads(context);
     }
 
     fn have_looked(&mut self, context: &Rc<ShardContext>, asked: &Asked, ctx: &mut Context<Self>) {

@@ -219,7 +219,6 @@ impl ShardActor {
                 ctx,
             );
         }
-        self.customers.start_loads(context);
     }
 
     /// Lets the events go that were decided, up to the first that was not.

@@ -201,7 +201,6 @@ impl ShardActor {
             self.take_step(context, Job { customer, events: events.into(), stored, steps: 0, tries: 0 }, ctx);
         }
         self.catching_up.reading = page.last.map_or(Reading::AtEnd, |last| Reading::After(Some(last)));
-        self.customers.start_loads(context);
         self.make_progress(context, ctx);
     }
 
@@ -241,7 +240,6 @@ impl ShardActor {
             }
         }
         self.take_step(context, job, ctx);
-        self.customers.start_loads(context);
     }
 
     fn step_later(context: &Rc<ShardContext>, job: Job, ctx: &mut Context<Self>) {
@@ -249,7 +247,6 @@ impl ShardActor {
         ctx.run_later(TRY_AGAIN_AFTER, move |actor, ctx| {
             if actor.leads_with(&context) {
                 actor.take_step(&context, job, ctx);
-                actor.customers.start_loads(&context);
             }
         });
     }

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::sync::{Arc, PoisonError};
 
 use actix::Addr;
-use baton_customer::Environment;
+use baton_customer::{EmptySections, Environment};
 use baton_journey::library::Library;
 use baton_model::format::Format;
 use baton_model::ids::{DefinitionsVersion, Epoch, SendId, ShardId};
@@ -34,6 +34,8 @@ pub(crate) struct ShardContext {
     pub(crate) ports: ShardPorts,
     /// The documents this shard decides under; replaced when it adopts newer ones.
     pub(crate) library: RefCell<Arc<Library>>,
+    /// Shared by the customers of this shard.
+    pub(crate) empty_sections: EmptySections,
     /// Shard time: never goes back.
     clock: Cell<Timestamp>,
     queue: RefCell<Vec<Decided>>,
@@ -81,6 +83,7 @@ impl ShardContext {
             epoch,
             ports,
             library,
+            empty_sections: EmptySections::default(),
             clock: Cell::new(floor),
             queue,
             given_back,

@@ -105,6 +105,5 @@ impl ShardActor {
         // From here on the command is in the log's hands if its dead letter is.
         self.in_flight.proposed(number);
         self.send(context, customer, Command::SetAside { failed, dead_letter }, set_aside, ctx);
-        self.customers.start_loads(context);
     }
 }

@@ -2,9 +2,7 @@
 //!
 //! A command is known by its number: messages between actors carry that, and the shard keeps what to do at its end.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::rc::Rc;
 
 use actix::Context;
 use baton_customer::{Answer, Before, Customer, Decision, Environment, OutboxChange, TimerChange};
@@ -17,6 +15,7 @@ use baton_shard_protocol::entry::RowWrite;
 use baton_stats::Fact;
 use baton_storage::records;
 
+use crate::customer::BusyGuard;
 use crate::shard::ShardActor;
 use crate::shard::counts::{Change, changes};
 
@@ -161,8 +160,9 @@ impl CommandsInFlight {
 
     /// Ends a command and gives what to do; `None` if it has ended before.
     pub(crate) fn end(&mut self, number: CommandNumber) -> Option<Reply> {
-        self.decided(number);
-        self.replies.remove(&number).map(|waiting| waiting.reply)
+        let waiting = self.replies.remove(&number)?;
+        self.undecided -= usize::from(waiting.undecided);
+        Some(waiting.reply)
     }
 
     /// Lets the command's customer go before the command ends.
@@ -212,33 +212,5 @@ impl Fate {
             Answer::Later => Self::Retry(RetryReason::CustomerBusy),
             answer => Self::Applied(answer, position),
         }
-    }
-}
-
-/// Counts a customer's commands in flight.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Busy(Rc<Cell<usize>>);
-
-/// Counts one command of a customer; dropping it counts down.
-#[derive(Debug)]
-pub(crate) struct BusyGuard(Busy);
-
-impl Busy {
-    /// Counts one up.
-    pub(crate) fn begin(&self) -> BusyGuard {
-        self.0.set(self.0.get() + 1);
-        BusyGuard(self.clone())
-    }
-
-    /// How many are in flight.
-    pub(crate) fn get(&self) -> usize {
-        self.0.get()
-    }
-}
-
-impl Drop for BusyGuard {
-    fn drop(&mut self) {
-        let count = &self.0.0;
-        count.set(count.get() - 1);
     }
 }

@@ -114,7 +114,7 @@ impl ShardActor {
         if self.walk.is_some() {
             self.deliveries.outbox.leave_lanes();
         }
-        let mut asked = self.admit_lanes(context, ctx);
+        self.admit_lanes(context, ctx);
         for queue in self.deliveries.outbox.ready(now) {
             while self.free_attempts(&queue) > 0
                 && let Some(mut waiting) = self.deliveries.outbox.next(&queue, now)
@@ -126,14 +126,10 @@ impl ShardActor {
                     self.attempt(context, waiting, permitted, None, ctx);
                 } else {
                     self.ask_permit(context, waiting, ctx);
-                    asked = true;
                 }
             }
         }
         self.deliveries.cohort.close();
-        if asked {
-            self.customers.start_loads(context);
-        }
         if self.may_attempt() && self.walk.is_none() && !self.transfers.is_in_progress() {
             let except = self.deliveries.outbox.backed_up();
             context.permit_ahead(Ahead { in_flight_max: self.config.attempts_in_flight_max, except });

@@ -164,7 +164,6 @@ impl ShardActor {
             });
             self.erasures.running += 1;
             self.send_at(context, &customer, (command, None), reply, ctx);
-            self.customers.start_loads(context);
         }
     }
 

@@ -223,7 +223,6 @@ impl ShardActor {
                 }
             }
         }
-        self.customers.start_loads(context);
         self.take_given_back(context, ctx);
         self.propose_batches(context, ctx);
     }

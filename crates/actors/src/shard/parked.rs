@@ -87,6 +87,5 @@ impl ShardActor {
             self.send(context, &customer, Command::Adopt, reply, ctx);
             self.lift(context, &customer, ctx);
         }
-        self.customers.start_loads(context);
     }
 }

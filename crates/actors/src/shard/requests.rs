@@ -97,8 +97,13 @@ impl ShardActor {
                 actor.end_request(&started_in, request, matches!(fate, Fate::Applied(..)));
             });
             // A restored shard may be about to catch up from an earlier time.
-            self.send_at(context, &customer, (Command::Merge(Box::new(step)), self.catch_up_time()), reply, ctx);
-            return self.customers.start_loads(context);
+            return self.send_at(
+                context,
+                &customer,
+                (Command::Merge(Box::new(step)), self.catch_up_time()),
+                reply,
+                ctx,
+            );
         }
         let (done, result) = oneshot::channel();
         // If the node is too busy or is shutting down, `done` is dropped.

@@ -93,7 +93,6 @@ impl ShardActor {
                 None => self.wake(context, timer, ctx),
             }
         }
-        self.customers.start_loads(context);
     }
 
     fn wake(&mut self, context: &Rc<ShardContext>, timer: ArmedTimer, ctx: &mut Context<Self>) {

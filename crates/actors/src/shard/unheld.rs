@@ -126,7 +126,6 @@ impl ShardActor {
             });
             self.send(context, customer, Command::Unhold, reply, ctx);
         }
-        self.customers.start_loads(context);
     }
 
     fn continue_asking(

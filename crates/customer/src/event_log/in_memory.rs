@@ -5,13 +5,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use baton_model::history::StoredEvent;
-use baton_model::text_id::EventName;
 
 use super::at_rest::{EventAtRest, EventRow, EventSource};
 use super::summary::EventSummary;
-
-/// Among so many of the newest events a name is looked for, to have the text only once.
-const NAMES_SEARCHED: usize = 8;
 
 /// What an event saves while it is only a row.
 const ROW_SAVES: usize = 120;
@@ -130,14 +126,6 @@ impl EventsInMemory {
         }
     }
 
-    /// Makes `name` the one that one of the newest events has, if that was read.
-    pub fn share_name(&self, name: &mut EventName) {
-        let mut newest = self.events.iter().rev().take(NAMES_SEARCHED).filter_map(|(_, event)| event.read_before());
-        if let Some(known) = newest.find(|event| event.name == *name) {
-            name.clone_from(&known.name);
-        }
-    }
-
     /// What they weigh once all were read.
     pub fn weight(&self) -> usize {
         self.weight
@@ -164,14 +152,6 @@ impl EventInMemory {
         match self {
             Self::Row(_) => ROW_SAVES,
             Self::Read(_) => 0,
-        }
-    }
-
-    /// The event, if it was read.
-    fn read_before(&self) -> Option<&Arc<StoredEvent>> {
-        match self {
-            Self::Row(row) => row.1.get(),
-            Self::Read(event) => Some(event),
         }
     }
 

@@ -19,6 +19,9 @@ impl EventLog {
     /// The number below which events are to be removed so that no more than [`History::LEN_MAX`] and [`WEIGHT_MAX`] remain; `None` if there
     /// is room.
     pub fn overflow(&self) -> Option<InputNumber> {
+        if !self.is_full() {
+            return None;
+        }
         let mut remaining = self.on_disk.len() + self.in_memory.len();
         let mut remaining_weight = self.on_disk.weight() + self.in_memory.weight();
         let mut end = None;

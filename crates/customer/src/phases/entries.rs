@@ -4,7 +4,6 @@ pub(crate) mod ignored;
 mod outlook;
 mod refusal;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_journey::journey::{JOURNEY_STARTED, Journey, OnDuplicateKey, STARTED_JOURNEY, Trigger};
@@ -13,6 +12,7 @@ use baton_model::event::Event;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{EnrolmentId, Run};
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::small_map::{SmallMap, insert_exact};
 use baton_model::text_id::{CorrelationKey, EventName, JourneyId, SegmentId};
 use baton_model::value::Packed;
 
@@ -140,13 +140,13 @@ fn begin(turn: &mut Turn<'_>, journey: &Journey, event: &Arc<StoredEvent>, admit
             tries: 0,
             waiting: Waiting::Arriving,
         },
-        visits: BTreeMap::new(),
+        visits: SmallMap::with_capacity(1),
         exit_flip: admitted.exit_flip,
         goal_reached: false,
         held: None,
     };
     let enrolled = enrolment.enrolled();
-    Arc::make_mut(&mut turn.state.enrolments).live.insert(id, enrolment);
+    insert_exact(&mut Arc::make_mut(&mut turn.state.enrolments).live, id, enrolment);
     turn.state.note_live_journeys();
     experiments::note_cohort(turn, id, journey);
     turn.touched.journeys.insert(journey.id.clone());

@@ -100,7 +100,8 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> Removed {
     head.first_input = InputNumber(history.end);
     head.first_record = records.end;
     let repeats_since = ago(turn.at, settings.dedup_retention);
-    let outliving = turn.log.outliving(InputNumber(history.end), repeats_since);
+    let outliving =
+        if history.is_empty() { Vec::new() } else { turn.log.outliving(InputNumber(history.end), repeats_since) };
     let seen = turn.log.seen.surplus(repeats_since, SEEN_REMOVED_MAX);
     sends.extend(handed_over);
     Removed { history, records, sends, seen, outliving, forgets }
@@ -153,6 +154,7 @@ fn mark(turn: &mut Turn<'_>, is_visit: bool) -> bool {
     let new_records = u64::try_from(turn.output.records.len()).unwrap_or(0);
     let record = turn.state.head.next_record.saturating_sub(new_records);
     let marks = &mut Arc::make_mut(&mut turn.state.marks).marks;
+    marks.reserve_exact(instants.iter().flatten().count());
     marks.extend(instants.into_iter().flatten().map(|at| Mark { at, input, record }));
     true
 }

@@ -6,6 +6,7 @@ use baton_model::history::StoredEvent;
 use baton_model::profile::Profile;
 use baton_model::value::Packed;
 use jiff::Timestamp;
+use smol_str::SmolStr;
 
 use crate::event_log::EventLog;
 
@@ -38,7 +39,7 @@ struct Said<'c> {
 }
 
 /// Takes over what was said, unless a later event has said something as well, or something valid is known and this is not.
-fn take(known: &mut Option<String>, said: Said<'_>, log: &EventLog) {
+fn take(known: &mut Option<SmolStr>, said: Said<'_>, log: &EventLog) {
     let Said { name, is_valid, context, at } = said;
     let is_new = |value: &&str| known.as_deref() != Some(*value) && !value.trim().is_empty();
     let Some(value) = context.text(name).filter(is_new) else {
@@ -50,6 +51,6 @@ fn take(known: &mut Option<String>, said: Said<'_>, log: &EventLog) {
     }
     let says = |event: &StoredEvent| event.context.text(name).is_some_and(|said| !valid || is_valid(said));
     if known.is_none() || !log.any_later(at, says) {
-        *known = Some(value.to_owned());
+        *known = Some(value.into());
     }
 }

@@ -1,11 +1,11 @@
 //! One run of a customer through a journey.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_governance::Carried;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Run, Visit};
+use baton_model::small_map::SmallMap;
 use baton_model::text_id::{CorrelationKey, JourneyId, StepId};
 use baton_model::value::Packed;
 use jiff::Timestamp;
@@ -36,7 +36,7 @@ pub struct Enrolment {
     /// Where it stands.
     pub position: Position,
     /// How often it came to each step.
-    pub visits: BTreeMap<StepId, Visit>,
+    pub visits: SmallMap<StepId, Visit>,
     /// When its exit rules can change by themselves.
     pub exit_flip: Option<Timestamp>,
     /// It reached the journey's goal already.

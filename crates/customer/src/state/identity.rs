@@ -1,7 +1,7 @@
 //! The other ids of a customer, or the customer whose alias this id has become. Most customers do not have this section.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use baton_governance::Ledger;
 use baton_model::history::InputNumber;
@@ -98,12 +98,6 @@ pub struct Handover {
     pub ledger: Ledger,
     /// Its own aliases.
     pub aliases: Vec<Claim>,
-}
-
-/// The section in memory. Customers who do not have it share one allocation.
-pub(super) fn shared(identity: Identity) -> Arc<Identity> {
-    static EMPTY: LazyLock<Arc<Identity>> = LazyLock::new(Arc::default);
-    if identity == **EMPTY { Arc::clone(&EMPTY) } else { Arc::new(identity) }
 }
 
 impl Identity {

@@ -2,11 +2,12 @@
 
 use baton_model::profile::Profile;
 use jiff::tz::TimeZone;
+use smol_str::SmolStr;
 
 /// The zone that a profile states, looked up once.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OwnZone {
-    stated: [Option<String>; 2],
+    stated: [Option<SmolStr>; 2],
     zone: Option<TimeZone>,
 }
 
@@ -16,7 +17,7 @@ impl OwnZone {
         let stated = Self::of_names(profile);
         Self {
             zone: stated.into_iter().flatten().find_map(baton_model::time::zone),
-            stated: stated.map(|name| name.map(str::to_owned)),
+            stated: stated.map(|name| name.map(SmolStr::new)),
         }
     }
 

@@ -9,7 +9,7 @@ use std::fmt;
 
 use baton_model::encoding::{Input, Malformed, instant, put_i64, put_text, put_u64, splice};
 use baton_model::ids::Run;
-use baton_model::small_map::SmallMap;
+use baton_model::small_map::{SmallMap, insert_exact};
 use baton_model::text_id::{CorrelationKey, JourneyId};
 
 use super::enrolments::{RunKey, Runs};
@@ -63,7 +63,10 @@ impl RunCounts {
     /// Adds the entries of a journey with that key, or replaces them.
     pub fn insert(&mut self, journey: &JourneyId, key: Option<&CorrelationKey>, runs: Runs) {
         let key = key.map_or("", CorrelationKey::as_str);
-        let bytes = self.by_journey.entry(journey.clone()).or_default();
+        if !self.has(journey) {
+            insert_exact(&mut self.by_journey, journey.clone(), Vec::new());
+        }
+        let bytes = &mut self.by_journey[journey];
         let (start, end) = place_of(bytes, key);
         splice(bytes, start..end, &encoded(key, runs));
         self.len += usize::from(start == end);

@@ -40,7 +40,7 @@ fn a_customers_country_comes_from_the_address_else_from_a_locale() {
         if let Some(locale) = locale {
             profile.traits.insert("locale".to_owned(), Value::from(locale));
         }
-        profile.last_seen.locale = seen.map(str::to_owned);
+        profile.last_seen.locale = seen.map(Into::into);
         assert_eq!(of(&profile).as_deref(), expected, "{address:?} {locale:?} {seen:?}");
     };
     check(Some("de"), Some("en-US"), Some("fr-FR"), Some("DE"));

@@ -168,17 +168,18 @@ pub(crate) fn customer_prefix(kind: Kind, customer: &CustomerId) -> Vec<u8> {
 
 /// What sorts behind all rows of kind [`Kind::Customer`] of a customer, and before those of the next.
 pub(crate) fn end_of_customer(customer: &CustomerId) -> Bytes {
-    let mut key = customer_prefix(Kind::Customer, customer);
-    key.push(u8::MAX);
-    key.into()
+    of_customer(Kind::Customer, customer, &[u8::MAX], &[])
+}
+
+/// A key that continues [`customer_prefix`], in a single allocation of the exact size.
+fn of_customer(kind: Kind, customer: &CustomerId, part: &[u8], number: &[u8]) -> Bytes {
+    [&[kind as u8], &WORKSPACE.0.to_be_bytes()[..], customer.as_str().as_bytes(), &[0], part, number].concat().into()
 }
 
 /// A section of a customer.
 pub(crate) fn section(customer: &CustomerId, section: u8) -> Bytes {
     debug_assert!(section < EVENT_PAGES);
-    let mut key = customer_prefix(Kind::Customer, customer);
-    key.push(section);
-    key.into()
+    of_customer(Kind::Customer, customer, &[section], &[])
 }
 
 /// A page of the index of a customer's events.
@@ -197,10 +198,7 @@ pub(crate) fn seen(customer: &CustomerId, number: u64) -> Bytes {
 }
 
 fn numbered(customer: &CustomerId, part: u8, number: u64) -> Bytes {
-    let mut key = customer_prefix(Kind::Customer, customer);
-    key.push(part);
-    key.extend_from_slice(&number.to_be_bytes());
-    key.into()
+    of_customer(Kind::Customer, customer, &[part], &number.to_be_bytes())
 }
 
 /// What a key under a customer names, in the order of the keys.
@@ -248,9 +246,7 @@ pub fn customer_row(key: &[u8]) -> Option<(&str, CustomerPart)> {
 
 /// A decision record.
 pub(crate) fn decision(customer: &CustomerId, number: u64) -> Bytes {
-    let mut key = customer_prefix(Kind::Decision, customer);
-    key.extend_from_slice(&number.to_be_bytes());
-    key.into()
+    of_customer(Kind::Decision, customer, &[], &number.to_be_bytes())
 }
 
 /// A released send.

@@ -12,6 +12,8 @@ mod numbers;
 mod shapes;
 mod text;
 
+use std::cell::Cell;
+
 pub(crate) use latest::Latest;
 pub(crate) use shapes::{layout_enum, layout_struct, layout_words};
 
@@ -26,20 +28,27 @@ pub(crate) trait Layout: Sized {
     fn take(input: &mut Input<'_>) -> Result<Self, Malformed>;
 }
 
-/// What most rows fit in, so that encoding one allocates once.
-const ROW_BYTES_GUESS: usize = 256;
+/// The largest buffer that a thread keeps for its next row.
+const SCRATCH_BYTES_MAX: usize = 16 << 10;
 
 /// A row's value: the version of its layout, then the value.
 pub(crate) fn row<T: Layout>(version: u8, value: &T) -> bytes::Bytes {
     row_by(version, |out| value.put(out))
 }
 
-/// The same, for who does not put all of it.
+/// The same for what `put` appends. It allocates once: a vector would grow several times, and `Bytes` allocates again for spare capacity.
 pub(crate) fn row_by(version: u8, put: impl FnOnce(&mut Vec<u8>)) -> bytes::Bytes {
-    let mut out = Vec::with_capacity(ROW_BYTES_GUESS);
+    thread_local!(static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) });
+    let mut out = SCRATCH.take();
+    out.clear();
     out.push(version);
     put(&mut out);
-    out.into()
+    if out.capacity() > SCRATCH_BYTES_MAX {
+        return out.into();
+    }
+    let bytes = bytes::Bytes::copy_from_slice(&out);
+    SCRATCH.set(out);
+    bytes
 }
 
 /// Reads a row's value that was written with layout `newest`.

@@ -30,7 +30,7 @@ fn everything_a_profile_says_arrives() {
         )]),
         suppressed: SmallMap::from_iter([(ChannelId::new("sms").unwrap(), stated("STOP".to_owned()))]),
         pause: Some(Pause { by: Owner::new("jo").unwrap(), reason: "asked".to_owned(), since, until: None }),
-        last_seen: LastSeen { timezone: Some("GMT+2".to_owned()), locale: None },
+        last_seen: LastSeen { timezone: Some("GMT+2".into()), locale: None },
         ..Profile::default()
     };
 

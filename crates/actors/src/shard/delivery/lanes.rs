@@ -23,19 +23,17 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 type Successor = (QueueId, Route, Box<dyn Admission>);
 
 impl ShardActor {
-    /// Asks for permits for the sends that a provider has room for, and has the other lanes wait for room. Returns whether any was asked for.
-    pub(super) fn admit_lanes(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) -> bool {
-        let mut asked = false;
+    /// Asks for permits for the sends that a provider has room for, and has the other lanes wait for room.
+    pub(super) fn admit_lanes(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         for (queue, route) in self.deliveries.outbox.lanes_except(&self.deliveries.in_line) {
             while self.wanted(&queue, &route) > 0 {
                 let Some(admission) = self.ports.courier.try_admit(&route) else {
                     self.join_line(queue, route, ctx);
                     break;
                 };
-                asked |= self.use_admission(context, (&queue, &route), admission, ctx);
+                self.use_admission(context, (&queue, &route), admission, ctx);
             }
         }
-        asked
     }
 
     /// Passes the slot of an at-most-once send on, now that its outcome is in the chain. No log then has the next permit without that
@@ -64,7 +62,6 @@ impl ShardActor {
     fn use_successor(&mut self, context: &Rc<ShardContext>, next: Option<Successor>, ctx: &mut Context<Self>) {
         if let Some((queue, route, admission)) = next.filter(|_| self.leads_with(context)) {
             self.use_admission(context, (&queue, &route), admission, ctx);
-            self.customers.start_loads(context);
         }
     }
 
@@ -99,27 +96,25 @@ impl ShardActor {
                     actor.use_admission(&context, (&lane.0, &lane.1), admission, ctx);
                 }
             }
-            actor.customers.start_loads(&context);
             actor.make_progress(&context, ctx);
         }));
     }
 
-    /// Gives an admission to the first send of a lane, and asks for its permit. Returns whether it did.
+    /// Gives an admission to the first send of a lane, and asks for its permit.
     fn use_admission(
         &mut self,
         context: &Rc<ShardContext>,
         (queue, route): (&QueueId, &Route),
         admission: Box<dyn Admission>,
         ctx: &mut Context<Self>,
-    ) -> bool {
-        let Some(waiting) = self.deliveries.outbox.next_in_lane(queue, route) else { return false };
+    ) {
+        let Some(waiting) = self.deliveries.outbox.next_in_lane(queue, route) else { return };
         if !self.deliveries.attempts.borrow_mut().begin(waiting.send, queue.clone()) {
-            return false;
+            return;
         }
         context
             .admissions
             .grant(waiting.send, Admitted { route: route.clone(), admission, decided_at: context.machine_now() });
         self.ask_permit(context, waiting, ctx);
-        true
     }
 }

@@ -107,7 +107,6 @@ impl ShardActor {
         for (_, send) in untold {
             self.tell_outcome(context, send, ctx);
         }
-        self.customers.start_loads(context);
     }
 
     fn tell_again(&mut self, send: SendId, ctx: &mut Context<Self>) {
@@ -116,7 +115,6 @@ impl ShardActor {
         } else if let Some(context) = self.deciding().filter(|_| self.deliveries.inheritance.is_known()) {
             // Else it is told as soon as the shard decides again and has heard of the others.
             self.tell_outcome(&context, send, ctx);
-            self.customers.start_loads(&context);
         }
     }
 

@@ -93,8 +93,8 @@ fn holds(profile: &Profile) -> BTreeMap<&'static str, String> {
         ("topic", topic.map(str::to_owned)),
         ("ticket", profile.tickets.values().next().map(|ticket| ticket.severity.clone())),
         ("device", profile.devices.values().next().map(|device| device.kind.clone())),
-        ("zone", profile.last_seen.timezone.clone()),
-        ("locale", profile.last_seen.locale.clone()),
+        ("zone", profile.last_seen.timezone.clone().map(String::from)),
+        ("locale", profile.last_seen.locale.clone().map(String::from)),
     ];
     all.into_iter().filter_map(|(about, word)| Some((about, word?))).collect()
 }

@@ -5,8 +5,8 @@ use baton_model::text_id::{
     ChannelId, CorrelationKey, CustomerId, EventName, JourneyId, KeyName, MeasureId, MessageId, Owner, PolicyId,
     PurposeId, SegmentId, SourceId, StepId, TemplateId, TextIdError, TicketId, TopicId,
 };
+use smol_str::SmolStr;
 
-use super::latest::Latest;
 use super::{Input, Layout, Malformed};
 
 impl Layout for String {
@@ -19,17 +19,26 @@ impl Layout for String {
     }
 }
 
-/// Gives textual identifiers their layout. Those of documents are few and stand with every customer, so whoever reads many customers
-/// has each text once.
+impl Layout for SmolStr {
+    fn put(&self, out: &mut Vec<u8>) {
+        put_text(self, out);
+    }
+
+    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        input.text().map(Self::new)
+    }
+}
+
+/// Gives textual identifiers their layout.
 macro_rules! text_ids {
-    ($read:ident: $($name:ident),* $(,)?) => {
+    ($($name:ident),* $(,)?) => {
         $(impl Layout for $name {
             fn put(&self, out: &mut Vec<u8>) {
                 put_text(self.as_str(), out);
             }
 
             fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
-                text_ids!($read $name, input.text()?)
+                Self::new(input.text()?).map_err(|error| invalid(&error))
             }
         }
 
@@ -40,43 +49,11 @@ macro_rules! text_ids {
             }
         })*
     };
-    (new $name:ident, $text:expr) => {
-        $name::new($text).map_err(|error| invalid(&error))
-    };
-    (shared $name:ident, $text:expr) => {{
-        thread_local!(static LATEST: Latest<$name> = const { Latest::new() });
-        let text = $text;
-        if let Some(known) = LATEST.with(|latest| latest.find(&[text], |known| known.as_str() == text)) {
-            return Ok(known);
-        }
-        let id = $name::new(text).map_err(|error| invalid(&error))?;
-        LATEST.with(|latest| latest.keep(&[text], &id));
-        Ok(id)
-    }};
 }
 
-text_ids!(new: CorrelationKey, CustomerId, KeyName, MessageId, Owner, SourceId, TicketId);
-text_ids!(shared: ChannelId, EventName, JourneyId, MeasureId, PolicyId, PurposeId, SegmentId, StepId, TemplateId, TopicId);
+text_ids!(CorrelationKey, CustomerId, KeyName, MessageId, Owner, SourceId, TicketId);
+text_ids!(ChannelId, EventName, JourneyId, MeasureId, PolicyId, PurposeId, SegmentId, StepId, TemplateId, TopicId);
 
 fn invalid(error: &TextIdError) -> Malformed {
     Malformed::InvalidText { reason: error.to_string() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_text_that_stands_with_many_is_there_once() {
-        let mut bytes = Vec::new();
-        put_text("welcome", &mut bytes);
-        let read = || JourneyId::take(&mut Input::new(&bytes)).unwrap();
-        assert!(std::ptr::eq(read().as_str(), read().as_str()));
-        for other in 0..10_000 {
-            let other = format!("j{other}");
-            let mut bytes = Vec::new();
-            put_text(&other, &mut bytes);
-            assert_eq!(JourneyId::take(&mut Input::new(&bytes)).unwrap().as_str(), other);
-        }
-    }
 }

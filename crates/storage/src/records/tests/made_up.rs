@@ -131,6 +131,12 @@ impl MadeUp for String {
     }
 }
 
+impl MadeUp for smol_str::SmolStr {
+    fn make_up(choices: &mut Choices<'_>) -> Self {
+        choices.text().into()
+    }
+}
+
 impl<T: MadeUp> MadeUp for Option<T> {
     fn make_up(choices: &mut Choices<'_>) -> Self {
         bool::make_up(choices).then(|| T::make_up(choices))

@@ -97,6 +97,7 @@ pub const PURE_MAY_USE: &[&str] = &[
     "serde",
     "serde-saphyr",
     "serde_json",
+    "smol_str",
     "statrs",
     "thiserror",
     "xxhash-rust",

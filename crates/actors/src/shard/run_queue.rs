@@ -1,0 +1,110 @@
+//! The commands that a shard has sent to its customers. One task runs them in order, so that no customer needs a task of their own.
+//!
+//! They do not run inside the shard's handlers. A decision therefore sees the shard between two of its steps, and all commands that arrive
+//! together share one read from disk and one batch.
+
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use baton_customer::{Customer, Watch};
+use baton_journey::library::Library;
+use baton_model::text_id::CustomerId;
+use baton_ports::erasure::ErasureIds;
+use baton_ports::record_store::Records;
+use baton_ports::replica::read_rows;
+use baton_storage::records::{self, ReadError, erasures};
+use tokio::sync::oneshot;
+
+use crate::customer::{ActiveCustomer, Decide, Loaded};
+use crate::shard::context::ShardContext;
+
+/// The queue of the current epoch. The shard's bounds on commands in flight limit its length.
+#[derive(Default)]
+pub(super) struct RunQueue {
+    commands: RefCell<VecDeque<(Rc<ActiveCustomer>, Decide)>>,
+    /// The customers of those commands whose records must be read.
+    to_load: RefCell<Vec<(CustomerId, oneshot::Sender<Loaded>)>>,
+    is_running: Cell<bool>,
+}
+
+impl RunQueue {
+    /// Has the customer's records read before the next command runs.
+    pub(super) fn load(&self, id: CustomerId, loaded: oneshot::Sender<Loaded>) {
+        self.to_load.borrow_mut().push((id, loaded));
+    }
+
+    /// Has a command run after those before it.
+    pub(super) fn push(self: &Rc<Self>, customer: Rc<ActiveCustomer>, decide: Decide) {
+        self.commands.borrow_mut().push_back((customer, decide));
+        if !self.is_running.replace(true) {
+            actix_rt::spawn(Rc::clone(self).run());
+        }
+    }
+
+    /// Drops the commands of an epoch that has ended.
+    pub(super) fn clear(&self) {
+        self.commands.take();
+        self.to_load.take();
+    }
+
+    async fn run(self: Rc<Self>) {
+        let next = || self.commands.borrow_mut().pop_front();
+        while let Some((customer, decide)) = next() {
+            self.start_loads(&customer.context);
+            customer.run(decide);
+            // Other shards share the thread.
+            tokio::task::coop::consume_budget().await;
+        }
+        self.is_running.set(false);
+    }
+
+    /// Reads the records of all customers who wait for them in one job, on a storage thread.
+    fn start_loads(&self, context: &ShardContext) {
+        let loads = self.to_load.take();
+        if loads.is_empty() {
+            return;
+        }
+        context.ports.observer.read(loads.len());
+        let library = Arc::clone(&context.library.borrow());
+        let erasure_ids = Arc::clone(&context.ports.erasure_ids);
+        let read = read_rows(Arc::clone(&context.ports.replica), move |rows| {
+            for (id, loaded) in loads {
+                let customer = load(rows, &id, &*erasure_ids).map(|customer| customer.map(Box::new));
+                if let Ok(Some(customer)) = &customer {
+                    load_versions(customer, &library);
+                }
+                // The customer is gone if the epoch ended meanwhile.
+                let _ = loaded.send(customer.map_err(|error| error.to_string()));
+            }
+        });
+        actix_rt::spawn(async move {
+            if let Err(error) = read.await {
+                tracing::error!(%error, "customers could not be read");
+            }
+        });
+    }
+}
+
+/// Reads a customer. Only for an id without one does it look for a tombstone.
+fn load(rows: &dyn Records, id: &CustomerId, erasure_ids: &dyn ErasureIds) -> Result<Option<Customer>, ReadError> {
+    if let Some(customer) = records::load_customer_at_rest(rows, id)? {
+        return Ok(Some(customer));
+    }
+    let Some(erasure) = erasure_ids.erasure_id(id) else { return Ok(None) };
+    Ok(erasures::tombstone(rows, erasure)?.map(|tombstone| Customer::erased(id.clone(), tombstone)))
+}
+
+/// Loads the versions of the documents that a customer's next decision needs, so that the arbiter does not have to.
+fn load_versions(customer: &Customer, library: &Library) {
+    let sections = customer.sections();
+    let live = sections.enrolments.live.values().map(|enrolment| enrolment.version);
+    let goals = sections.enrolments.open_goals.iter().map(|goal| goal.version);
+    let trials = sections.enrolments.experiments.trials().map(|(_, trial)| trial);
+    let trials = trials.filter(|trial| matches!(trial.watch, Watch::Goal { .. })).map(|trial| trial.version);
+    for version in live.chain(goals).chain(trials).chain([sections.head.version]) {
+        // The decision reports a version that cannot be loaded.
+        let _ = library.load(version);
+    }
+}
