@@ -2,6 +2,7 @@
 
 mod experiments;
 mod export;
+mod in_progress;
 mod known;
 mod restores;
 mod retention;

@@ -31,6 +31,7 @@ fn aliases_steps_and_requests_are_written_and_read_as_ever() {
         claims: vec![claim.clone()],
         refused: vec![Refused { secondary: other.clone(), at, reason: ReasonCode::Busy }],
         declined: vec![7],
+        claimed_by: Some((other.clone(), at)),
     };
     let piece = Piece { secondary: other.clone(), is_first: true, events: Vec::new(), rendered: Vec::new(), state };
     let steps = [

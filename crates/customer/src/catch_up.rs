@@ -10,6 +10,7 @@ use baton_journey::step::call::CALL;
 use baton_model::address::Address;
 use baton_model::catch_up::{CatchUp, Finish};
 use baton_model::event::Event;
+use baton_model::reason::ReasonCode;
 use baton_model::send::{Send, SendState};
 use baton_model::taxonomy::{ChannelKind, Taxonomy};
 use jiff::Timestamp;
@@ -40,7 +41,7 @@ pub fn in_order(stored: impl IntoIterator<Item = (Event, Timestamp)>, settings: 
 pub fn is_behind(customer: &Customer, until: Timestamp) -> bool {
     let sections = customer.sections();
     sections.timers.armed.values().any(|due| *due <= until)
-        || sections.ledger.pending().any(is_in_outbox)
+        || sections.ledger.pending().any(|send| is_in_outbox(send) || waits_for_merge(send))
         || waits_for_hold(sections.ledger, sections.enrolments)
 }
 
@@ -89,7 +90,9 @@ fn step_until(
         (is_open && at <= finish.at).then_some((Command::Overdue { send: send.id, drop }, at))
     };
     let timer = || sections.timers.armed.values().min().filter(|due| **due <= until).map(|due| (Command::Wake, *due));
-    ledger.pending().find_map(overdue).or_else(timer)
+    // The old cluster has completed the merge and sent these, so they must become overdue as of that time.
+    let merging = || ledger.pending().any(waits_for_merge).then_some((Command::Unhold, at));
+    ledger.pending().find_map(overdue).or_else(merging).or_else(timer)
 }
 
 /// A journey needs the response to a call, and an inbox message that the old cluster delivered was lost with that cluster.
@@ -108,6 +111,10 @@ fn dated(mut event: Event, received_at: Timestamp, settings: &Settings) -> Event
     let at = place(&event, received_at, settings).map_or(event.timestamp, |placed| Some(placed.occurred_at));
     let historical = event.historical || at.is_some_and(|at| at < earliest);
     Event { timestamp: at, sent_at: None, historical, ..event }
+}
+
+fn waits_for_merge(send: &Send) -> bool {
+    matches!(&send.state, SendState::Deferred { reason, .. } if reason.code == ReasonCode::Merging)
 }
 
 fn is_in_outbox(send: &Send) -> bool {

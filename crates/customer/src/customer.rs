@@ -176,6 +176,7 @@ impl Customer {
         let environment = &Environment { at, settings: then.as_ref().unwrap_or(environment.settings), ..*environment };
         let first_new = self.state.head.next_input;
         let mut turn = self.turn(environment);
+        turn.is_catch_up = is_catch_up;
         if is_sliced {
             turn.log.rules.slice();
         }
@@ -225,6 +226,8 @@ impl Customer {
             log: &mut self.log,
             budget: baton_rules::DecisionBudget::default(),
             adopted: false,
+            is_claiming: false,
+            is_catch_up: false,
             new_segments: BTreeSet::new(),
             touched: Touched::at_first(self.state.enrolments.is_behind, environment.settings.asks_everybody),
             inner: VecDeque::new(),

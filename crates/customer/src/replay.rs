@@ -16,15 +16,17 @@ use baton_journey::library::Library;
 use baton_model::decision::DecisionRecord;
 use baton_model::event::Event;
 use baton_model::history::{InputNumber, StoredEvent};
-use baton_model::identity::MergeSettings;
+use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
 use crate::commands::ingest::{self, Placed};
+use crate::merge::claim;
 use crate::{
-    Answer, Command, Customer, Environment, Handover, HistoryRow, Input, MergeStep, PermitAnswer, Settings, TimerKey,
+    Answer, Command, Customer, Environment, Handover, HistoryRow, Input, MergeCause, MergeStep, PermitAnswer, Settings,
+    TimerKey,
 };
 
 pub use carried::carried;
@@ -96,6 +98,7 @@ pub fn replay(
 }
 
 /// What others than the customer did then.
+#[derive(Default)]
 struct Then {
     /// The timers that fired.
     fired: BTreeSet<(TimerKey, Timestamp)>,
@@ -103,11 +106,13 @@ struct Then {
     attempted: BTreeMap<SendId, Timestamp>,
     /// The activations of the shard, by when they were first seen.
     epochs: Vec<(Timestamp, Epoch)>,
+    /// The merges that events began, by their time and visitor.
+    claims: BTreeSet<(Timestamp, CustomerId)>,
 }
 
 impl Then {
     fn of(inputs: &[HistoryRow]) -> Self {
-        let mut then = Self { fired: BTreeSet::new(), attempted: BTreeMap::new(), epochs: Vec::new() };
+        let mut then = Self::default();
         for HistoryRow { at, input, .. } in inputs {
             match input {
                 Input::Timer { timer, due } => drop(then.fired.insert((*timer, *due))),
@@ -117,6 +122,11 @@ impl Then {
                 }
                 Input::Outcome { send, .. } | Input::OutcomeNoted { send, .. } | Input::Attempted { send, .. } => {
                     then.attempted.insert(*send, *at);
+                }
+                Input::Merge(step) => {
+                    if let MergeStep::Claim { secondary, cause: MergeCause::Event { .. } } = &**step {
+                        then.claims.insert((*at, secondary.clone()));
+                    }
                 }
                 _ => {}
             }
@@ -167,7 +177,7 @@ impl Replay {
             versions,
             cluster,
             epoch: Epoch(0),
-            // Merges are inputs of their own.
+            // The inputs say which merges there were.
             settings: Settings { merge: MergeSettings::default(), ..settings.clone() },
             absorbed: Vec::new(),
             at: Timestamp::MIN,
@@ -187,7 +197,7 @@ impl Replay {
             self.library.insert(Arc::clone(known));
         }
         let command = match input {
-            Input::Event { event, traits, .. } => Command::Ingest(Box::new(event_of(&event, traits))),
+            Input::Event { event, traits, .. } => self.ingest(event_of(&event, traits)),
             Input::Timer { .. } => Command::Wake,
             Input::Permit { send, epoch } => {
                 self.epoch = epoch;
@@ -245,6 +255,13 @@ impl Replay {
         };
         self.send()?;
         Ok(answer)
+    }
+
+    /// An event begins a merge only if it did so originally. It must begin it itself, because its messages wait for that merge.
+    fn ingest(&mut self, event: Event) -> Command {
+        let has_claimed = claim::named_by(&event).is_some_and(|visitor| self.then.claims.contains(&(self.at, visitor)));
+        self.settings.merge.mode = if has_claimed { MergeMode::On } else { MergeMode::Off };
+        Command::Ingest(Box::new(event))
     }
 
     /// A step of a merge happens again. Under other documents, the journeys of the secondary do not exist.

@@ -57,6 +57,10 @@ pub(crate) struct Turn<'a> {
     pub adopted: bool,
     /// The segments that came with them. They are looked at as of now, whatever is `due`.
     pub new_segments: BTreeSet<SegmentId>,
+    /// The current event begins a merge.
+    pub is_claiming: bool,
+    /// This is a step of a catch-up after a restore.
+    pub is_catch_up: bool,
     /// Facts that changed since everybody was last asked.
     pub touched: Touched,
     /// Inner inputs that wait for the current input.

@@ -2,7 +2,7 @@
 //!
 //! | row | file | refuses |
 //! |---|---|---|
-//! | 1 | `holds` | a kill switch, a pause |
+//! | 1 | `holds` | a kill switch, a pause, a merge, a budget |
 //! | 2 | `ended` | a send that has ended |
 //! | 3 | `reachability` | no address, a channel that does not carry the role or topic, `channel_role` |
 //! | 4 | `permission` | erased, suppression list, consent, subscription |

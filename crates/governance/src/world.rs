@@ -69,6 +69,8 @@ pub struct Holds<'a> {
     pub journeys: &'a BTreeMap<JourneyId, Pause>,
     /// Channels that are held.
     pub channels: &'a BTreeMap<ChannelId, Pause>,
+    /// Until when a merge of the customer is in progress. [`Timestamp::MAX`] if only a further input ends it.
+    pub merging_until: Option<Timestamp>,
 }
 
 impl<'a> World<'a> {

@@ -123,6 +123,8 @@ reason_codes! {
     Outranked = "outranked",
     /// The journey's budget does not cover the message.
     Budget = "budget",
+    /// The customer is being merged with another, whose consent and earlier messages count too.
+    Merging = "merging",
     /// Waited longer than `max_defer`.
     MaxDefer = "max_defer",
     /// An operator dropped it.

@@ -131,3 +131,14 @@ async fn a_visitors_opt_in_overrides_no_opt_out_after_a_second_merge() {
     assert_eq!((each(&ada["subscriptions"], "value"), &ada["traits"]["lists"]), (vec!["unsubscribed"], &json!(["b"])));
     assert!(stage.does("customer timeline ada").await.contains("(as anonymous:v7)"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_can_merge_a_chain_of_ids() {
+    let stage = start().await;
+    stage.ingest(["a", "b", "c", "d"].map(known)).await;
+    std::fs::write(stage.file("chain.csv"), "from_customer_id,customer_id\na,b\nb,c\nc,d\n").unwrap();
+    stage.does(&format!("customer merge --file {} --reason test", stage.file("chain.csv"))).await;
+    assert_eq!(get(&stage, "a").await["customer_id"], "d");
+    let (_, metrics) = stage.operator().get(stage.node.http(), "/metrics").await;
+    assert!(metrics.contains("baton_merges_total 3"), "{metrics}");
+}

@@ -206,3 +206,27 @@ async fn calls_of_analytics_libraries_merge_and_a_user_whose_ids_are_equal_is_no
     stage.ingest([pb::Event { anonymous_id: "sam".to_owned(), ..did("sam", "Browsed") }]).await;
     assert!(stage.exists("sam").await && !stage.exists("anonymous:sam").await);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_history_of_the_visitor_does_not_displace_the_events_of_the_account() {
+    let (stage, padding) = (start().await, json!({"text": "x".repeat(30_000)}));
+    let seen = |customer, number| track(customer, &format!("e{number}"), "Seen", &padding);
+    for first in (0..280).step_by(40) {
+        stage.ingest((first..first + 40).map(|number| seen(VISITOR, number))).await;
+    }
+    stage.ingest([did("ada", "Ordered"), sign_in("ada", "v7")]).await;
+    stage.ingest((280..285).map(|number| seen("ada", number))).await;
+    let history = stage.history("ada").await;
+    assert!(["Ordered", "e279"].iter().all(|id| history.iter().any(|kept| kept == id)), "{history:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn erasing_an_anonymous_id_without_its_prefix_names_the_visitor() {
+    let stage = start().await;
+    stage.ingest([anonymous("v7", "Browsed")]).await;
+    std::fs::write(stage.file("ids.csv"), "customer_id\nv7\nv8\n").unwrap();
+    for ids in ["v7".to_owned(), format!("--file {}", stage.file("ids.csv"))] {
+        let said = stage.does(&format!("customer erase {ids} --reason test")).await;
+        assert!(said.contains("the visitor anonymous:v7 exists") && !said.contains("anonymous:v8"), "{said}");
+    }
+}

@@ -18,13 +18,19 @@ use baton_model::time::{saturating_add, to_millis};
 use baton_model::value::{Fields, Packed};
 use baton_ports::errors::{AskError, ClusterError};
 use baton_ports::record_store::Records;
+use baton_rpc::forward::PeerError;
+use baton_rpc::method;
 use baton_rpc::request::{note, owner};
 use baton_rpc::status::Failure;
 use baton_storage::records::suppression_list::is_copied;
-use baton_storage::records::{Deferred, ReadError, backlog, deferred, erasures, inputs, load_customer_at_rest};
+use baton_storage::records::{
+    Deferred, ReadError, backlog, deferred, erasures, identity_of, inputs, load_customer_at_rest,
+};
 use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::sleep;
+use tonic::{Code, Request};
 
 use super::CustomerService;
 
@@ -63,8 +69,14 @@ impl CustomerService {
         request: pb::EraseCustomerRequest,
         customer: CustomerId,
     ) -> Result<pb::EraseCustomerResponse, Failure> {
-        // This refers an alias to its primary, whose erasure covers all ids of the person.
-        self.customers.read(&customer, |_| Ok(())).await?;
+        // An alias, or an id that waits to become one, refers to its primary, whose erasure covers all ids of the person.
+        let id = customer.clone();
+        let identity = self.customers.read(&customer, move |records| identity_of(records, &id)).await?;
+        if let Some((into, _)) = identity.claimed_by
+            && Box::pin(self.is_merging(&into, &customer)).await?
+        {
+            return Err(AskError::Merged { into }.into());
+        }
         let is_preview = request.dry_run;
         let response = self.erase_id(request, &customer, None, &Kept::default(), None).await?;
         if !is_preview && !self.wait_for_requests(&customer, None).await? {
@@ -74,6 +86,17 @@ impl CustomerService {
             .into());
         }
         Ok(response)
+    }
+
+    /// Whether the primary has the id, or a claim on it. After a restore it may have neither, and erasing it would leave the id.
+    async fn is_merging(&self, primary: &CustomerId, id: &CustomerId) -> Result<bool, Failure> {
+        let request = Request::new(pb::GetCustomerRequest { customer_id: primary.to_string(), ..Default::default() });
+        let (here, there) = (|request, id| self.overview(request, id), method!(CustomerServiceClient::get));
+        match self.forwarder.for_new_call().ask_leader_of(primary.clone(), request, here, there).await {
+            Ok(found) => Ok(found.get_ref().aliases.iter().any(|alias| alias.customer_id == id.as_str())),
+            Err(status) if status.code() == Code::NotFound => Ok(false),
+            Err(status) => Err(PeerError::Answered(Box::new(status)).into()),
+        }
     }
 
     /// Erases another id of a person who has that tombstone. It gets their opt-outs too.

@@ -33,7 +33,8 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
     check_started(turn, &event)?;
     fire::due(turn);
     learn(turn, &mut event, placed)?;
-    let visitor = merge::claim::named_by(&event, turn.environment.settings);
+    let merge = merge::claim::asked_by(turn, &event);
+    turn.is_claiming = matches!(merge, Some((_, None)));
     let stored = store(turn, event, placed);
     turn.touched.events.push(stored.name.clone());
     if placed.historical {
@@ -42,8 +43,8 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
     } else {
         pass::react(turn, Stimulus::Event(stored));
     }
-    if let Some(visitor) = visitor {
-        merge::claim::by_event(turn, visitor, !placed.historical);
+    if let Some(merge) = merge {
+        merge::claim::by_event(turn, merge, !placed.historical);
     }
     Ok(Answer::Ingest(IngestAnswer::Accepted))
 }

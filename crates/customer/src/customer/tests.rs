@@ -4,6 +4,7 @@ mod erasure;
 mod expensive_rules;
 mod explained;
 mod failed_timers;
+mod merging;
 mod order;
 mod retention;
 mod sampled;

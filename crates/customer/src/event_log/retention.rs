@@ -19,7 +19,7 @@ impl EventLog {
     /// The number below which events are to be removed so that no more than [`History::LEN_MAX`] and [`WEIGHT_MAX`] remain; `None` if there
     /// is room.
     pub fn overflow(&self) -> Option<InputNumber> {
-        if !self.is_full() {
+        if !self.is_nearly_full() {
             return None;
         }
         let mut remaining = self.on_disk.len() + self.in_memory.len();
@@ -36,10 +36,10 @@ impl EventLog {
         end
     }
 
-    /// Whether another event would displace the oldest.
-    pub fn is_full(&self) -> bool {
-        self.on_disk.len() + self.in_memory.len() >= History::LEN_MAX
-            || self.on_disk.weight() + self.in_memory.weight() >= WEIGHT_MAX
+    /// Whether the events take nine tenths of the room for them.
+    pub fn is_nearly_full(&self) -> bool {
+        self.on_disk.len() + self.in_memory.len() >= History::LEN_MAX / 10 * 9
+            || self.on_disk.weight() + self.in_memory.weight() >= WEIGHT_MAX / 10 * 9
     }
 
     /// What outlives the events below `number` that were taken since then: their message ids.

@@ -6,7 +6,7 @@ use baton_model::decision::Cause;
 use baton_model::history::StoredEvent;
 use baton_model::identity::{origin, with_origin};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::Category;
+use baton_model::send::{Category, SendState};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 
@@ -28,7 +28,8 @@ pub(super) fn run(turn: &mut Turn<'_>, piece: Piece) -> Result<Answer, GivenUp> 
     fire::due(turn);
     let mut dropped = 0;
     for (event, traits) in events {
-        if is_first || !turn.log.is_full() {
+        // Absorbed events count as the newest, so in a full history the next events would displace the primary's own.
+        if is_first || !turn.log.is_nearly_full() {
             append(turn, &secondary, &event, traits);
         } else {
             dropped += 1;
@@ -37,7 +38,7 @@ pub(super) fn run(turn: &mut Turn<'_>, piece: Piece) -> Result<Answer, GivenUp> 
     let noted = Piece { secondary, is_first, events: Vec::new(), rendered: Vec::new(), state: state.clone() };
     claim::note(turn, MergeStep::Absorb(noted));
     if dropped > 0 {
-        let detail = format!("the history is full, so older events of {} were dropped: {dropped}", claim.secondary);
+        let detail = format!("the history is too long, so older events of {} were dropped: {dropped}", claim.secondary);
         turn.record_bound(Reason::new(ReasonCode::CustomerTooLarge, detail));
     }
     turn.touched.all = true;
@@ -102,7 +103,9 @@ fn absorb_sends(turn: &mut Turn<'_>, state: &Handover) {
     }
     // The caps have not counted the secondary's messages for the primary's released ones.
     let own = Arc::make_mut(&mut turn.state.ledger);
-    let released = seal::defer_released(own, turn.at, |send| send.kind.category == Category::Marketing);
+    let released = seal::defer_released(own, turn.at, |send| {
+        matches!(send.state, SendState::Released { .. }) && send.kind.category == Category::Marketing
+    });
     turn.output.outbox.extend(released.into_iter().map(OutboxChange::Withdraw));
     own.absorb(&ledger);
 }

@@ -12,6 +12,8 @@ use baton_model::value::Value;
 use jiff::{SignedDuration, Timestamp};
 
 use super::{MergeStep, Request, Task};
+use crate::phases::{fire, pass};
+use crate::stimulus::Stimulus;
 use crate::turn::{GivenUp, Turn};
 use crate::unsigned::is_unsigned;
 use crate::{Answer, Claim, Identity, Input, MergeCause, Refused, Settings};
@@ -23,10 +25,9 @@ const DAY: SignedDuration = SignedDuration::from_hours(24);
 /// The refusals that a customer remembers. Pages send `identify` on every load, and a refused merge is not tried again for a day.
 const REFUSED_MAX: usize = 20;
 
-/// The visitor that the event merges into its customer.
-pub(crate) fn named_by(event: &Event, settings: &Settings) -> Option<CustomerId> {
-    let is_merging =
-        matches!(event.kind, EventKind::Identify | EventKind::Alias) && settings.merge.mode == MergeMode::On;
+/// The visitor that the event merges into its customer if merging is on.
+pub(crate) fn named_by(event: &Event) -> Option<CustomerId> {
+    let is_merging = matches!(event.kind, EventKind::Identify | EventKind::Alias);
     if !is_merging || is_unsigned(event) || is_from_visitor(&event.context) {
         return None;
     }
@@ -38,17 +39,24 @@ pub(crate) fn named_by(event: &Event, settings: &Settings) -> Option<CustomerId>
     }
 }
 
-/// Begins the merge that an event has asked for, unless it is refused or was already made.
-pub(crate) fn by_event(turn: &mut Turn<'_>, visitor: CustomerId, is_live: bool) {
+/// The visitor of an event, and why they cannot be merged, if so. `None` if that merge was already made or refused.
+pub(crate) fn asked_by(turn: &Turn<'_>, event: &Event) -> Option<(CustomerId, Option<ReasonCode>)> {
+    let visitor = (turn.environment.settings.merge.mode == MergeMode::On).then(|| named_by(event))??;
     let (identity, at) = (&turn.state.identity, turn.at);
     let is_recent = |then: Timestamp| at.duration_since(then) < DAY;
     let was_refused = identity.refused.iter().any(|refused| refused.secondary == visitor && is_recent(refused.at));
     if was_refused || visitor == *turn.id || is_claimed(identity, &visitor) {
-        return;
+        return None;
     }
     let today = identity.aliases.iter().chain(&identity.claims).filter(|merge| is_recent(merge.at)).count();
     let too_many = (today >= MERGES_PER_DAY_MAX).then_some(ReasonCode::TooManyIds);
-    match refusal(turn.id, identity, &visitor, &[], turn.environment.settings).or(too_many) {
+    let refusal = refusal(turn.id, identity, &visitor, &[], turn.environment.settings).or(too_many);
+    Some((visitor, refusal))
+}
+
+/// Begins or refuses the merge that an event has [asked for](asked_by).
+pub(crate) fn by_event(turn: &mut Turn<'_>, (visitor, refusal): (CustomerId, Option<ReasonCode>), is_live: bool) {
+    match refusal {
         Some(reason) => refuse(turn, visitor, None, reason),
         None => open(turn, visitor, MergeCause::Event { is_live }),
     }
@@ -89,7 +97,10 @@ pub(super) fn close(
     if turn.state.identity.claim_on(&secondary).map(|open| open.number) != claim {
         return Err(GivenUp::Nothing);
     }
+    fire::due(turn);
     refuse(turn, secondary, claim, reason);
+    // Messages may have waited for the merge.
+    pass::react(turn, Stimulus::Fact);
     Ok(Answer::Done)
 }
 

@@ -24,6 +24,9 @@ use crate::{
 
 const DECLINED_MAX: usize = 100;
 
+/// How long a secondary defers its messages after the primary's last try to seal it. It outlasts a restart of the primary's node.
+const CLAIM_LEASE: SignedDuration = SignedDuration::from_hours(1);
+
 /// Seals the customer. Due timers do not fire, because the primary may have an event that cancels them.
 pub(super) fn run(turn: &mut Turn<'_>, into: CustomerId, claim: Claim, is_forced: bool) -> Result<Answer, GivenUp> {
     if !is_forced {
@@ -31,7 +34,7 @@ pub(super) fn run(turn: &mut Turn<'_>, into: CustomerId, claim: Claim, is_forced
             return Ok(Answer::NotMerged(ReasonCode::Busy));
         }
         if turn.is_parked() || turn.state.ledger.pending().any(|send| may_be_in_flight(turn, send)) {
-            return Err(GivenUp::Answered(Answer::Later));
+            return note_waiting(turn, into);
         }
     }
     claim::note(turn, MergeStep::Seal { into: into.clone(), claim: claim.clone(), is_forced });
@@ -54,10 +57,21 @@ pub(super) fn run(turn: &mut Turn<'_>, into: CustomerId, claim: Claim, is_forced
     Ok(Answer::Done)
 }
 
+/// Records that a primary is waiting, unless another one still is. Most of its retries write nothing.
+fn note_waiting(turn: &mut Turn<'_>, into: CustomerId) -> Result<Answer, GivenUp> {
+    let claimed_by = turn.state.identity.claimed_by.as_ref();
+    let margin = |primary: &CustomerId| if *primary == into { CLAIM_LEASE / 2 } else { SignedDuration::ZERO };
+    if claimed_by.is_some_and(|(primary, until)| until.duration_since(turn.at) > margin(primary)) {
+        return Err(GivenUp::Answered(Answer::Later));
+    }
+    Arc::make_mut(&mut turn.state.identity).claimed_by = Some((into, saturating_add(turn.at, CLAIM_LEASE)));
+    Ok(Answer::Later)
+}
+
 /// What the primary gets. Released sends must pass its checks again.
 pub(crate) fn handover(state: &State, at: Timestamp) -> Handover {
     let mut ledger = Ledger::clone(&state.ledger);
-    defer_released(&mut ledger, at, |_| true);
+    defer_released(&mut ledger, at, is_undelivered);
     Handover {
         version: state.head.version,
         profile: Profile::clone(&state.profile),
@@ -68,9 +82,9 @@ pub(crate) fn handover(state: &State, at: Timestamp) -> Handover {
     }
 }
 
-/// Makes the selected released sends pass their checks again, and returns their ids.
+/// Makes the selected sends of the outbox pass their checks again, and returns their ids.
 pub(super) fn defer_released(ledger: &mut Ledger, at: Timestamp, which: impl Fn(&Send) -> bool) -> Vec<SendId> {
-    let released = ledger.pending().filter(|send| matches!(send.state, SendState::Released { .. }) && which(send));
+    let released = ledger.pending().filter(|send| which(send));
     let released: Vec<Send> = released.cloned().collect();
     for send in &released {
         let state = SendState::Deferred { wake: Some(at), reason: Reason::new(ReasonCode::Merged, "") };
@@ -146,7 +160,8 @@ fn decline(turn: &mut Turn<'_>, into: &CustomerId, claim: &Claim) -> bool {
     }
     let is_busy = !identity.claims.is_empty() || identity.has_alias(into);
     if is_busy {
-        let declined = &mut Arc::make_mut(&mut turn.state.identity).declined;
+        let Identity { declined, claimed_by, .. } = Arc::make_mut(&mut turn.state.identity);
+        claimed_by.take_if(|(primary, _)| primary == into);
         if declined.len() >= DECLINED_MAX {
             declined.remove(0);
         }
@@ -155,11 +170,20 @@ fn decline(turn: &mut Turn<'_>, into: &CustomerId, claim: &Claim) -> bool {
     is_busy
 }
 
+/// Whether a send waits for an attempt, and all earlier ones are known to have failed.
+fn is_undelivered(send: &Send) -> bool {
+    match send.state {
+        SendState::Released { .. } => true,
+        SendState::Attempting { attempts, refused, .. } => attempts == refused,
+        _ => false,
+    }
+}
+
 /// Attempts belong to one shard, so a send cannot move while an outcome may still arrive.
 fn may_be_in_flight(turn: &Turn<'_>, send: &Send) -> bool {
     match send.state {
         SendState::Released { epoch, .. } => epoch != turn.environment.epoch,
-        SendState::Attempting { .. } => true,
+        SendState::Attempting { .. } => !is_undelivered(send),
         _ => false,
     }
 }

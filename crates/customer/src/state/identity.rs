@@ -27,6 +27,9 @@ pub struct Identity {
     /// Hashes of the latest claims on this customer that it refused as `busy`. A delayed copy of such a claim must be refused too,
     /// because its primary no longer waits for it.
     pub declined: Vec<u64>,
+    /// The primary that is waiting to seal this customer, and until when that is assumed. Its retries extend the time, so a claim that a
+    /// restore has undone does not defer messages permanently.
+    pub claimed_by: Option<(CustomerId, Timestamp)>,
 }
 
 /// One merge.

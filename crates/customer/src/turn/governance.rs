@@ -11,6 +11,7 @@ use baton_model::text_id::StepId;
 use baton_rules::DecisionBudget;
 
 use baton_stats::{Amount, Measure};
+use jiff::Timestamp;
 
 use super::Turn;
 use crate::state::State;
@@ -19,6 +20,7 @@ impl Turn<'_> {
     /// Lets governance look at the ledger in the world of this decision. Facts are those of before: the ledger it changes is
     /// the only thing that changes.
     pub fn govern<T>(&mut self, ask: impl FnOnce(&mut Arc<Ledger>, &World<'_>, &mut DecisionBudget) -> T) -> T {
+        let merging_until = self.merging_until();
         let State { ledger, profile, segments, live_journeys, zone, .. } = &mut self.state;
         let settings = self.environment.settings;
         let before = Arc::clone(ledger);
@@ -38,6 +40,7 @@ impl Turn<'_> {
                 cluster: settings.cluster_hold.as_ref(),
                 journeys: &settings.journey_holds,
                 channels: &settings.channel_holds,
+                merging_until,
             },
             zone: zone.get().unwrap_or(&settings.fallback_zone),
             zone_assumed: zone.get().is_none(),
@@ -50,6 +53,13 @@ impl Turn<'_> {
         let answer = ask(ledger, &world, &mut self.budget);
         self.touched.sends |= !Arc::ptr_eq(&before, ledger);
         answer
+    }
+
+    /// Until when messages wait for a merge. In a catch-up they do not, because one that the old cluster has sent would be sent again.
+    fn merging_until(&self) -> Option<Timestamp> {
+        let identity = &self.state.identity;
+        let as_primary = (self.is_claiming || !identity.claims.is_empty()).then_some(Timestamp::MAX);
+        as_primary.or(identity.claimed_by.as_ref().map(|(_, until)| *until)).filter(|_| !self.is_catch_up)
     }
 
     /// Writes down what governance decided.

@@ -1,8 +1,10 @@
-//! Row 1: nobody holds the message: no kill switch, no pause of the customer, the journey or the channel, and no budget that is used up.
+//! Row 1: nobody holds the message: no kill switch, no pause of the customer, the journey or the channel, no merge, and no used-up budget.
 
 use baton_model::decision::Check;
 use baton_model::profile::Pause;
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::send::{Category, SendState};
+use jiff::Timestamp;
 
 use super::{Refusal, Subject, budget, passed, refused};
 use crate::message::OnRefusal;
@@ -31,10 +33,24 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
         );
     }
     if refusal.is_none() {
-        refusal = budget::refusal(send, world);
-        checks.push(refusal.as_ref().map_or_else(|| passed(NAME, ""), |it| refused("budget", &it.reason.detail)));
+        refusal = budget::refusal(send, world).or_else(|| merging(subject));
+        checks.push(
+            refusal.as_ref().map_or_else(|| passed(NAME, ""), |it| refused(it.reason.code.as_str(), &it.reason.detail)),
+        );
     }
     refusal
+}
+
+/// Until a merge is complete, neither id knows all of the person's opt-outs and earlier messages. A send that was attempted continues,
+/// because the merge may be waiting for its outcome.
+fn merging(Subject { send, world, .. }: &Subject<'_>) -> Option<Refusal> {
+    let until = world.holds.merging_until.filter(|until| world.at < *until)?;
+    let waits = send.kind.category != Category::Transactional && !matches!(send.state, SendState::Attempting { .. });
+    waits.then(|| Refusal {
+        reason: Reason::new(ReasonCode::Merging, ""),
+        action: OnRefusal::Defer,
+        wake: (until < Timestamp::MAX).then_some(until),
+    })
 }
 
 fn holds_at(hold: &Pause, subject: &Subject<'_>) -> bool {

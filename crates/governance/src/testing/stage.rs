@@ -204,6 +204,7 @@ impl Stage {
                 cluster: self.cluster_hold.as_ref(),
                 journeys: &self.journey_holds,
                 channels: &self.channel_holds,
+                merging_until: None,
             },
             zone: &self.zone,
             zone_assumed: self.zone_assumed,

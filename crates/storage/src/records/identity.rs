@@ -16,7 +16,7 @@ pub(crate) const SECTION: u8 = 11;
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 1;
 
-layout_struct!(Identity { seal, aliases, claims, refused, declined });
+layout_struct!(Identity { seal, aliases, claims, refused, declined, claimed_by });
 layout_struct!(Seal { into, confirmed_at, claim, state });
 layout_struct!(Claim { secondary, number, at, cause });
 layout_struct!(Refused { secondary, at, reason });

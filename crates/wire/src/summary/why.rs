@@ -24,6 +24,7 @@ pub(super) fn why(reason: &Reason, checks: &[Check]) -> String {
         },
         ReasonCode::Outranked => "displaced by a message with a higher priority".to_owned(),
         ReasonCode::Budget => reason.detail.clone(),
+        ReasonCode::Merging => "the customer is being merged with another".to_owned(),
         ReasonCode::SuppressWhile => suppressed(reason, check),
         ReasonCode::Consent => format!("no consent to {}", quoted(seen)),
         ReasonCode::Unsubscribed if seen.starts_with('`') => format!("not subscribed to {}", quoted(seen)),

@@ -66,7 +66,7 @@ impl Erase {
             return self.erase_all(connection, self.read(file)?).await;
         }
         let customer = self.customer_id.as_deref().unwrap_or_default();
-        let response = self.erase(connection, customer).await?;
+        let (response, visitor) = self.erase(connection, customer).await?;
         let earlier = response.erasure.as_ref().filter(|erasure| erasure.allow_time.is_none());
         let text = match (response.found, self.dry_run, earlier) {
             (true, true, _) => format!("would erase {customer}: {}", contents(&response)),
@@ -79,17 +79,36 @@ impl Erase {
                 format!("nothing is stored for {customer}; events for this ID are rejected since {since}")
             }
         };
-        Ok(Answer::new(json::from_pb(&response), text))
+        let lines: Vec<_> = [text].into_iter().chain(visitor).collect();
+        Ok(Answer::new(json::from_pb(&response), lines.join("\n")))
     }
 
-    async fn erase(&self, connection: &Connection, customer: &str) -> Result<pb::EraseCustomerResponse, Failure> {
+    /// Erases an id. If that finds nothing, it may be an anonymous id without its prefix, and the second result then says so.
+    async fn erase(
+        &self,
+        connection: &Connection,
+        id: &str,
+    ) -> Result<(pb::EraseCustomerResponse, Option<String>), Failure> {
+        let response = self.call(connection, id, self.dry_run).await?;
+        let visitor = CustomerId::of_visitor(id).ok().filter(|visitor| !response.found && visitor.as_str() != id);
+        let Some(visitor) = visitor else { return Ok((response, None)) };
+        let exists = self.call(connection, visitor.as_str(), true).await?.found;
+        Ok((response, exists.then(|| format!("the visitor {visitor} exists: if you meant them, erase that ID"))))
+    }
+
+    async fn call(
+        &self,
+        connection: &Connection,
+        customer: &str,
+        dry_run: bool,
+    ) -> Result<pb::EraseCustomerResponse, Failure> {
         let request = pb::EraseCustomerRequest {
             workspace: 0,
             customer_id: customer.to_owned(),
             by: self.by.clone(),
             reason: self.reason.clone(),
             suppress: self.suppress,
-            dry_run: self.dry_run,
+            dry_run,
         };
         let call = async |node: baton_client::Node, request| node.customers().erase(request).await;
         Ok(connection.client().ask_about(customer, request, call).await?)
@@ -98,8 +117,9 @@ impl Erase {
     async fn erase_all(&self, connection: &Connection, ids: BTreeSet<CustomerId>) -> Result<Answer, Failure> {
         let bar = bar(ids.len() as u64, "{bar:30} {pos}/{len} customers {eta}");
         let mut responses = stream::iter(&ids).map(|id| self.erase(connection, id.as_str())).buffer_unordered(AT_ONCE);
-        let (mut sum, mut found) = (pb::EraseCustomerResponse::default(), 0);
-        while let Some(response) = responses.try_next().await? {
+        let (mut sum, mut found, mut visitors) = (pb::EraseCustomerResponse::default(), 0, BTreeSet::new());
+        while let Some((response, visitor)) = responses.try_next().await? {
+            visitors.extend(visitor);
             found += usize::from(response.found);
             sum.events += response.events;
             sum.enrolments += response.enrolments;
@@ -113,6 +133,7 @@ impl Erase {
             (absent > 0)
                 .then(|| format!("nothing is stored for {} (unknown, or already erased)", counted(absent, "ID"))),
         );
+        lines.extend(visitors);
         let value = json!({
             "found": found, "not_found": absent, "events": sum.events, "enrolments": sum.enrolments,
             "pending_messages": sum.pending_messages,

@@ -36,6 +36,9 @@ impl Export {
                 break;
             }
         }
+        let aliases = whole.customer.iter().flat_map(|customer| &customer.aliases).filter(|alias| alias.in_progress);
+        let missing = |alias: &pb::Alias| format!("\n{} is still being merged: export that ID too", alias.customer_id);
+        let missing: String = aliases.map(missing).collect();
         let events = whole.timeline.iter().rev().filter_map(|entry| entry.event.as_ref()).chain(&whole.stored_events);
         let (count, messages) = (events.clone().count(), if only_events { 0 } else { whole.messages.len() });
         let (contents, what) = if only_events {
@@ -48,6 +51,6 @@ impl Export {
         };
         private_file::write(&file, &contents, private_file::SECRET)?;
         let value = json!({"customer_id": customer_id, "events": count, "messages": messages});
-        Ok(Answer::new(value, format!("wrote {what} of {customer_id} to {}", file.display())))
+        Ok(Answer::new(value, format!("wrote {what} of {customer_id} to {}{missing}", file.display())))
     }
 }

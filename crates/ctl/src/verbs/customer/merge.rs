@@ -1,5 +1,6 @@
 //! `baton customer merge`
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use baton_model::plural::counted;
@@ -100,9 +101,16 @@ impl Merge {
     /// A pair that is refused does not stop the others.
     async fn merge_all(&self, connection: &Connection, pairs: Vec<Pair>) -> Result<Answer, Failure> {
         let bar = bar(pairs.len() as u64, "{bar:30} {pos}/{len} customers {eta}");
-        let merges =
-            stream::iter(&pairs).map(async |pair| (pair, self.merge(connection, &pair.from, &pair.into).await));
-        let (mut merges, mut problems) = (merges.buffered(AT_ONCE), Vec::new());
+        // A customer cannot be merged while they absorb another, so the later links of a chain go last, one at a time.
+        let primaries: BTreeSet<_> = pairs.iter().map(|pair| &pair.into).collect();
+        let (chained, others): (Vec<_>, Vec<_>) = pairs.iter().partition(|pair| primaries.contains(&pair.from));
+        let [others, chained] = [(others, AT_ONCE), (chained, 1)].map(|(pairs, at_once)| {
+            let merges = stream::iter(pairs);
+            merges
+                .map(move |pair| async move { (pair, self.merge(connection, &pair.from, &pair.into).await) })
+                .buffered(at_once)
+        });
+        let (mut merges, mut problems) = (others.chain(chained), Vec::new());
         while let Some((Pair { line, from, .. }, response)) = merges.next().await {
             match response {
                 Ok(response) if response.reason.is_empty() => {}

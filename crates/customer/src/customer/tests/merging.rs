@@ -1,0 +1,31 @@
+//! A merge that is in progress when a backup is taken.
+
+use baton_model::catch_up::{CatchUp, Finish};
+
+use super::*;
+use crate::{MergeCause, MergeStep, catch_up};
+
+const GREETING: &str = "
+{kind: Channel, id: app, type: webhook}
+---
+{kind: Template, id: note, text: Hello}
+---
+{kind: Journey, id: greet, category: service, entry: {event: Signed Up}, steps: [{id: note, message: {channel: app, template: note}}]}
+";
+
+#[test]
+fn a_catch_up_drops_a_message_that_was_waiting_for_a_merge() {
+    let mut bench = Bench::new();
+    bench.library.insert(Arc::new(publish(GREETING, 2)));
+    let (secondary, cause) = (CustomerId::new("old").unwrap(), MergeCause::Event { is_live: true });
+    bench.apply(Command::Merge(Box::new(MergeStep::Claim { secondary, cause })));
+    assert!(bench.apply(sign_up("m1")).outbox.is_empty());
+
+    let (backup_at, now) = (bench.now, bench.now + SignedDuration::from_hours(1));
+    let finish = Some(Finish { at: now, drop_before: Some(now) });
+    (bench.now, bench.settings.catch_up) = (now, Some(CatchUp { backup_at, since: now, finish }));
+    assert!(catch_up::is_behind(&bench.customer, now));
+    assert!((0..10).any(|_| bench.apply(Command::CatchUp { next: None }).answer == Answer::Unknown));
+    let sends = bench.customer.sections().ledger.sends();
+    assert_eq!((sends.pending().len(), sends.ended().len()), (0, 1));
+}

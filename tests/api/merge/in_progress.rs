@@ -1,0 +1,99 @@
+//! While a merge is in progress, neither id sends what the merged customer would not.
+
+use std::time::Duration;
+
+use baton_providers::sink::Answer;
+use baton_wire::pb::v1 as pb;
+use serde_json::{Value, json};
+use tests::caller::Caller;
+
+use super::{VISITOR, check, sign_in, start};
+use crate::erasure::{DOCUMENTS, did, subscription, with_email};
+use crate::harness::{Node, Sinks, accepted, apply, eventually, track};
+
+/// The sign-in itself starts this journey, because it gives the account an address.
+const GREETING: &str = "
+{kind: Segment, id: reachable, rule: has(customer.traits.email)}
+---
+kind: Journey
+id: greeting
+category: marketing
+topic: news
+purpose: ads
+entry: {segment: {enters: reachable}}
+reentry: {policy: never}
+steps: [{id: greet, message: {channel: app, template: hello}}]
+";
+
+fn consent(customer: &str) -> pb::Event {
+    track(customer, "consent", "Consent Changed", &json!({"purpose": "ads", "status": "granted"}))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_that_the_sign_in_triggers_waits_for_the_visitors_consent_and_history() {
+    let stage = start().await;
+    apply(&stage.node, GREETING).await;
+    stage.ingest(["ada", "anonymous:a", "ben", "anonymous:c", "dana"].map(consent)).await;
+    stage.ingest([with_email("anonymous:a", "a@example.org"), subscription("anonymous:b", "*", "unsubscribed")]).await;
+    stage.ingest([sign_in("ada", "a"), sign_in("ben", "b"), sign_in("cem", "c")]).await;
+    // This merge is refused, because the browser is Ada's.
+    stage.ingest([sign_in("dana", "a")]).await;
+    assert_eq!(stage.sent(), ["anonymous:a: Hello", "cem: Hello", "dana: Hello"]);
+    check(&stage).await;
+
+    let request = pb::SimulateRequest { customer_id: "cem".to_owned(), as_decided: true, ..Default::default() };
+    let call = async |node: baton_client::Node, request| node.journeys().simulate(request).await;
+    let replayed = stage.operator().client().ask(request, call).await.unwrap().decisions;
+    let fates: Vec<_> = replayed.iter().map(|record| record.fate.as_str()).filter(|fate| !fate.is_empty()).collect();
+    assert_eq!(fates, ["deferred", "released", "permitted", "accepted"]);
+}
+
+/// Ada has signed in while the provider gives these answers to the visitor's first message.
+async fn sign_in_during(answers: &[Answer]) -> (Sinks, Node, Caller) {
+    let sinks = Sinks::start().await;
+    sinks.hook.script(answers.iter().copied());
+    let node = Node::start_with(&sinks.sections("app")).await;
+    let caller = Caller::to(node.endpoint().to_owned());
+    caller.until_settled().await;
+    caller.does("cluster settings --merge on").await;
+    apply(&node, DOCUMENTS).await;
+    accepted(node.connection(), vec![with_email(VISITOR, "ada@example.org"), did(VISITOR, "Joined")]).await;
+    let receipts = sinks.hook.receipts();
+    eventually("the provider is asked", async || (receipts.sends() + receipts.refused().len() > 0).then_some(())).await;
+    accepted(node.connection(), vec![sign_in("ada", "v7")]).await;
+    (sinks, node, caller)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_that_the_provider_keeps_refusing_does_not_delay_the_merge() {
+    let (sinks, _node, caller) = sign_in_during(&[Answer::Refuse(503, None); 100]).await;
+    let is_merged = async || {
+        let found: Value = caller.tries(&format!("customer get {VISITOR} -o json")).await.ok()?.parse().unwrap();
+        (found["customer_id"] == "ada").then_some(())
+    };
+    eventually("the merge is complete", is_merged).await;
+    let attempts = || sinks.hook.receipts().refused()[0].permits.len();
+    let before = attempts();
+    eventually("the same message is retried", async || (attempts() > before).then_some(())).await;
+    caller.does("cluster check").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_visitor_who_waits_for_a_slow_provider_sends_no_offer_and_is_erased_with_the_account() {
+    let (sinks, node, caller) = sign_in_during(&[Answer::TakeAndStall(Duration::from_mins(5)); 100]).await;
+    let refers_to_ada = async || {
+        let preview = caller.does(&format!("customer erase {VISITOR} --reason test --dry-run")).await;
+        preview.contains("1 event,").then_some(())
+    };
+    eventually("the visitor knows of the merge", refers_to_ada).await;
+    accepted(node.connection(), vec![did(VISITOR, "Asked")]).await;
+    let messages = caller.does(&format!("message list --customer {VISITOR} -o json")).await;
+    assert!(messages.contains("merging") && sinks.hook.receipts().sends() == 1, "{messages}");
+
+    let exported = caller.does(&format!("customer export ada {}", node.sink().with_extension("json").display())).await;
+    assert!(exported.contains("anonymous:v7 is still being merged"), "{exported}");
+    caller.does(&format!("customer erase {VISITOR} --reason test")).await;
+    for id in ["ada", VISITOR] {
+        assert!(caller.tries(&format!("customer get {id}")).await.is_err(), "{id}");
+    }
+}
