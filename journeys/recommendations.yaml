@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/reference/baton.schema.json
-# The shop's records. `baton catalog upload records FILE` adds more, and updates the stock.
+# The shop's records. `baton catalog upload records FILE --map stock=stock:number` adds more, and updates the stock.
 kind: Catalog
 id: records
 items:

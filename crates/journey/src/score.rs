@@ -5,9 +5,12 @@ use std::sync::Arc;
 use baton_learning::Fit;
 use baton_learning::score::ScoreFit;
 use baton_model::span::Span;
-use baton_model::text_id::EventName;
+use baton_model::text_id::{EventName, ScoreId};
+use baton_rules::Scale;
 
+use crate::definitions::Definitions;
 use crate::digest::Digest;
+use crate::journey::{Journey, Trigger};
 
 /// One compiled score.
 #[derive(Debug, Clone)]
@@ -29,6 +32,8 @@ pub struct Prediction {
     pub occurs: bool,
     /// How far it looks ahead.
     pub within: Span,
+    /// The days of history that a fit needs: `within`, and the longest window of a signal.
+    pub days_needed: f64,
     /// The time between fits.
     pub every: Span,
     /// Whether good fits are published without a proposal.
@@ -41,5 +46,18 @@ impl Prediction {
     /// The points of a fit, if it was learned for this prediction and its signals.
     pub fn points<'f>(&self, fit: Option<&'f Fit>) -> Option<&'f ScoreFit> {
         fit?.score.as_ref().filter(|points| points.digest == self.digest)
+    }
+}
+
+impl Definitions {
+    /// The scores without a fit that the entry segment of a journey reads.
+    pub fn unfitted_entry_scores(&self, journey: &Journey) -> impl Iterator<Item = ScoreId> {
+        let entry = if let Trigger::Segment { segment, .. } = &journey.entry.on { Some(segment) } else { None };
+        let segments = self.segments.iter().filter(move |known| Some(&known.id) == entry);
+        segments.flat_map(|known| known.rule.scores()).filter(|score| self.is_unfitted(score))
+    }
+
+    pub(crate) fn is_unfitted(&self, score: &ScoreId) -> bool {
+        self.scores.get(score).is_some_and(|score| score.rule.scale == Scale::Unfitted)
     }
 }

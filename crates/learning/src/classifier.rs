@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::features::words;
 use self::features::{Vocabulary, occurrences};
-pub use self::training::{ABSTAIN_MAX, EXAMPLES_MIN, Example, train};
+pub use self::training::{ABSTAIN_MAX, EXAMPLES_MIN, Example, doubt, train};
 
 /// The most words that are named as the reason for a label.
 const REASONS_MAX: usize = 3;

@@ -1,5 +1,7 @@
 //! Events get labels from word lists, from uploaded examples, or from their sender.
 
+use std::time::Duration;
+
 use baton_wire::json::to_struct;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
@@ -29,7 +31,9 @@ const ANGRY: &str = "Why must I chase you again about the";
 /// Complaints that no word list has, and thanks. `more` follows them.
 fn examples(more: &str) -> NamedTempFile {
     let things = ["record", "poster", "shirt", "book", "mug", "lamp", "scarf", "cable", "radio", "chair"];
-    let rows = things.map(|thing| format!("{ANGRY} {thing},frustrated\n\"Thanks, I like my {thing}\",\n"));
+    let kinds = ["red", "blue", "old", "new", "large"].map(|kind| things.map(|thing| format!("{kind} {thing}")));
+    let pair = |thing| format!("{ANGRY} {thing},frustrated\n\"Thanks, I like my {thing}\",\n");
+    let rows: Vec<_> = kinds.into_iter().flatten().map(pair).collect();
     let file = tempfile::Builder::new().suffix(".csv").tempfile().unwrap();
     std::fs::write(&file, format!("text,label\n{}{more}", rows.concat())).unwrap();
     file
@@ -88,13 +92,13 @@ async fn examples_improve_on_word_lists_and_earlier_decisions_stay() {
 async fn a_bad_upload_names_its_line_and_old_tables_are_deleted() {
     let shop = Shop::open(1, DOCUMENTS).await;
     for (row, error) in [
-        ("Oh no,frustated\n", "line 22: the classifier has no label `frustated`"),
-        (",urgent\n", "line 22: the text is empty"),
+        ("Oh no,frustated\n", "line 102: the classifier has no label `frustated`"),
+        (",urgent\n", "line 102: the text is empty"),
     ] {
         let refusal = upload(&shop, row).await.unwrap_err();
         assert!(refusal.contains(error), "{refusal}");
     }
-    assert!(upload(&shop, &"Hurry,urgent\n".repeat(10_001)).await.unwrap().contains("`urgent` has 1 and 20"));
+    assert!(upload(&shop, &"Hurry,urgent\n".repeat(10_001)).await.unwrap().contains("`urgent` has 1 and 100"));
     assert!(shop.caller.does("model show tone").await.starts_with("Baton uses its word lists"));
     for number in 1..=5 {
         upload(&shop, &format!("Thanks for parcel {number},\n")).await.unwrap();
@@ -102,4 +106,25 @@ async fn a_bad_upload_names_its_line_and_old_tables_are_deleted() {
     assert!(shop.caller.tries("model restore tone 1").await.unwrap_err().contains("too old"));
     assert_eq!(shop.json("model restore tone 3").await["number"], 6);
     assert_eq!(shop.json("model classify tone chase").await["fit"], 6);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crash_during_an_upload_leaves_a_whole_fit_in_effect() {
+    let mut shop = Shop::open(1, DOCUMENTS).await;
+    upload(&shop, "").await.unwrap();
+    let many: Vec<_> = (0..20_000).map(|number| format!("Thanks for the parcel with the number {number},\n")).collect();
+    let file = examples(&many.concat());
+    let words = format!("model upload tone {}", file.path().display());
+    tokio::select! {
+        ended = shop.caller.tries(&words) => drop(ended.unwrap()),
+        // The fit takes longer than this, except with a release build.
+        () = tokio::time::sleep(Duration::from_secs(1)) => {}
+    }
+    shop.cluster.node_mut(1).kill().await.unwrap();
+    shop.cluster.node_mut(1).start().unwrap();
+    shop.cluster.wait_until_ready(Duration::from_mins(1)).await.unwrap();
+    shop.caller.until_settled().await;
+    shop.sees([wrote("ada", &format!("{ANGRY} hat"))]).await;
+    assert_eq!(recipients(&shop, "2024-01-01T19:00:00Z").await, ["ada"]);
+    assert!(upload(&shop, "Thank you,\n").await.unwrap().contains("is published"));
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::replay;
 use crate::figures::Shop;
-use crate::harness::track;
+use crate::harness::{eventually, track};
 
 const DOCUMENTS: &str = "
 kind: Score
@@ -43,15 +43,34 @@ async fn warnings(shop: &Shop, text: &str) -> String {
     shop.caller.client().ask(request, call).await.unwrap().warnings.join("\n")
 }
 
+/// An event that makes the history as long as the score needs.
+fn old_event() -> pb::Event {
+    pb::Event {
+        timestamp: "2023-02-01T00:00:00Z".to_owned(),
+        historical: true,
+        ..track("c0", "old", "Joined", &json!({}))
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fitted_score_starts_a_journey_and_says_which_signals_raised_it() {
-    let (shop, again) = (Shop::open(3, DOCUMENTS).await, [Some(35), Some(80), None]);
+async fn on_one_node_a_fitted_score_starts_a_journey_and_says_which_signals_raised_it() {
+    a_fitted_score_starts_a_journey(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_three_nodes_a_fitted_score_starts_a_journey_and_says_which_signals_raised_it() {
+    a_fitted_score_starts_a_journey(3).await;
+}
+
+async fn a_fitted_score_starts_a_journey(nodes: usize) {
+    let (shop, again) = (Shop::open(nodes, DOCUMENTS).await, [Some(35), Some(80), None]);
     let explained = async |id: &str| shop.caller.does(&format!("customer explain {id} --segment fading")).await;
     import(&shop, 0..90, again).await;
     let fitted = shop.caller.does("model fit lapsing").await;
     assert!(fitted.contains("too little data") && fitted.contains("are 45 and 45"), "{fitted}");
     assert!(explained("c5").await.contains("none yet"));
 
+    shop.sees([old_event()]).await;
     import(&shop, 90..600, again).await;
     shop.caller.does("model fit lapsing").await;
     let fit = shop.json("model show lapsing").await["fits"][0].take();
@@ -61,6 +80,10 @@ async fn a_fitted_score_starts_a_journey_and_says_which_signals_raised_it() {
     shop.at("2024-01-02T00:00:00Z").await;
     assert!(explained("c5").await.starts_with("In the segment") && explained("ada").await.starts_with("Not in"));
     assert!(shop.messages().await.is_empty(), "new points trigger nothing");
+
+    shop.at("2024-03-15T00:00:00Z").await;
+    let entry = shop.caller.does("customer explain ada --journey offer -v").await;
+    assert!(entry.split("entered offer").nth(1).is_some_and(|why| why.contains("not Ordered within 60d")), "{entry}");
 
     shop.at("2024-07-15T00:00:00Z").await;
     let why = explained("ada").await;
@@ -94,4 +117,32 @@ async fn a_fit_that_does_not_beat_one_rule_is_only_proposed() {
     assert!(shop.caller.does("customer explain c5 --segment fading").await.contains("points for not active"));
     let refusal = shop.caller.tries("delete score lapsing").await.unwrap_err();
     assert!(refusal.contains("fading"), "{refusal}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn history_that_is_imported_late_is_fitted_the_next_day_and_a_short_one_needs_approval() {
+    let shop = Shop::open(1, DOCUMENTS).await;
+    shop.at("2024-01-02T00:00:00Z").await;
+    // A scheduled attempt with too little data leaves no trace to wait for, and the schedule looks every ten seconds.
+    tokio::time::sleep(std::time::Duration::from_secs(12)).await;
+    import(&shop, 0..600, [Some(35), Some(80), None]).await;
+    shop.at("2024-01-03T00:00:00Z").await;
+    let proposed = async || shop.json("model show lapsing").await["proposal"].as_u64().filter(|number| *number > 0);
+    eventually("the daily fit is proposed", proposed).await;
+
+    shop.caller.does("customer erase c1 --reason test").await;
+    let fitted = shop.json("model fit lapsing").await;
+    assert!(fitted["detail"].as_str().unwrap().contains("only 201 of the 300 days of history"), "{fitted}");
+    shop.caller.does(&format!("proposal approve {}", fitted["proposal"])).await;
+    assert_eq!(shop.json("model show lapsing").await["fits"][0]["observations"], 599, "one customer is erased");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_review_does_not_end_a_journey_that_waits_for_its_first_fit() {
+    let idle = "{kind: Journey, id: idle, category: service, entry: {event: Never}, steps: [{id: done, exit: done}]}";
+    let shop = Shop::open(1, &format!("{DOCUMENTS}---\n{idle}")).await;
+    shop.at("2024-05-01T00:00:00Z").await;
+    shop.caller.does("proposal review").await;
+    let proposals = shop.caller.does("proposal list").await;
+    assert!(proposals.contains("End idle") && !proposals.contains("End offer"), "{proposals}");
 }

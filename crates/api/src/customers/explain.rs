@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_customer::Customer;
+use baton_journey::journey::Trigger;
 use baton_journey::library::Library;
 use baton_model::attempted::Attempted;
 use baton_model::decision::{Check, DecisionRecord, Verdict};
@@ -109,7 +110,8 @@ impl CustomerService {
     ) -> Result<Aged<Explanation>, AskError> {
         let known = self.customers.customer_at(level, customer).await?;
         let (id, about) = (customer.clone(), subject.clone());
-        let read = move |rows: &dyn Records| records_about(rows, &id, &about);
+        let library = self.definitions.newest();
+        let read = move |rows: &dyn Records| records_about(rows, &id, &about, &library);
         let Aged { answer: mut records, staleness } = self.customers.read_at(level, customer, read).await?;
         records.reverse();
         // Whichever is older.
@@ -270,15 +272,32 @@ fn stay(records: &[DecisionRecord]) -> Option<Stay> {
     live.into_values().flatten().max_by_key(|stay| stay.since)
 }
 
-/// The records about a subject, newest first.
+/// The records about a subject, newest first. An entry that a segment triggered gets the check that changed the membership.
 fn records_about(
     records: &dyn Records,
     customer: &CustomerId,
     subject: &ExplainSubject,
+    library: &Library,
 ) -> Result<Vec<DecisionRecord>, ReadError> {
-    decision_records(records, customer)
-        .filter(|record| record.as_ref().map_or(true, |record| is_about(record, subject)))
-        .collect()
+    let mut about = Vec::<DecisionRecord>::new();
+    for record in decision_records(records, customer) {
+        let record = record?;
+        if is_about(&record, subject) {
+            about.push(record);
+        } else if let Some(entry) = about.last_mut().filter(|entry| is_trigger_of(entry, &record, library)) {
+            entry.checks.splice(..0, record.checks);
+        }
+    }
+    Ok(about)
+}
+
+fn is_trigger_of(entry: &DecisionRecord, earlier: &DecisionRecord, library: &Library) -> bool {
+    let (Verdict::Entered(enrolled), Verdict::Segment { segment, entered }) = (&entry.verdict, &earlier.verdict) else {
+        return false;
+    };
+    let trigger = Trigger::Segment { segment: segment.clone(), entered: *entered };
+    let journey = || library.version(enrolled.version)?.journeys.get(&enrolled.journey);
+    entry.at == earlier.at && journey().is_some_and(|journey| journey.entry.on == trigger)
 }
 
 /// The segment, if it is about one.

@@ -1,7 +1,7 @@
 //! How a fit takes effect: it is published, or proposed. Either is one write of the system group, so a failure leaves the previous fit.
 
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest};
-use baton_learning::Fit;
+use baton_learning::{Fit, classifier};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::plural::counted;
 use baton_ports::errors::DefinitionsError;
@@ -11,6 +11,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{FIT, LEARNING, OPEN, is_fit};
 
 use super::listing::FITS_MAX;
+use super::scores::SHORT_HISTORY;
 use super::{Fitted, Learner, Model, ModelService};
 use crate::definitions::change_to_pb;
 
@@ -39,14 +40,13 @@ impl ModelService {
                 return Ok(without_fit("not_learning", detail.to_owned()));
             }
         };
-        let is_poor = (fit.score.is_some() || fit.table.is_some())
-            && fit.quality.first().is_none_or(|ranking| ranking.fit <= ranking.baseline);
-        if model.is_automatic() && !is_poor {
+        let doubt = doubt(model, &fit);
+        if model.is_automatic() && doubt.is_none() {
             return Ok(self.publish_fit(&fit, "standing approval (approve: automatic)".to_owned()).await?);
         }
         let (number, proposal) = (fit.number, self.propose_fit(model, &fit).await?);
-        let poor = if is_poor { "is no better than its baseline, and " } else { "" };
-        let detail = format!("fit {number} {poor}waits for approval as proposal {proposal}");
+        let doubt = doubt.map(|doubt| format!("{doubt}, and ")).unwrap_or_default();
+        let detail = format!("fit {number} {doubt}waits for approval as proposal {proposal}");
         Ok(pb::FitModelResponse { result: "proposed".to_owned(), detail, number, proposal })
     }
 
@@ -134,6 +134,18 @@ impl ModelService {
             }
         }
         Ok(number)
+    }
+}
+
+/// Why a fit needs a person's approval even with `approve: automatic`.
+fn doubt(model: &Model<'_>, fit: &Fit) -> Option<String> {
+    let is_poor = fit.quality.first().is_none_or(|ranking| ranking.fit <= ranking.baseline);
+    match model.learner {
+        Learner::Classifier(_) => classifier::doubt(&fit.quality),
+        Learner::Score(_) | Learner::Recommender(_) if is_poor => Some("is no better than its baseline".to_owned()),
+        _ => fit.quality.iter().find(|it| it.metric == SHORT_HISTORY).map(|days| {
+            format!("has only {} of the {} days of history that its signals need", days.fit, days.baseline)
+        }),
     }
 }
 

@@ -119,6 +119,12 @@ impl ModelService {
             return Ok(());
         }
         let fitted = self.fit_model(deadline, &model).await?;
+        // History may be imported any day, and a score or recommender does nothing until its first fit.
+        let awaits_first_fit =
+            model.fit().is_none() && matches!(model.learner, Learner::Score(_) | Learner::Recommender(_));
+        if awaits_first_fit && matches!(fitted, Fitted::TooLittleData(_)) {
+            return Ok(());
+        }
         if matches!(fitted, Fitted::New { is_different: true, .. } | Fitted::WithTable { .. }) {
             self.submit(&model, fitted).await?;
         }

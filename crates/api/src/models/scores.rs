@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use baton_journey::score::Prediction;
 use baton_learning::Fit;
+use baton_learning::fit::Quality;
 use baton_learning::score::{self, CASES_MIN, Learned, Pattern};
 use baton_model::bucket::HashVersion;
 use baton_ports::record_store::Records;
@@ -20,6 +21,10 @@ use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 
 use super::{Fitted, Model, ModelService};
 use crate::blocking;
+
+/// The further result of a fit whose longer windows were not filled yet. It cannot tell those signals apart, so its chances become wrong
+/// as the history grows.
+pub(super) const SHORT_HISTORY: &str = "Days of history";
 
 /// The most patterns of one node. A shard that has found its part of them stops, and its customers so far are a sample.
 const PATTERNS_MAX: usize = 100_000;
@@ -42,7 +47,8 @@ impl ModelService {
     ) -> Result<Fitted, Failure> {
         let (id, digest) = (model.id.to_string(), prediction.digest.clone());
         let request = pb::CountSignalsRequest { workspace: 0, id, digest };
-        let counted = self.count_patterns(&self.journeys.forwarder, deadline, &request).await?.patterns;
+        let pb::SignalCounts { patterns: counted, history_days } =
+            self.count_patterns(&self.journeys.forwarder, deadline, &request).await?;
         let pattern = |pb::SignalPattern { signals, is_test, customers, outcomes }| Pattern {
             signals,
             is_test,
@@ -57,7 +63,7 @@ impl ModelService {
             let names: Vec<_> = rule.signals.iter().map(|signal| signal.name.as_str()).collect();
             score::learn(&patterns, &names, &request.digest, previous.as_ref())
         };
-        let Some(Learned { fit, quality, change }) = blocking(learn).await? else {
+        let Some(Learned { fit, mut quality, change }) = blocking(learn).await? else {
             return Ok(Fitted::TooLittleData(format!(
                 "it needs {CASES_MIN} customers for whom the prediction came true and {CASES_MIN} for whom it did not, but those \
                  with events from over {} ago are {outcomes} and {}",
@@ -65,6 +71,13 @@ impl ModelService {
                 customers - outcomes
             )));
         };
+        quality.extend((f64::from(history_days) < prediction.days_needed).then(|| Quality {
+            metric: SHORT_HISTORY.to_owned(),
+            fit: history_days.into(),
+            baseline: prediction.days_needed,
+            baseline_method: "complete windows for all signals".to_owned(),
+            cases: customers,
+        }));
         let fit = Fit { observations: customers, quality, score: Some(fit), ..model.next_fit() };
         Ok(Fitted::New { fit: Box::new(fit), is_different: change >= CHANGE_MIN })
     }
@@ -97,17 +110,19 @@ impl ModelService {
         for served in led {
             let (world, rule, prediction) = (Arc::clone(&world), Arc::clone(rule), prediction.clone());
             let scan = move |records: &dyn Records| {
-                let mut counts = Counts::new();
+                let (mut counts, now) = (Counts::new(), world.environment().at);
+                let mut oldest = now;
                 each_customer(records, None, |mut customer| {
                     let case = customer.case(&rule, &prediction, &world.environment());
                     if let Some((signals, came_true)) = case.filter(|_| !customer.is_alias()) {
+                        oldest = customer.history().all().map(|event| event.occurred_at).fold(oldest, Ord::min);
                         let is_test = HashVersion::V2.place("score test", customer.id().as_str()) < TEST_SHARE;
                         let (customers, outcomes) = counts.entry((signals, is_test)).or_default();
                         (*customers, *outcomes) = (*customers + 1, *outcomes + u64::from(came_true));
                     }
                     if counts.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
                 })?;
-                Ok(to_pb(counts))
+                Ok(to_pb(counts, u32::try_from(now.duration_since(oldest).as_hours() / 24).unwrap_or(u32::MAX)))
             };
             parts.push(served.walk(scan).await?);
         }
@@ -116,16 +131,16 @@ impl ModelService {
 }
 
 fn sum(parts: Vec<pb::SignalCounts>) -> pb::SignalCounts {
-    let mut counts = Counts::new();
+    let (mut counts, history_days) = (Counts::new(), parts.iter().map(|part| part.history_days).max());
     for part in parts.into_iter().flat_map(|part| part.patterns) {
         let (customers, outcomes) = counts.entry((part.signals, part.is_test)).or_default();
         (*customers, *outcomes) = (*customers + part.customers, *outcomes + part.outcomes);
     }
-    to_pb(counts)
+    to_pb(counts, history_days.unwrap_or(0))
 }
 
-fn to_pb(counts: Counts) -> pb::SignalCounts {
+fn to_pb(counts: Counts, history_days: u32) -> pb::SignalCounts {
     let pattern =
         |((signals, is_test), (customers, outcomes))| pb::SignalPattern { signals, is_test, customers, outcomes };
-    pb::SignalCounts { patterns: counts.into_iter().map(pattern).collect() }
+    pb::SignalCounts { patterns: counts.into_iter().map(pattern).collect(), history_days }
 }

@@ -32,6 +32,8 @@ const HELD_MIN: u64 = 20;
 pub(super) struct Observed {
     pub journey: Arc<Journey>,
     pub document: DocumentView,
+    /// Nobody can enter it until a score has been fitted.
+    pub awaits_fit: bool,
     pub ever: pb::Figures,
     /// Of the last [`UNUSED_DAYS`].
     pub quarter: pb::Figures,
@@ -128,7 +130,7 @@ impl Observed {
                 "does_not_pay",
                 format!("The journey has cost {cost:.2}, but its hold-out shows that it caused at most {most:.2}."),
             )
-        } else if was_open && self.quarter.entered == 0 && self.journey.entry.schedule.is_none() {
+        } else if was_open && !self.awaits_fit && self.quarter.entered == 0 && self.journey.entry.schedule.is_none() {
             (
                 "unused",
                 format!(

@@ -169,6 +169,7 @@ impl ProposalService {
         }
         Ok(Observed {
             journey: Arc::clone(journey),
+            awaits_fit: self.store().newest().current().unfitted_entry_scores(journey).next().is_some(),
             insight: journey_insight(&ever, &experiments, pb::Attribution::LastTouch),
             document,
             experiments,

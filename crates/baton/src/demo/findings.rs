@@ -93,7 +93,12 @@ impl Findings {
     ) {
         // The merge has copied the visitor's events, but not the decisions.
         for event in life.iter().filter_map(|entry| entry.event.as_ref()) {
-            *(if event.name == CUSTOMER_MERGED { &mut self.visitors_signed_in } else { &mut self.events }) += 1;
+            match event.name.as_str() {
+                CUSTOMER_MERGED => self.visitors_signed_in += 1,
+                // Baton adds these when they trigger a journey.
+                "Segment Entered" | "Segment Left" | "Journey Scheduled" => {}
+                _ => self.events += 1,
+            }
         }
         self.enrolments_continued += enrolments(as_visitor).intersection(&enrolments(life)).count();
         let mut own = Life::default();

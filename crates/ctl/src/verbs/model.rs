@@ -137,14 +137,15 @@ fn failed(status: Status) -> Failure {
 fn recommended(picks: &[pb::Recommendation]) -> String {
     let id = |item: Option<&pb::Item>| item.map_or_else(|| "-".to_owned(), |item| item.id.clone());
     let rows = picks.iter().map(|pick| [id(pick.item.as_ref()), pick.reason.clone(), id(pick.because.as_ref())]);
-    filled(["ITEM", "REASON", "BECAUSE OF"], rows).unwrap_or_else(|| {
-        "no items: check the fit with `baton model show`, the catalog, and the recommender's `where`".to_owned()
-    })
+    let hint = "no learned items: check the fit with `baton model show`, and that the catalog's items pass the recommender's \
+                `where`; numbers in a CSV file need a type, as in `--map stock=stock:number`";
+    let hint = picks.iter().all(|pick| pick.reason == "fallback").then(|| hint.to_owned());
+    filled(["ITEM", "REASON", "BECAUSE OF"], rows).into_iter().chain(hint).collect::<Vec<_>>().join("\n")
 }
 
 fn overview(models: &[pb::Model]) -> String {
     filled(["MODEL", "STATE"], models.iter().map(|model| [model.id.clone(), model_state(model)])).unwrap_or_else(|| {
-        "nothing is learned: use `learn` or `guardrails` in a split, `predicts` in a score, or `send_time` or `strategy: affinity` in a message".to_owned()
+        "nothing is learned: publish a classifier or a recommender, or use `learn` or `guardrails` in a split, `predicts` in a score, or `send_time` or `strategy: affinity` in a message".to_owned()
     })
 }
 

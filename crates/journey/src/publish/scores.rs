@@ -83,6 +83,7 @@ fn prediction(
         event: name,
         occurs: event.is_some(),
         within: *within,
+        days_needed: super::windows::days_needed(document)?.ceil(),
         every,
         is_automatic,
         digest: Digest::of_parts(document.tree.get("predicts").into_iter().chain(rules)).to_string(),

@@ -5,14 +5,12 @@
 use std::collections::BTreeSet;
 
 use baton_model::money::Money;
-use baton_model::text_id::ScoreId;
-use baton_rules::Scale;
 
 use crate::definitions::Definitions;
 use crate::document::step::StepDocument;
 use crate::document::{Body, Document};
 use crate::error::{DocumentError, Faults, Reporter};
-use crate::journey::{Journey, Trigger};
+use crate::journey::Journey;
 use crate::publish::graph::{reach, successors};
 use crate::publish::reporter;
 use crate::step::{Step, StepKind, Target};
@@ -41,7 +39,7 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
                     }
                 }
             }
-            Body::Score(body) if next.fits.contains_key(body.id.as_str()) && is_unfitted(&body.id, next) => {
+            Body::Score(body) if next.fits.contains_key(body.id.as_str()) && next.is_unfitted(&body.id) => {
                 let message = format!(
                     "the fit does not apply to these `predicts` and `signals`, so the score's segments lose their members until \
                      the next one: run `baton model fit {}`, or publish the change as a new score first",
@@ -56,15 +54,9 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
     warnings.finish(()).err().unwrap_or_default()
 }
 
-fn is_unfitted(score: &ScoreId, set: &Definitions) -> bool {
-    set.scores.get(score).is_some_and(|score| score.rule.scale == Scale::Unfitted)
-}
-
 /// Reports `existing: enter` for a segment that cannot have members yet.
 fn existing_without_fit(journey: &Journey, set: &Definitions, reporter: &mut Reporter<'_>) {
-    let (Trigger::Segment { segment, .. }, Some(_)) = (&journey.entry.on, &journey.entry.existing) else { return };
-    let scores = set.segments.iter().filter(|known| known.id == *segment).flat_map(|known| known.rule.scores());
-    for score in scores.filter(|score| is_unfitted(score, set)) {
+    for score in set.unfitted_entry_scores(journey).filter(|_| journey.entry.existing.is_some()) {
         let message = format!(
             "no existing customers enter, because the score `{score}` has no fit yet: publish the journey after \
              `baton model fit {score}`"

@@ -24,15 +24,8 @@ pub(crate) fn check(document: &Document, history: Span, faults: &mut Faults) {
             reporter(document, faults).add(path, message);
         }
     });
-    let Body::Score(score) = &document.body else { return };
-    let Some(predicts) = &score.predicts else { return };
-    let mut windows = Vec::new();
-    search(&document.tree, &Path::root(), &[&WORDS[..], &["message"]].concat(), &mut |_, within| windows.push(within));
-    let of_history = score.signals.iter().filter(|it| it.history.is_some()).map(|_| scores::days(scores::HISTORY_DAYS));
-    let back = windows.into_iter().chain(of_history).map(|window| window.nominal_seconds()).fold(0.0, f64::max);
-    let needed = back + predicts.within.nominal_seconds();
-    if needed > history.nominal_seconds() {
-        let days = (needed / scores::days(1).nominal_seconds()).ceil();
+    if let Some(days) = days_needed(document).filter(|days| *days > in_days(history)) {
+        let days = days.ceil();
         let message = format!(
             "learning needs {days} days of events, for this period and the longest window of a signal, but they are kept for \
              `{}`: shorten one of the two, or raise `cluster.history_days`",
@@ -40,6 +33,22 @@ pub(crate) fn check(document: &Document, history: Span, faults: &mut Faults) {
         );
         reporter(document, faults).add(&Path::root().join("predicts.within"), message);
     }
+}
+
+/// The days of history that a score needs to learn its points. `None` for any other document.
+pub(crate) fn days_needed(document: &Document) -> Option<f64> {
+    let Body::Score(score) = &document.body else { return None };
+    let mut windows = Vec::new();
+    search(&document.tree, &Path::root(), &[&WORDS[..], &["message"]].concat(), &mut |_, within| windows.push(within));
+    let of_history = score.signals.iter().filter(|it| it.history.is_some()).map(|_| scores::days(scores::HISTORY_DAYS));
+    Some(
+        windows.into_iter().chain(of_history).map(in_days).fold(0.0, f64::max)
+            + in_days(score.predicts.as_ref()?.within),
+    )
+}
+
+fn in_days(span: Span) -> f64 {
+    span.nominal_seconds() / scores::days(1).nominal_seconds()
 }
 
 /// Calls `seen` for every window of these words below a node.

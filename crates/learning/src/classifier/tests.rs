@@ -73,3 +73,42 @@ fn a_label_with_too_few_examples_is_named() {
     let repeated = vec![examples()[0].clone(); 9].into_iter().chain(examples().split_off(10));
     assert!(train(repeated.collect(), &labelling(false)).unwrap_err().ends_with("`refund` has 1 and 20"));
 }
+
+/// 500 texts of random words. `label` gets the number of each, and may add to the text.
+fn generated(seed: u64, label: impl Fn(u64, &mut String) -> Option<&'static str>) -> Vec<Example> {
+    let word = |number: u64| format!("w{} ", xxhash_rust::xxh3::xxh3_64_with_seed(&number.to_be_bytes(), seed) % 200);
+    let example = |number: u64| {
+        let mut text = (6 * number..6 * number + 6).map(word).collect();
+        Example { labels: label(number, &mut text).map(str::to_owned).into_iter().collect(), text }
+    };
+    (0..500).map(example).collect()
+}
+
+#[test]
+fn random_labels_do_not_beat_the_baseline() {
+    for seed in 0..6 {
+        let noise = generated(seed, |number, _| number.is_multiple_of(7).then_some("refund"));
+        let (_, quality) = train(noise, &labelling(false)).unwrap();
+        assert_eq!(doubt(&quality).unwrap_or_default(), "is not clearly better than its baseline", "{quality:?}");
+    }
+}
+
+#[test]
+fn a_good_label_does_not_hide_one_that_is_worse_than_its_word_list() {
+    // Each urgent text has a character of its own, which the list knows but examples cannot teach.
+    let rare = |number: u64| char::from_u32(0x4e00 + u32::try_from(number).unwrap()).unwrap().to_string();
+    let examples = generated(0, |number, text| {
+        let (label, word) = match number % 10 {
+            0 => ("urgent", rare(number)),
+            1 => ("refund", "money back".to_owned()),
+            2 => ("delivery", "ship today".to_owned()),
+            _ => return None,
+        };
+        text.push_str(&word);
+        Some(label)
+    });
+    let mut labelling = labelling(false);
+    labelling.phrases.insert("urgent".to_owned(), (0..500).map(|number| vec![rare(number)]).collect());
+    let (_, quality) = train(examples, &labelling).unwrap();
+    assert_eq!(doubt(&quality).unwrap_or_default(), "has a lower F1 of urgent than the word list", "{quality:?}");
+}

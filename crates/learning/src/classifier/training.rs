@@ -70,6 +70,17 @@ pub fn train(mut examples: Vec<Example>, labelling: &Labelling) -> Result<(Class
     Ok((classifier, quality))
 }
 
+/// Why a person should look at a classifier with that quality before it is used.
+pub fn doubt(quality: &[Quality]) -> Option<String> {
+    let (overall, labels) = quality.split_first()?;
+    // This is twice the largest standard error of a share.
+    if overall.fit - overall.baseline <= real(overall.cases).sqrt().recip() {
+        return Some("is not clearly better than its baseline".to_owned());
+    }
+    let worse = labels.iter().find(|label| label.fit < label.baseline)?;
+    Some(format!("has a lower {} than {}", worse.metric, worse.baseline_method))
+}
+
 /// The number of examples of each label, if they are enough.
 fn counts(examples: &[Example]) -> Result<BTreeMap<&str, u64>, String> {
     let mut counts = BTreeMap::new();
@@ -140,7 +151,7 @@ fn solve(vectors: &[Vector], signs: &[f32], orders: &[Vec<usize>], features: usi
     (weights, bias)
 }
 
-/// Chooses the thresholds that do best on the test examples, and gives the results with them.
+/// Chooses the thresholds that do best on the test examples, and measures the quality.
 fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Vec<Quality> {
     let margins: Vec<_> = test.iter().map(|(_, words)| tried.margins(&tried.vocabulary.vector(words))).collect();
     let by_phrases: Vec<Vec<_>> =
@@ -156,14 +167,11 @@ fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Ve
     for (index, label) in tried.labels.iter_mut().enumerate() {
         let truth = || test.iter().map(|(example, _)| example.labels.contains(&label.name));
         let with = truth().filter(|is_true| *is_true).count();
-        let f1 = |hits: usize, given: usize| 2.0 * hits as f64 / (with + given).max(1) as f64;
-        let (threshold, own) =
-            best_cut(margins.iter().map(|all| all[index]).zip(truth().map(i64::from)).collect(), |hits, given| {
-                f1(hits.try_into().unwrap_or(0), given)
-            });
+        let cases: Vec<_> = margins.iter().map(|all| all[index]).zip(truth()).collect();
+        let (threshold, own) = (best_threshold(cases.iter()), held_out_f1(&cases));
         let listed: Vec<_> = truth().zip(&by_phrases).filter(|(_, given)| given.contains(&label.name)).collect();
         let (of_list, of_all) =
-            (f1(listed.iter().filter(|(is_true, _)| *is_true).count(), listed.len()), f1(with, test.len()));
+            (f1(listed.iter().filter(|(is_true, _)| *is_true).count(), with, listed.len()), f1(with, with, test.len()));
         let (baseline, method) =
             if of_list > of_all { (of_list, "the word list") } else { (of_all, "labelling every text") };
         by_label.push(quality(format!("F1 of {}", label.name), [own, baseline], method));
@@ -180,6 +188,26 @@ fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Ve
     let mean = |of: fn(&Quality) -> f64| by_label.iter().map(of).sum::<f64>() / real(by_label.len() as u64);
     let overall = quality("Mean F1".to_owned(), [mean(|it| it.fit), mean(|it| it.baseline)], "that of each label");
     [overall].into_iter().chain(by_label).collect()
+}
+
+/// The F1 score, from the texts that rightly got a label, those that should get it, and those that got it.
+fn f1(hits: usize, with: usize, given: usize) -> f64 {
+    2.0 * hits as f64 / (with + given).max(1) as f64
+}
+
+/// The threshold with the highest F1 score for these margins, each with whether its example has the label.
+fn best_threshold<'c>(cases: impl Iterator<Item = &'c (f32, bool)>) -> f32 {
+    let gains: Vec<_> = cases.map(|(margin, is_true)| (*margin, i64::from(*is_true))).collect();
+    let with = gains.iter().filter(|(_, gain)| *gain > 0).count();
+    best_cut(gains, |hits, given| f1(hits.try_into().unwrap_or(0), with, given)).0
+}
+
+/// The F1 score if each half of the cases gets the best threshold of the other half. With its own, even noise would beat the baseline.
+fn held_out_f1(cases: &[(f32, bool)]) -> f64 {
+    let thresholds = [1, 0].map(|other| best_threshold(cases.iter().skip(other).step_by(2)));
+    let given = || cases.iter().zip(thresholds.iter().cycle()).filter(|((margin, _), threshold)| margin > *threshold);
+    let with = cases.iter().filter(|(_, is_true)| *is_true).count();
+    f1(given().filter(|((_, is_true), _)| *is_true).count(), with, given().count())
 }
 
 /// Sets the least margins of a single label, and gives the accuracy with the lowest of them.

@@ -72,3 +72,15 @@ fn timers_are_as_late_as_their_entry_says() {
     assert_eq!(lateness_ms(&entry("timer 1970-01-01T00:00:01Z", 1)), Some(5));
     assert_eq!(lateness_ms(&entry("event order-1", 1)), None);
 }
+
+#[test]
+fn events_that_baton_adds_do_not_count_as_sent() {
+    let shopper = Shopper { id: "c".to_owned(), email: String::new(), zone: None, consents: true, visitor: None };
+    let timeline = ["Order Completed", "Segment Entered", CUSTOMER_MERGED].map(|name| pb::TimelineEntry {
+        event: Some(pb::Event { name: name.to_owned(), ..pb::Event::default() }),
+        ..pb::TimelineEntry::default()
+    });
+    let mut findings = Findings::default();
+    findings.take(&shopper, &[], &timeline, &mut Xxh3::new());
+    assert_eq!((findings.events, findings.visitors_signed_in), (1, 1));
+}

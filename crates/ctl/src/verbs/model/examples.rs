@@ -42,7 +42,8 @@ impl Upload {
         )?;
         let (mut examples, mut bytes) = (Vec::new(), self.id.len() + OVERHEAD_BYTES);
         for row in import.examples().map_err(|error| Failure::file(&self.file, &error))? {
-            let (line, cells) = row.map_err(|error| refused(error.to_string()))?;
+            let (line, cells) =
+                row.map_err(|error| Failure::new(Exit::Refused, error.to_string(), "correct that line"))?;
             let text = cells.first().and_then(Value::as_str).unwrap_or_default().to_owned();
             let labels = cells.get(1).map(labels).unwrap_or_default();
             bytes += OVERHEAD_BYTES + text.len() + labels.iter().map(|label| label.len() + 2).sum::<usize>();
