@@ -189,7 +189,10 @@ async fn journeys_without_an_effect_are_seldom_found_to_have_one() {
                 events.push(track(&id, &format!("bought {day}"), "Bought", &json!({"total": 10 + random.below(50)})));
             }
         }
-        shop.sees(events).await;
+        // On a busy machine, one call with all of them takes so long that the client repeats it.
+        for some in events.chunks(40) {
+            shop.sees(some.to_vec()).await;
+        }
         shop.at(&format!("2024-01-{:02}T17:00:00Z", day + 2)).await;
         for number in 0..COHORTS * JOURNEYS_PER_COHORT {
             let request = pb::StatsRequest { journey: format!("j{number}"), ..Default::default() };
