@@ -68,6 +68,13 @@ fn note_waiting(turn: &mut Turn<'_>, into: CustomerId) -> Result<Answer, GivenUp
     Ok(Answer::Later)
 }
 
+/// Forgets a primary that has stopped retrying. After a restore it may not know of its claim, so its erasure would leave its id here.
+pub(crate) fn expire_claim(turn: &mut Turn<'_>) {
+    if turn.state.identity.claimed_by.as_ref().is_some_and(|(_, until)| *until < turn.at) {
+        Arc::make_mut(&mut turn.state.identity).claimed_by = None;
+    }
+}
+
 /// What the primary gets. Released sends must pass its checks again.
 pub(crate) fn handover(state: &State, at: Timestamp) -> Handover {
     let mut ledger = Ledger::clone(&state.ledger);

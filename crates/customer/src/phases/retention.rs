@@ -67,6 +67,7 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> Removed {
     let history = newest_mark(turn, ago(turn.at, seal::history_retention(turn)));
     let records = newest_mark(turn, ago(turn.at, settings.records_retention));
     if marked || is_visit {
+        seal::expire_claim(turn);
         // Marks that are older than those which each retention needs have done their work.
         let of = |mark: Option<Mark>| mark.map_or(Timestamp::MIN, |mark| mark.at);
         let oldest_needed = of(history).min(of(records));

@@ -1,9 +1,10 @@
 //! A merge that is in progress when a backup is taken.
 
 use baton_model::catch_up::{CatchUp, Finish};
+use baton_model::history::InputNumber;
 
 use super::*;
-use crate::{MergeCause, MergeStep, catch_up};
+use crate::{Claim, MergeCause, MergeStep, catch_up};
 
 const GREETING: &str = "
 {kind: Channel, id: app, type: webhook}
@@ -28,4 +29,22 @@ fn a_catch_up_drops_a_message_that_was_waiting_for_a_merge() {
     assert!((0..10).any(|_| bench.apply(Command::CatchUp { next: None }).answer == Answer::Unknown));
     let sends = bench.customer.sections().ledger.sends();
     assert_eq!((sends.pending().len(), sends.ended().len()), (0, 1));
+}
+
+#[test]
+fn a_primary_that_stopped_retrying_is_forgotten() {
+    let mut bench = Bench::new();
+    bench.library.insert(Arc::new(publish(GREETING, 2)));
+    let [OutboxChange::Release(send)] = bench.apply(sign_up("m1")).outbox[..] else { panic!("one message") };
+    bench.apply(Command::Permit { send, epoch: Epoch(1) });
+    let (secondary, cause) = (bench.customer.id().clone(), MergeCause::Event { is_live: true });
+    let claim = Claim { secondary, number: InputNumber(1), at: bench.now, cause };
+    let into = CustomerId::new("known").unwrap();
+    bench.apply(Command::Merge(Box::new(MergeStep::Seal { into, claim, is_forced: false })));
+    bench.apply(settled(send));
+    assert!(bench.customer.sections().identity.claimed_by.is_some());
+
+    bench.now += SignedDuration::from_hours(24 * 100);
+    bench.apply(Command::Wake);
+    assert_eq!(bench.customer.sections().identity.claimed_by, None);
 }
