@@ -38,10 +38,10 @@ use crate::{Handover, Settings, merge};
 
 /// A customer of whom hardly anything is known, with its actor. `cargo bench -p benches --bench memory` measures this and what
 /// follows.
-const EMPTY_BYTES: usize = 3_000;
+const EMPTY_BYTES: usize = 3_800;
 
 /// A live enrolment with its timers.
-const ENROLMENT_BYTES: usize = 1_200;
+const ENROLMENT_BYTES: usize = 2_200;
 
 /// A send that is not over.
 const SEND_BYTES: usize = 300;

@@ -53,7 +53,9 @@ pub(crate) fn swapped(text: &str) -> String {
 
 /// A text without anything that would pass for an author's.
 pub(crate) fn cleaned(text: &str) -> String {
-    text.chars().filter(|char| MARKS.iter().all(|(_, mark, _)| mark != char)).collect()
+    let is_mark = |char| MARKS.iter().any(|(_, mark, _)| *mark == char);
+    // Marks are ASCII, and almost no text has one.
+    if text.bytes().any(|byte| is_mark(byte.into())) { text.replace(is_mark, "") } else { text.to_owned() }
 }
 
 /// The HTML: markup as it is, text escaped.

@@ -5,6 +5,7 @@
 //! the tag says. Rows of the record store hold the same bytes.
 
 use std::fmt;
+use std::sync::Arc;
 
 use super::{Fields, Value};
 use crate::encoding::{Input, Malformed, put_i64, put_text, put_u64};
@@ -23,19 +24,19 @@ const CAPACITY_MAX: usize = 64;
 /// The fields of an object, packed.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Packed(
-    /// Checked when they were taken; empty if there are no fields.
-    Box<[u8]>,
+    /// Checked when they were taken; `None` if there are no fields. Shared, because an event is cloned on its way to the log.
+    Option<Arc<[u8]>>,
 );
 
 impl Packed {
     /// Whether there are no fields.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.0.is_none()
     }
 
     /// What the fields take in memory and on disk, in bytes.
     pub fn weight(&self) -> usize {
-        self.0.len()
+        self.bytes().len()
     }
 
     /// A copy in which the field has that value.
@@ -69,7 +70,7 @@ impl Packed {
 
     /// The names of the fields, in their order.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        let mut input = Input::new(&self.0);
+        let mut input = Input::new(self.bytes());
         let count = input.count().unwrap_or(0);
         (0..count).map_while(move |_| {
             let name = input.text().ok()?;
@@ -80,19 +81,19 @@ impl Packed {
 
     /// All fields.
     pub fn to_fields(&self) -> Fields {
-        if self.is_empty() { Fields::new() } else { take_fields(&mut Input::new(&self.0)).unwrap_or_default() }
+        if self.is_empty() { Fields::new() } else { take_fields(&mut Input::new(self.bytes())).unwrap_or_default() }
     }
 
     /// Appends the fields.
     pub fn put(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(if self.is_empty() { &[0] } else { &self.0 });
+        out.extend_from_slice(self.0.as_deref().unwrap_or(&[0]));
     }
 
     /// Takes fields as they are, and checks that they can be read.
     pub fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
         let bytes = input.rest();
         let weight = Self::skip(input)?;
-        Ok(Self(bytes[..weight].into()))
+        Ok(Self::of_bytes(&bytes[..weight]))
     }
 
     /// Passes over fields, and checks that they can be read. Returns what they would [weigh](Self::weight).
@@ -103,10 +104,18 @@ impl Packed {
         Ok(if count == 0 { 0 } else { len - input.rest().len() })
     }
 
+    fn of_bytes(bytes: &[u8]) -> Self {
+        Self((!bytes.is_empty()).then(|| bytes.into()))
+    }
+
+    fn bytes(&self) -> &[u8] {
+        self.0.as_deref().unwrap_or_default()
+    }
+
     /// Where the value at a path begins.
     fn find<'p>(&self, path: impl IntoIterator<Item = &'p str>) -> Option<Input<'_>> {
         let mut path = path.into_iter();
-        let mut input = Input::new(&self.0);
+        let mut input = Input::new(self.bytes());
         seek(path.next()?, &mut input)?;
         for name in path {
             if input.byte() != Ok(MAP) {
@@ -256,8 +265,8 @@ impl Value {
 #[derive(Debug)]
 pub struct Packer(Vec<u8>);
 
-/// What most objects fit in, so that packing one allocates once.
-const BYTES_GUESS: usize = 128;
+/// What most objects fit in, so that the buffer does not have to grow.
+const BYTES_GUESS: usize = 512;
 
 impl Packer {
     /// An object with so many fields. They are to come in the order of their names.
@@ -299,7 +308,7 @@ impl Packer {
 
     /// The object, once everything was said.
     pub fn finish(self) -> Packed {
-        Packed(self.0.into())
+        Packed::of_bytes(&self.0)
     }
 }
 

@@ -12,6 +12,9 @@ use super::key::{self, CustomerPart, Kind};
 use super::layout::{layout_struct, read_row};
 use super::{ReadError, head};
 
+/// A seek costs about as much as reading this many rows, so a customer with fewer is skipped by reading on.
+const ROWS_PER_SEEK: usize = 16;
+
 /// How far.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Adoption {
@@ -51,14 +54,19 @@ pub fn behind(
 ) -> Result<Behind, ReadError> {
     let all = KeyRange::prefix(key::prefix(Kind::Customer));
     let mut found = Behind { customers: Vec::new(), last: after.cloned() };
+    let seek = |last: Option<&CustomerId>| match last {
+        Some(last) => records.range(all.clone().after(key::end_of_customer(last))),
+        None => records.range(all.clone()),
+    };
+    let mut rows = seek(after);
     for _ in 0..max {
-        let range = match &found.last {
-            Some(last) => all.clone().after(key::end_of_customer(last)),
-            None => all.clone(),
-        };
-        let Some(first) = records.range(range).next().transpose()? else {
-            return Ok(Behind { last: None, ..found });
-        };
+        let end = found.last.as_ref().map(key::end_of_customer).unwrap_or_default();
+        let near = rows.by_ref().take(ROWS_PER_SEEK).find(|row| !row.as_ref().is_ok_and(|row| row.key <= end));
+        let first = near.or_else(|| {
+            rows = seek(found.last.as_ref());
+            rows.next()
+        });
+        let Some(first) = first.transpose()? else { return Ok(Behind { last: None, ..found }) };
         let (customer, prefix_len) = key::customer_of(&first.key)?;
         let known = match key::customer_part(&first.key, prefix_len)? {
             CustomerPart::Section(head::SECTION) => {
@@ -74,4 +82,27 @@ pub fn behind(
         found.last = Some(customer);
     }
     Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use baton_ports::record_store::{KeyspaceName, RecordStore};
+
+    use super::*;
+    use crate::engine::fjall::FjallStore;
+
+    #[test]
+    fn every_customer_is_found_once_however_many_rows_they_have() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+        let rows = RecordStore::open(&store, &KeyspaceName::new("rows").unwrap()).unwrap();
+        let ids: Vec<_> = (1..=2 * ROWS_PER_SEEK).map(|length| CustomerId::new(&"c".repeat(length)).unwrap()).collect();
+        for (count, id) in (1..).zip(&ids) {
+            let input = |number| RowWrite { key: key::input(id, number), value: Some("input".into()) };
+            rows.write(&(1..=count).map(input).collect::<Vec<_>>()).unwrap();
+        }
+        let first = behind(&*rows, DefinitionsVersion(1), None, 5).unwrap();
+        let rest = behind(&*rows, DefinitionsVersion(1), first.last.as_ref(), 100).unwrap();
+        assert_eq!(([first.customers, rest.customers].concat(), rest.last), (ids, None));
+    }
 }

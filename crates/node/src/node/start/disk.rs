@@ -108,16 +108,18 @@ async fn open_records(config: &StorageConfig) -> Result<(Records, Records), Star
         RecordEngine::Fjall => Engine::Fjall,
         RecordEngine::Sled => Engine::Sled,
     };
-    let (system, customers) = (config.dir.join("system"), config.dir.join("customers"));
-    let open = move || {
-        let open = |engine: Engine, folder: &Path, cache_bytes| {
-            let store = FailStop::over(engine.open(folder, cache_bytes)?);
+    let open = |engine: Engine, name: &str, cache_bytes| {
+        let folder = config.dir.join(name);
+        blocking(move || {
+            let store = FailStop::over(engine.open(&folder, cache_bytes)?);
             let failed = store.failed();
-            Ok::<_, StartError>((Arc::new(ReplicaStore::open(Arc::new(store))?), failed))
-        };
-        Ok((open(Engine::Sled, &system, CACHE_BYTES / 16)?, open(engine, &customers, CACHE_BYTES)?))
+            Ok((Arc::new(ReplicaStore::open(Arc::new(store))?), failed))
+        })
     };
-    blocking(open).await
+    // Both replay their journals after a crash, so they open in parallel.
+    let (system, customers) =
+        tokio::join!(open(Engine::Sled, "system", CACHE_BYTES / 16), open(engine, "customers", CACHE_BYTES));
+    Ok((system?, customers?))
 }
 
 /// Runs what blocks on the disk off the async workers.
