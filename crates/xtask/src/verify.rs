@@ -6,12 +6,16 @@ mod dependencies;
 mod lints;
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use crate::stage::{self, Outcome, cargo, command, is_installed, summarize, timed};
 use crate::tidy;
 
 /// Fails if the lock file of `benches/peers` is stale. That workspace is not built here, but it depends on crates of this one.
 const PEERS_LOCK_FILE: [&str; 5] = ["tree", "--locked", "--depth=0", "--manifest-path", "benches/peers/Cargo.toml"];
+
+/// Checks and builds the Python and TypeScript clients.
+const CLIENTS: &str = "clients/check";
 
 /// Returns whether every stage passed.
 pub fn run(root: &Path) -> anyhow::Result<bool> {
@@ -20,6 +24,7 @@ pub fn run(root: &Path) -> anyhow::Result<bool> {
         timed("cargo xtask tidy".to_owned(), || tidy::run(root))?,
         dependencies::run(root)?,
         cargo(root, &PEERS_LOCK_FILE)?,
+        timed(CLIENTS.to_owned(), || Ok(Command::new(root.join(CLIENTS)).status()?.success()))?,
         timed(lints::REPEATED_BY.to_owned(), || lints::run(root))?,
     ];
     if is_installed(root, "nextest") {

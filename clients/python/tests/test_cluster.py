@@ -1,0 +1,47 @@
+"""Tests of the installed package. `tests/external/clients.rs` provides a secured cluster, and kills a leader."""
+
+import os
+import unittest
+from datetime import datetime
+
+from baton import Client, IngestError, track
+from baton.v1.customer_pb2 import GetCustomerRequest
+from baton.v1.customer_pb2_grpc import CustomerServiceStub
+
+ENDPOINTS, CA, KEY = (os.environ[name] for name in ("BATON_ENDPOINT", "BATON_CA", "BATON_KEY"))
+
+
+class ClusterTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.client = Client(ENDPOINTS, ca=CA, key=KEY)
+        self.addCleanup(self.client.close)
+
+    def test_all_events_are_delivered(self) -> None:
+        events = (track(f"c{n % 50}", "Counted", message_id=str(n)) for n in range(10_000))
+        results = self.client.ingest(events, timeout=170)
+        self.assertEqual(sum(result.WhichOneof("result") in ("accepted", "duplicate") for result in results), 10_000)
+        customer = CustomerServiceStub(self.client.channel).Get(GetCustomerRequest(customer_id="c0"))
+        self.assertEqual(customer.customer_id, "c0")
+
+    def test_large_events_do_not_affect_others(self) -> None:
+        events = [track("large", "Wrote", {"text": "x" * size}) for size in (5_000_000, 3_000_000, 3_000_000, 1)]
+        results = [result.WhichOneof("result") for result in self.client.ingest(events)]
+        self.assertEqual(results, ["rejected", "rejected", "rejected", "accepted"])
+
+    def test_an_error_has_its_reason_and_the_pending_events(self) -> None:
+        events = [track("ada", "Counted")]
+        with (
+            Client(ENDPOINTS, ca=CA, key="baton_wrong") as client,
+            self.assertRaisesRegex(IngestError, "unknown API key") as raised,
+        ):
+            client.ingest(events, timeout=3600)
+        self.assertEqual(raised.exception.pending, events)
+
+    def test_a_certificate_of_an_unknown_ca_is_refused(self) -> None:
+        with Client(ENDPOINTS, key=KEY) as client, self.assertRaises(IngestError):
+            client.ingest([track("ada", "Counted")], timeout=2)
+
+    def test_mistakes_are_named(self) -> None:
+        self.assertRaisesRegex(ValueError, "require TLS", Client, "http://127.0.0.1:7400", key=KEY)
+        self.assertRaisesRegex(ValueError, "host:port", Client, "localhost")
+        self.assertRaisesRegex(ValueError, "time zone", track, "ada", "Counted", timestamp=datetime(2026, 1, 1))
