@@ -114,18 +114,12 @@ fn settings_of(file: &str) -> Vec<(String, String)> {
 
 #[test]
 fn what_containers_are_started_with_is_accepted() {
-    for file in ["compose/compose.yaml", "kubernetes/baton.yaml"] {
-        let settings = settings_of(file);
-        for needed in ["BATON__PUBLIC__LISTEN", "BATON__PUBLIC__URL", "BATON__DELIVERY__CHANNELS__EMAIL__PROVIDERS"] {
-            assert!(settings.iter().any(|(key, _)| key == needed), "{file} lacks {needed}");
-        }
-        let (folder, tls) = certificates();
-        let named = tls.into_iter().filter(|(variable, _)| settings.iter().any(|(key, _)| key == variable));
-        let mut command = Command::new(baton());
-        let ended =
-            command.args(["config", "check"]).current_dir(&folder).envs(settings.clone()).envs(named).output().unwrap();
-        assert!(ended.status.success(), "{file}: {}", String::from_utf8_lossy(&ended.stderr));
+    let settings = settings_of("compose/compose.yaml");
+    for needed in ["BATON__PUBLIC__LISTEN", "BATON__PUBLIC__URL", "BATON__DELIVERY__CHANNELS__EMAIL__PROVIDERS"] {
+        assert!(settings.iter().any(|(key, _)| key == needed), "{needed} is missing");
     }
+    let ended = Command::new(baton()).args(["config", "check"]).envs(settings).output().unwrap();
+    assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
 }
 
 #[test]

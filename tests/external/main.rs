@@ -5,13 +5,15 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod brokers;
+mod chart;
+mod clients;
 mod console;
 mod disk_full;
-mod events_page;
 mod full_disks_of_a_cluster;
 mod low_disk_of_a_leader;
 mod mail_server;
 mod observability;
+mod packages;
 mod page_cache;
 mod public_data;
 mod released_arms;
@@ -19,7 +21,9 @@ mod released_nodes;
 mod s3_server;
 mod segment_libraries;
 mod service_unit;
+mod shell;
 mod small_disk;
+mod traces;
 
 /// The node of the api tests.
 #[expect(dead_code, reason = "the api tests use the rest")]
@@ -56,7 +60,7 @@ type Running = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 type Case = (&'static str, fn() -> Running);
 
 /// All there is. A case that fails panics.
-const CASES: [Case; 30] = [
+const CASES: [Case; 34] = [
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("a_leader_without_room_gives_its_leads_away", || {
         Box::pin(low_disk_of_a_leader::a_leader_without_room_gives_its_leads_away())
@@ -72,8 +76,8 @@ const CASES: [Case; 30] = [
     ("prometheus_takes_metrics_rules_and_dashboard", || {
         Box::pin(observability::prometheus_takes_metrics_rules_and_dashboard())
     }),
-    ("a_service_in_node_js_sends_events_as_the_page_says", || Box::pin(events_page::node_js())),
-    ("a_service_in_python_sends_events_as_the_page_says", || Box::pin(events_page::python())),
+    ("a_service_in_node_js_sends_events_as_the_page_says", || Box::pin(clients::node_js())),
+    ("a_service_in_python_sends_events_as_the_page_says", || Box::pin(clients::python())),
     ("the_libraries_of_segment_outlive_a_leader", || Box::pin(segment_libraries::each_event_is_there_once())),
     ("people_use_the_console_in_a_browser", || Box::pin(console::each_page_is_used())),
     ("a_kafka_topic_outlives_its_readers", || Box::pin(brokers::crashes::each_record_counts_once(Kind::Kafka))),
@@ -101,6 +105,10 @@ const CASES: [Case; 30] = [
     ("cdnow_gives_the_second_purchases_of_its_file", || Box::pin(public_data::cdnow())),
     ("hillstrom_gives_the_rates_of_its_file", || Box::pin(public_data::hillstrom())),
     ("complete_journey_gives_the_conflicts_of_its_file", || Box::pin(public_data::complete_journey())),
+    ("the_chart_is_valid", || Box::pin(chart::it_is_valid())),
+    ("the_chart_runs_a_secured_cluster", || Box::pin(chart::it_runs_a_secured_cluster())),
+    ("the_packages_run_the_demo", || Box::pin(packages::they_run_the_demo())),
+    ("a_trace_leads_from_the_call_to_the_provider", || Box::pin(traces::from_the_call_to_the_provider())),
     ("systemd_accepts_the_unit_of_a_node", || Box::pin(async { service_unit::systemd_accepts_it() })),
 ];
 

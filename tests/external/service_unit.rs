@@ -7,16 +7,13 @@ use tests::binary::baton;
 
 use crate::Skipped;
 
-/// Where the unit expects the program.
-const INSTALLED: &str = "/usr/local/bin/baton";
-
 pub(crate) fn systemd_accepts_it() -> Result<String, Skipped> {
     let unit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster/systemd/baton.service");
     let text = std::fs::read_to_string(unit).unwrap();
     assert!(text.contains("\nStartLimitIntervalSec=0\n"), "it gives up after five quick ends:\n{text}");
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path().join("baton.service");
-    std::fs::write(&here, text.replace(INSTALLED, &baton().display().to_string())).unwrap();
+    std::fs::write(&here, text.replace("ExecStart=baton", &format!("ExecStart={}", baton().display()))).unwrap();
     let verified = Command::new("systemd-analyze").arg("verify").arg(&here).output();
     let verified = verified.map_err(|error| Skipped(format!("systemd-analyze does not run: {error}")))?;
     let said = String::from_utf8_lossy(&verified.stderr);

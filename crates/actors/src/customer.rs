@@ -21,6 +21,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, CustomerRows};
+use baton_telemetry::trace::Trace;
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use jiff::Timestamp;
@@ -84,6 +85,7 @@ pub(crate) struct Decide {
     pub(crate) at: Option<Timestamp>,
     /// Nothing else of the customer is in flight: what was decided before is on disk.
     pub(crate) alone: bool,
+    pub(crate) trace: Trace,
 }
 
 impl Drop for BusyGuard {
@@ -146,7 +148,7 @@ impl ActiveCustomer {
         {
             return Some(Rc::clone(self).take_records(loaded).map(|()| decide).boxed_local());
         }
-        let Decide { number, command, at, alone } = decide;
+        let Decide { number, command, at, alone, trace } = decide;
         let State::Ready(customer) = state else {
             // The state is not to be trusted: the shard loads the customer again once nothing is in flight.
             self.give_back(number, Failure::NotDecided);
@@ -161,7 +163,9 @@ impl ActiveCustomer {
             self.context.enqueue(Decided::unwritten(number, self.id.clone(), answer));
             return None;
         }
-        let again = move |command| move |()| Decide { number, command, at, alone: false };
+        let mut span = trace.child(span_name(&command));
+        span.set("baton.shard", self.context.shard);
+        let again = move |command| move |()| Decide { number, command, at, alone: false, trace };
         match Self::decide(&self.context, customer, command.clone(), at) {
             Ok((decision, _)) if decision.answer == Answer::EventsNeeded => {
                 return Some(Rc::clone(self).read_events(customer.events_on_disk()).map(again(command)).boxed_local());
@@ -180,9 +184,11 @@ impl ActiveCustomer {
                 if at.is_none() {
                     self.permit_ahead(state, &mut decided);
                 }
+                decided.commit = span.trace().child("commit");
                 self.context.enqueue(decided);
             }
             Err(reason) => {
+                span.fail("panic");
                 *state = self.fault("a decision failed", &reason);
                 self.give_back(number, Failure::Failed { command: Box::new(command), reason });
             }
@@ -319,8 +325,16 @@ impl ActiveCustomer {
         }
         let changes = changes(&decision).collect();
         let (Decision { answer, timers, requests, .. }, Written { writes, outbox, facts }) = (decision, written);
-        let (customer, permits) = (self.id.clone(), Vec::new());
-        Decided { command, customer, writes, changes, facts, timers, outbox, requests, answer, settles, permits }
+        let unwritten = Decided::unwritten(command, self.id.clone(), answer);
+        Decided { writes, changes, facts, timers, outbox, requests, settles, ..unwritten }
+    }
+}
+
+fn span_name(command: &Command) -> &'static str {
+    match command {
+        Command::Permit { .. } => "permit",
+        Command::Settle { .. } | Command::NoteOutcome { .. } => "record outcome",
+        _ => "decide",
     }
 }
 

@@ -11,6 +11,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::attempts::HeldAttempt;
 use baton_ports::events::{EventAnswer, IngestEvent, Position, RetryReason, WhenParked};
 use baton_shard_protocol::entry::RowWrite;
+use baton_telemetry::trace::Trace;
 use jiff::Timestamp;
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
@@ -112,7 +113,7 @@ impl ShardHandle {
     pub async fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> Vec<EventAnswer> {
         let count = events.len();
         let (done, answers) = oneshot::channel();
-        match self.submit(Ingest { events, parked, done }) {
+        match self.submit(Ingest { events, parked, trace: Trace::current(), done }) {
             Ok(()) => answers.await.unwrap_or_else(|_| vec![EventAnswer::Unknown; count]),
             Err(reason) => vec![retry(reason); count],
         }
@@ -121,7 +122,7 @@ impl ShardHandle {
     /// Asks one customer to do something, and answers when that is applied.
     pub async fn command(&self, customer: CustomerId, command: Command) -> Result<(Answer, Position), CommandError> {
         let (done, fate) = oneshot::channel();
-        self.submit(Ask { customer, command, done }).map_err(CommandError::Retry)?;
+        self.submit(Ask { customer, command, trace: Trace::current(), done }).map_err(CommandError::Retry)?;
         match fate.await {
             Ok(Fate::Applied(answer, position)) => Ok((answer, position)),
             Ok(Fate::Retry(reason)) => Err(CommandError::Retry(reason)),

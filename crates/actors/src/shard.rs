@@ -51,6 +51,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::events::{Position, RetryReason};
 use baton_ports::replica::ApplyListener;
 use baton_shard_protocol::entry::RowWrite;
+use baton_telemetry::trace::Trace;
 use jiff::Timestamp;
 use tokio::sync::{oneshot, watch};
 
@@ -109,6 +110,7 @@ pub struct ShardActor {
 pub(crate) struct Ask {
     pub(crate) customer: CustomerId,
     pub(crate) command: Command,
+    pub(crate) trace: Trace,
     pub(crate) done: oneshot::Sender<Fate>,
 }
 
@@ -180,7 +182,7 @@ impl ShardActor {
         self.leading().filter(|_| !self.transfers.is_in_progress())
     }
 
-    /// Sends a command to a customer. `reply` is always called, once.
+    /// Sends a command to a customer. `reply` is always called, once. The decision belongs to the current trace.
     ///
     /// While stored events wait for a customer, their time stands still: no timer fires and no message goes out before those events. So
     /// does everybody's while the shard catches up.
@@ -275,7 +277,7 @@ impl Handler<Ask> for ShardActor {
     type Result = ();
 
     fn handle(&mut self, ask: Ask, ctx: &mut Context<Self>) {
-        let Ask { customer, command, done } = ask;
+        let Ask { customer, command, trace, done } = ask;
         let Some(context) = self.deciding() else {
             // Whoever asked may be gone: the answer is then of no use to anybody. So also below.
             let _ = done.send(Fate::Retry(RetryReason::NoLeader));
@@ -296,7 +298,7 @@ impl Handler<Ask> for ShardActor {
             }
             let _ = done.send(fate);
         });
-        self.send(&context, &customer, command, reply, ctx);
+        trace.sync_scope(|| self.send(&context, &customer, command, reply, ctx));
         self.take_given_back(&context, ctx);
         self.propose_batches(&context, ctx);
     }

@@ -51,7 +51,7 @@ impl pb::access_service_server::AccessService for AccessService {
     async fn list_keys(&self, request: Request<pb::ListKeysRequest>) -> Result<Response<pb::Keys>, Status> {
         let here = async |_| {
             let reports = self.keys.reports(false).await;
-            let keyring = with_uses(&self.keys.system.topology().keyring, &reports);
+            let keyring = with_uses(&self.keys.guard.all_keys(), &reports);
             Ok(pb::Keys { keys: keyring.keys.values().map(|key| key_to_pb(key)).collect() })
         };
         self.forwarder.decide(request, here, method!(AccessServiceClient::list_keys)).await
@@ -120,6 +120,9 @@ fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, Req
 
 /// Without spaces and brackets, so that it cannot pass for another one where it stands beside a person's name.
 fn name(text: &str) -> Result<KeyName, RequestError> {
+    if text.starts_with(Key::CONFIGURED) {
+        return Err(wrong("name", "this API key is in the nodes' configuration: change it there, and restart them"));
+    }
     if !text.chars().all(|sign| sign.is_alphanumeric() || "._-@".contains(sign)) {
         return Err(wrong("name", "may contain only letters, digits and `. _ - @`, as in `shop-backend`"));
     }
@@ -139,13 +142,14 @@ fn issued(key: Key, secret: String) -> pb::IssuedKey {
 }
 
 fn key_to_pb(key: &Key) -> pb::Key {
+    let is_stored = !key.name.as_str().starts_with(Key::CONFIGURED);
     pb::Key {
         name: key.name.to_string(),
         roles: key.roles.iter().map(ToString::to_string).collect(),
-        issue_time: Some(instant::to_pb(key.issued_at)),
+        issue_time: is_stored.then(|| instant::to_pb(key.issued_at)),
         expire_time: key.expires_at.map(instant::to_pb),
         last_use_time: key.last_used.map(instant::to_pb),
-        previous_expire_time: key.previous.as_ref().map(|(_, until)| instant::to_pb(*until)),
+        previous_expire_time: key.previous.as_ref().filter(|_| is_stored).map(|(_, until)| instant::to_pb(*until)),
         rate: key.rate.unwrap_or(0),
         browser: key.browser.is_some(),
         origins: key.browser.iter().flat_map(|browser| &browser.origins).map(ToString::to_string).collect(),

@@ -9,15 +9,23 @@ pub(crate) mod provider;
 pub(crate) mod schema;
 pub(crate) mod serve;
 
-use baton_config::TelemetryConfig;
+use baton_config::address::Addresses;
+use baton_config::{Config, TelemetryConfig};
 use baton_ctl::{Exit, Failure};
 use baton_telemetry::log::{self, LogConfig, LogFormat};
+use baton_telemetry::trace::Exporter;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Starts logging on standard error.
 fn start_logs(telemetry: &TelemetryConfig) -> Result<(), Failure> {
     log::redact_panics();
     log::start(&logs(telemetry)).map_err(|error| config::refused(&error))
+}
+
+/// Starts exporting traces, if that is configured.
+fn start_traces(node: &Config) -> Result<Option<Exporter>, Failure> {
+    let start = |endpoint| Exporter::start(endpoint, node.telemetry.trace_ratio, Addresses::of(node).peer);
+    node.telemetry.otlp_endpoint.as_deref().map(start).transpose().map_err(|error| config::refused(&error))
 }
 
 /// How a node logs.

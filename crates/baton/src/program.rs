@@ -167,10 +167,6 @@ mod tests {
         let service = include_str!("../../../cluster/systemd/baton-backup.service");
         let command = service.lines().find_map(|line| line.strip_prefix("ExecStart=")).unwrap();
         Program::try_parse_from(command.split_whitespace()).unwrap();
-        let job = include_str!("../../../cluster/kubernetes/backup.yaml");
-        let arguments = job.lines().find_map(|line| line.trim().strip_prefix("args: [")?.strip_suffix(']')).unwrap();
-        let arguments = arguments.split(", ").map(|argument| argument.trim_matches('"'));
-        Program::try_parse_from(["baton"].into_iter().chain(arguments)).unwrap();
     }
 
     #[test]

@@ -11,6 +11,7 @@ use baton_model::identity::MergeMode;
 use baton_model::ids::ClusterId;
 use baton_placement::layout::CAPACITY_MAX;
 
+use super::access::{self, SECRET_CHARS_MIN};
 use super::error::ConfigError;
 use super::{ActorsSection, ClusterConfig, Config, DeliveryConfig, ProviderKind, RaftConfig, StorageConfig};
 
@@ -28,6 +29,13 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
     actors(&config.actors)?;
     delivery(&config.delivery)?;
     config.sources.check()?;
+    access::check_keys(&config.keys)?;
+    within("telemetry.trace_ratio", config.telemetry.trace_ratio, 0.0..=1.0)?;
+    let token = config.cluster.join_token.as_ref();
+    if config.cluster.bootstrap && token.is_none_or(|token| token.expose().len() < SECRET_CHARS_MIN) {
+        let advice = format!("cluster.bootstrap requires at least {SECRET_CHARS_MIN} random characters");
+        return refuse("cluster.join_token", "missing or too short", advice);
+    }
     within("node.capacity", config.node.capacity, 1..=CAPACITY_MAX)?;
     within("clock.time_scale", config.clock.time_scale, 1..=1_000_000)?;
     if config.clock.time_scale != 1 && config.clock.test_start.is_some() {

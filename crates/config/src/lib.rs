@@ -29,7 +29,7 @@ mod sources;
 mod warnings;
 mod written;
 
-pub use access::{LimitsConfig, TlsConfig};
+pub use access::{KeyConfig, LimitsConfig, TlsConfig};
 pub use address::listen_address;
 pub use delivery::{ChannelConfig, DeliveryConfig, ProviderConfig, ProviderKind, RecipeConfig, SmtpSecurity};
 pub use error::ConfigError;
@@ -39,6 +39,7 @@ pub use public::PublicConfig;
 pub use recipe::read_recipe;
 pub use sources::{BrokerSecurity, ConnectionConfig, SigningConfig, SourcesConfig};
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -58,6 +59,8 @@ pub struct Config {
     pub cluster: ClusterConfig,
     /// Its certificate.
     pub tls: TlsConfig,
+    /// API keys that it accepts in addition to those that the cluster stores, by name.
+    pub keys: BTreeMap<String, KeyConfig>,
     /// How much its callers may hold.
     pub limits: LimitsConfig,
     /// Consensus.
@@ -74,7 +77,7 @@ pub struct Config {
     pub sources: SourcesConfig,
     /// The pages for customers.
     pub public: PublicConfig,
-    /// Logs.
+    /// Logs and traces.
     pub telemetry: TelemetryConfig,
 }
 
@@ -89,6 +92,8 @@ pub struct ClusterConfig {
     pub join_token: Option<Secret>,
     /// Peer addresses of nodes that are asked to take this one, as `host:port`. Not used once it is a node.
     pub seeds: Vec<String>,
+    /// The first seed initialises a cluster with `join_token` when all seeds have empty disks. `id` is then optional.
+    pub bootstrap: bool,
     /// How many shards the cluster is born with; 1 to 4,096. Never changed afterwards.
     pub shard_count: u32,
     /// The zone of customers about whom nothing better is known: an IANA name.
@@ -120,6 +125,7 @@ impl Default for ClusterConfig {
             id: String::new(),
             join_token: None,
             seeds: Vec::new(),
+            bootstrap: false,
             shard_count: 12,
             fallback_zone: "UTC".to_owned(),
             trigger_max_age_hours: 24,
@@ -282,7 +288,7 @@ fn instant<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<j
     deserializer.deserialize_str(parse_with::ParseWith(parse))
 }
 
-/// Logs.
+/// Logs and traces.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TelemetryConfig {
@@ -290,11 +296,21 @@ pub struct TelemetryConfig {
     pub filter: String,
     /// One JSON object a line instead of text.
     pub json: bool,
+    /// The base URL of an OTLP/HTTP receiver. Without it, nothing is traced.
+    #[serde(deserialize_with = "public::url")]
+    pub otlp_endpoint: Option<String>,
+    /// The share of calls without a `traceparent` that start a trace.
+    pub trace_ratio: f64,
 }
 
 impl Default for TelemetryConfig {
     fn default() -> Self {
-        Self { filter: "info,openraft=error,fjall=warn,lsm_tree=warn,sled=warn".to_owned(), json: false }
+        Self {
+            filter: "info,openraft=error,fjall=warn,lsm_tree=warn,sled=warn".to_owned(),
+            json: false,
+            otlp_endpoint: None,
+            trace_ratio: 0.01,
+        }
     }
 }
 

@@ -45,7 +45,7 @@ fn listen<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<SocketAdd
     deserializer.deserialize_str(ParseWith(parse))
 }
 
-fn url<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+pub(super) fn url<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     deserializer.deserialize_str(ParseWith(parse_url))
 }
 
@@ -73,7 +73,7 @@ fn parse_url(text: &str) -> Result<Option<String>, String> {
     }
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~%:[]/".contains(&byte);
     if !host.bytes().chain(path.bytes()).all(is_plain) {
-        return refuse("use only letters, digits, `-`, `.`, `_`, `~` and `%`, because links are appended to this URL");
+        return refuse("use only letters, digits, `-`, `.`, `_`, `~` and `%`, because paths are appended to this URL");
     }
     let url = format!("{scheme}://{}{path}", host.to_ascii_lowercase());
     if url.len() > URL_BYTES_MAX {

@@ -18,6 +18,8 @@ const SECRETS: &[&str] = &[
     "delivery.providers.*.authorization",
     "delivery.providers.*.password",
     "delivery.providers.*.secret",
+    "keys.*.previous",
+    "keys.*.secret",
     "sources.connections.*.password",
     "sources.connections.*.token",
     "sources.secrets.*.previous",

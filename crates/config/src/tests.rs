@@ -180,3 +180,19 @@ fn a_connection_that_would_never_work_is_refused_without_its_secret() {
         assert!(is_told && !error.contains("s3cret"), "{error}");
     }
 }
+
+#[test]
+fn a_weak_or_ambiguous_secret_is_refused_without_repeating_it() {
+    let secret = format!("secret = 'baton_{}'", "s3cret".repeat(6));
+    for (toml, expected) in [
+        ("keys.a = {roles = [], secret = 'baton_s3cret'}".to_owned(), "keys.a.secret must be `baton_` and at least 32"),
+        (format!("keys.a = {{roles = [], {secret}, previous = 's3cret'}}"), "keys.a.previous must be"),
+        (format!("keys.a = {{roles = ['root'], {secret}}}"), "unknown role `root`"),
+        (format!("keys.'a (socket)' = {{roles = [], {secret}}}"), "invalid name"),
+        (format!("keys.a = {{roles = [], {secret}}}\nkeys.b = {{roles = [], {secret}}}"), "also a secret of keys.a"),
+        ("cluster = {bootstrap = true, join_token = 's3cret'}".to_owned(), "at least 32 random characters"),
+    ] {
+        let error = load(&toml).unwrap_err();
+        assert!(error.contains(expected) && !error.contains("s3cret"), "{error}");
+    }
+}

@@ -3,14 +3,16 @@
 mod following;
 mod usage;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use baton_config::Config;
-use baton_model::access::{Attempt, KEY_PREFIX, KeyHash, Need, Principal, Refusal, SigningSecret, Transport};
+use baton_config::{Config, KeyConfig};
+use baton_model::access::{
+    Attempt, KEY_PREFIX, Key, KeyHash, Keyring, Need, Principal, Refusal, SigningSecret, Transport,
+};
 use baton_model::ids::NodeId;
 use baton_model::redaction::SignedLinks;
 use baton_net::{Certificates, PeerTls};
@@ -19,6 +21,7 @@ use baton_ports::gatekeeper::{Gatekeeper, Listed, Visit};
 use baton_ports::public_paths::{LINKS, SURVEY, TRACK};
 use baton_rpc::server::Entrance;
 use baton_telemetry::Metrics;
+use jiff::Timestamp;
 use ring::rand::{SecureRandom, SystemRandom};
 use sha2::{Digest, Sha256};
 use tokio::sync::{Notify, watch};
@@ -37,6 +40,8 @@ pub struct Guard {
     pub certificates: Option<Arc<Certificates>>,
     /// The node's metrics.
     pub metrics: Arc<Metrics>,
+    /// The keys of this node's configuration. The cluster does not store them.
+    configured: Keyring,
     clock: Arc<dyn Clock>,
     /// Shared with those who dial other nodes.
     is_closed: Arc<AtomicBool>,
@@ -52,8 +57,9 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// One that knows no key and no node yet.
+    /// One that knows only the configured keys, and no node yet.
     pub fn new(
+        keys: &BTreeMap<String, KeyConfig>,
         certificates: Option<Arc<Certificates>>,
         is_closed: bool,
         clock: Arc<dyn Clock>,
@@ -62,6 +68,7 @@ impl Guard {
         Arc::new(Self {
             certificates,
             metrics,
+            configured: configured(keys),
             clock,
             is_closed: Arc::new(is_closed.into()),
             topology: OnceLock::new(),
@@ -102,7 +109,22 @@ impl Guard {
 
     /// Checks the secret that issued an inbox key, as if its holder called now.
     pub fn admit_issuer(&self, secret: KeyHash) -> Result<Principal, Refusal> {
-        self.topology().keyring.admit(&self.attempt(Need::AnyKey, Transport::Tls, Some(secret)))
+        self.decide(&self.attempt(Need::AnyKey, Transport::Tls, Some(secret)))
+    }
+
+    /// The stored keys together with the configured ones.
+    pub fn all_keys(&self) -> Keyring {
+        let mut all = self.topology().keyring.clone();
+        all.keys.extend(self.configured.keys.clone());
+        all
+    }
+
+    fn decide(&self, attempt: &Attempt) -> Result<Principal, Refusal> {
+        if attempt.key.as_ref().is_none_or(|hash| self.configured.find(hash).is_none()) {
+            return self.topology().keyring.admit(attempt);
+        }
+        // The cluster cannot revoke a configured key, so it works even on a node that has lost contact.
+        self.configured.admit(&Attempt { is_closed: self.is_closed(), keyring_age: Duration::ZERO, ..attempt.clone() })
     }
 
     fn attempt(&self, need: Need, transport: Transport, key: Option<KeyHash>) -> Attempt {
@@ -124,7 +146,7 @@ impl Guard {
 impl Gatekeeper for Guard {
     fn admit(&self, visit: &Visit) -> Result<Principal, Refusal> {
         let attempt = self.attempt(visit.method.need, visit.transport, visit.key.as_deref().map(hash));
-        let admitted = self.topology().keyring.admit(&attempt);
+        let admitted = self.decide(&attempt);
         match (&admitted, visit.from) {
             (Ok(principal), _) => self.usage().served(visit, principal, attempt.now),
             (Err(Refusal::UnknownKey), Some(caller)) => {
@@ -169,6 +191,26 @@ impl Gatekeeper for Guard {
         };
         Listed::At(address)
     }
+}
+
+/// The keyring of a configuration that has been checked.
+fn configured(keys: &BTreeMap<String, KeyConfig>) -> Keyring {
+    let keys = keys.iter().filter_map(|(name, key)| {
+        let roles: BTreeSet<_> = key.roles.iter().flat_map(|role| role.parse()).collect();
+        let key = Key {
+            name: Key::configured_name(name)?,
+            roles: roles.into_iter().collect(),
+            hash: hash(key.secret.expose()),
+            previous: key.previous.as_ref().map(|secret| (hash(secret.expose()), Timestamp::MAX)),
+            issued_at: Timestamp::MIN,
+            expires_at: None,
+            rate: None,
+            last_used: None,
+            browser: None,
+        };
+        Some((key.name.clone(), Arc::new(key)))
+    });
+    Keyring { keys: keys.collect(), ..Keyring::default() }
 }
 
 /// The links whose holder can act as a customer: unsubscribe, or count as an open or a click.

@@ -24,6 +24,7 @@ use baton_net::Origin;
 use baton_ports::events::IngestEvent;
 use baton_ports::gatekeeper::{Gatekeeper, Visit};
 use baton_ports::intake::{Identity, Intake, Posted, Unreadable};
+use baton_telemetry::trace::Span;
 use baton_wire::event::{CustomerEvent, EventError};
 use baton_wire::segment::{self, Call, Endpoint};
 use ring::rand::{SystemRandom, generate};
@@ -100,7 +101,10 @@ impl SegmentApi {
             let key = shown.map_or_else(|| admit(request.write_key().map(str::to_owned)), Ok)?;
             (key, calls(&request, &mut held, self.intake.has_visitors())?)
         };
-        answer::of(&self.intake.take(key, calls).await)
+        // A browser key is public, so its callers must not choose what is sampled.
+        let headers = if key.browser.is_some() { HeaderMap::new() } else { head.headers };
+        let span = Span::server("POST /v1/{call}", &headers);
+        answer::of(&span.trace().scope(self.intake.take(key, calls)).await)
     }
 
     fn admit(

@@ -25,6 +25,7 @@ use baton_model::source::SourceCounts;
 use baton_net::Origin;
 use baton_ports::gatekeeper::{Gatekeeper, Visit};
 use baton_ports::webhooks::{Proof, WebhookReceipt, WebhookRequest, Webhooks};
+use baton_telemetry::trace::Span;
 use baton_wire::limits::PAYLOAD_BYTES_MAX;
 use serde_json::json;
 
@@ -79,8 +80,11 @@ impl WebhookApi {
         let mut held = self.budget.hold();
         let Arrived { unpacked, packed } = held.read(&head.headers, body, PAYLOAD_BYTES_MAX).await?;
         let (url, headers) = (url_of(self.url.as_deref(), origin, &head, 2), without_credentials(&head.headers));
-        let receipt =
-            self.webhooks.take(WebhookRequest { source, proof, url, headers, body: unpacked, packed }).await?;
+        // A signature is verified only later, so its sender must not choose what is sampled.
+        let span =
+            Span::server("POST /in/{source}", &if proof == Proof::Key { head.headers } else { HeaderMap::new() });
+        let request = WebhookRequest { source, proof, url, headers, body: unpacked, packed };
+        let receipt = span.trace().scope(self.webhooks.take(request)).await?;
         // It has earned its place at a full port.
         origin.admitted.get_or_init(|| None);
         Ok(receipt)

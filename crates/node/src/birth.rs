@@ -4,6 +4,7 @@
 //! node.json there ─────────────────────────────────────────────▶ the node of that file
 //! empty disk ─┬─ --init, dev, demo ── found a cluster of one ──▶ node 1
 //!             ├─ cluster.join_token ── ask a seed, until it says yes ──▶ node n
+//!             │    └─ cluster.bootstrap, first seed, and all seeds are new ──▶ node 1
 //!             └─ else ── wait for `baton cluster init` ────────▶ node 1
 //! ```
 
@@ -12,7 +13,7 @@ mod waiting;
 use std::sync::Arc;
 
 use baton_config::Config;
-use baton_control::membership::bootstrap::{IF_CLUSTER_IS_GONE, check_joining, found, join};
+use baton_control::membership::bootstrap::{advice, check_joining, found, join};
 use baton_control::membership::identity::Identity;
 use baton_model::format::Format;
 use baton_net::Certificates;
@@ -50,9 +51,9 @@ pub(crate) async fn identity(
         Birth::Alone => Ok(found(config, &FoundRequest { nodes: 1, cluster: None, by: BY_ITSELF.to_owned() })?.0),
         Birth::AsConfigured if config.cluster.join_token.is_some() => {
             let detail = format!(
-                "this node is joining its cluster, but no seed has accepted it yet: {} (cluster.seeds). \
-                 {IF_CLUSTER_IS_GONE}",
-                config.cluster.seeds.join(", ")
+                "this node is joining its cluster, but no seed has accepted it yet: {} (cluster.seeds). {}",
+                config.cluster.seeds.join(", "),
+                advice(&config.cluster)
             );
             let (guard, obstacle) = (waiting::guard(config, certificates), Obstacle { reason: "no_cluster", detail });
             Box::pin(waiting::alive(config, &guard, obstacle, async { Ok(join(config, certificates).await?) })).await

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use baton_model::value::Value;
 use baton_ports::channel::{Delivery, Outcome, Provider, Rendered, Request};
+use baton_telemetry::trace::Trace;
 use futures::future::BoxFuture;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Client, Method, Response, Url};
@@ -129,7 +130,7 @@ impl Provider for CallProvider {
                 Ok(prepared) => prepared,
                 Err(reason) => return Outcome::FailedForGood { reason },
             };
-            match prepared.send().await {
+            match prepared.headers(Trace::current().headers()).send().await {
                 Ok(response) => {
                     let (status, headers) = (response.status().as_u16(), response.headers().clone());
                     let body = match read_whole(response).await {

@@ -17,6 +17,7 @@ use baton_model::value::Fields;
 use baton_ports::callbacks::References;
 use baton_ports::channel::{Delivery, Outcome, Provider};
 use baton_provider_recipe::{Account, AccountError, Auth, HttpRequest};
+use baton_telemetry::trace::Trace;
 use futures::future::BoxFuture;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Client, Method, Request, StatusCode, Url};
@@ -174,6 +175,7 @@ impl HttpProvider {
             transcript.request =
                 Some(shown(&format!("{} {}", request.method(), request.url()), request.headers(), &plain));
         }
+        request.headers_mut().extend(Trace::current().headers());
         let response = self.client.execute(request).await.map_err(|error| match Forbidden::behind(&error) {
             Some(forbidden) => for_good(self.refuse(&forbidden.to_string())),
             None => match lost(&error) {

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use baton_ports::channel::{Delivery, Outcome, Provider};
+use baton_telemetry::trace::Trace;
 use futures::future::BoxFuture;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use reqwest::{Client, ClientBuilder, Response, Url, redirect};
@@ -103,7 +104,8 @@ impl Provider for WebhookProvider {
     fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome> {
         Box::pin(async move {
             let body = json!({"type": "message.send", "data": payload::send(&delivery)}).to_string().into_bytes();
-            let headers = self.headers(&delivery, &body);
+            let mut headers = self.headers(&delivery, &body);
+            headers.extend(Trace::current().headers());
             match self.client.post(self.url.clone()).headers(headers).body(body).send().await {
                 Ok(response) => {
                     let (status, headers) = (response.status().as_u16(), response.headers().clone());

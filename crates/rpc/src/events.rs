@@ -60,6 +60,7 @@ impl pb::event_service_server::EventService for EventService {
         request: Request<Streaming<pb::IngestStreamRequest>>,
     ) -> Result<Response<Self::IngestStreamStream>, Status> {
         let pass = request.extensions().get::<Arc<Pass>>().cloned();
+        let headers = request.metadata().clone().into_headers();
         let requests = request.into_inner().then(move |request| {
             let pass = pass.clone();
             async move {
@@ -75,6 +76,7 @@ impl pb::event_service_server::EventService for EventService {
             requests.boxed(),
             self.ending.clone(),
             stream::ANSWER_WITHIN,
+            headers,
         );
         Ok(Response::new(session.responses().boxed()))
     }

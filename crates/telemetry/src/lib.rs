@@ -1,10 +1,11 @@
-//! Logging ([`log`]) and Prometheus metrics ([`Metrics`]) for a node.
+//! Logging ([`log`]), Prometheus metrics ([`Metrics`]) and OpenTelemetry traces ([`trace`]) for a node.
 //!
 //! Telemetry is output only: no decision may depend on what is recorded here. Of Baton's crates, this one may depend
 //! only on `baton-model`.
 
 pub mod log;
 mod metrics;
+pub mod trace;
 
 pub use metrics::{
     Bound, DiskState, EventResult, METRICS_CONTENT_TYPE, Metrics, NodeState, PLAIN_METRICS_CONTENT_TYPE, PeerState,

@@ -18,7 +18,7 @@ use serde_json::Value;
 use peer::Running;
 use subject::{SUBJECTS, Subject, Workload};
 
-use crate::stage::cargo_in;
+use crate::stage::build;
 
 /// Where the tables are written.
 const RESULTS: &str = "target/peers/results.md";
@@ -132,15 +132,4 @@ fn measure(
     let output = bench.output().context("baton cannot be started")?;
     let report = serde_json::from_slice(&output.stdout);
     report.with_context(|| String::from_utf8_lossy(&output.stderr).lines().last().unwrap_or_default().to_owned())
-}
-
-/// Builds a workspace for release; returns the folder with its programs.
-fn build(root: &Path, manifest: &str, target: &str, more: &[&str]) -> anyhow::Result<PathBuf> {
-    println!("building {manifest}");
-    let target = root.join(target);
-    let mut command = cargo_in(root);
-    command.args(["build", "--quiet", "--locked", "--release", "--manifest-path", manifest]).args(more);
-    let built = command.arg("--target-dir").arg(&target).status().context("cargo cannot be started")?;
-    ensure!(built.success(), "{manifest} does not compile");
-    Ok(target.join("release"))
 }

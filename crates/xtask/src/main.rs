@@ -9,6 +9,7 @@
 
 mod bench_peers;
 mod bench_quick;
+mod dist;
 mod fix;
 mod stage;
 mod tidy;
@@ -44,6 +45,8 @@ enum Task {
     ///
     /// Runs the same workloads on each system in turn, and writes a table of ratios to the `target` directory.
     BenchPeers(bench_peers::Options),
+    /// Build a release archive and a Debian package
+    Dist(dist::Options),
 }
 
 fn main() -> anyhow::Result<ExitCode> {
@@ -53,6 +56,7 @@ fn main() -> anyhow::Result<ExitCode> {
         Task::Tidy => tidy::run(root())?,
         Task::BenchQuick { update } => bench_quick::run(root(), update)?,
         Task::BenchPeers(options) => bench_peers::run(root(), &options)?,
+        Task::Dist(options) => dist::run(root(), &options).map(|()| true)?,
     };
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -3,11 +3,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 
 /// What became of a stage, for the summary.
 pub struct Outcome {
@@ -49,6 +49,17 @@ pub fn cargo_in(root: &Path) -> Command {
     }
     cargo.current_dir(root);
     cargo
+}
+
+/// Builds a workspace for release; returns the folder with its programs.
+pub fn build(root: &Path, manifest: &str, target: &str, more: &[&str]) -> anyhow::Result<PathBuf> {
+    println!("building {manifest}");
+    let target = root.join(target);
+    let mut command = cargo_in(root);
+    command.args(["build", "--quiet", "--locked", "--release", "--manifest-path", manifest]).args(more);
+    let built = command.arg("--target-dir").arg(&target).status().context("cargo cannot be started")?;
+    ensure!(built.success(), "{manifest} does not compile");
+    Ok(target.join("release"))
 }
 
 /// Runs `work` as the stage that `command` repeats.

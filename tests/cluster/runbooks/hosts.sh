@@ -2,7 +2,7 @@
 
 # Rewrites the paths and addresses of a command or a file for $host. The mail relay is $NETWORK.25.
 localise() {
-    sed "s,/etc/,$HOME/hosts/$host/etc/,g; s,/var/lib/,$HOME/hosts/$host/,g; s,/usr/local/bin/,,g
+    sed "s,/etc/,$HOME/hosts/$host/etc/,g; s,/var/lib/,$HOME/hosts/$host/,g
          s,0\.0\.0\.0,$host,g; s,node-\(.\)\.example\.internal,$NETWORK.\1,g
          s,^host = \"smtp\..*,host = \"$NETWORK.25\",; s,^port = 587,port = 2525\nsecurity = \"plaintext\","
 }

@@ -13,6 +13,7 @@ use baton_customer::Command;
 use baton_model::ids::Epoch;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
+use baton_telemetry::trace::Trace;
 use jiff::Timestamp;
 use tokio::sync::oneshot;
 
@@ -105,7 +106,7 @@ impl ActiveCustomers {
         at: Option<Timestamp>,
     ) {
         let alone = customer.in_flight() == 1;
-        self.queue.push(customer, Decide { number, command, at, alone });
+        self.queue.push(customer, Decide { number, command, at, alone, trace: Trace::current() });
     }
 
     /// Has the customer loaded again once nothing of theirs is in flight.

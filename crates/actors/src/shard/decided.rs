@@ -14,6 +14,7 @@ use baton_ports::events::{Position, RetryReason};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::Fact;
 use baton_storage::records;
+use baton_telemetry::trace::Span;
 
 use crate::customer::BusyGuard;
 use crate::shard::ShardActor;
@@ -47,13 +48,28 @@ pub(crate) struct Decided {
     pub(crate) settles: Option<SendId>,
     /// Answers to whoever will attempt the sends that it released, as far as they were asked for ahead.
     pub(crate) permits: Vec<(SendId, Answer)>,
+    /// Lasts until the decision is applied. The sends that it released continue its trace.
+    pub(crate) commit: Span,
 }
 
 impl Decided {
     /// An answer for which nothing is written. It still waits for what was decided before.
     pub(crate) fn unwritten(command: CommandNumber, customer: CustomerId, answer: Answer) -> Self {
-        let (writes, changes, facts, timers, outbox, requests, permits) = Default::default();
-        Self { command, customer, writes, changes, facts, timers, outbox, requests, answer, settles: None, permits }
+        let (writes, changes, facts, timers, outbox, requests, permits, commit) = Default::default();
+        Self {
+            command,
+            customer,
+            writes,
+            changes,
+            facts,
+            timers,
+            outbox,
+            requests,
+            answer,
+            settles: None,
+            permits,
+            commit,
+        }
     }
 
     /// Takes the permit of a send that this released into the same write. A row that both write is written once.

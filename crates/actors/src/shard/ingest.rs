@@ -18,6 +18,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
 use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
+use baton_telemetry::trace::Trace;
 use tokio::sync::oneshot;
 
 use crate::ports::Bound;
@@ -46,6 +47,7 @@ const SMALL_CALL_EVENTS_MAX: usize = 4;
 pub(crate) struct Ingest {
     pub(crate) events: Vec<IngestEvent>,
     pub(crate) parked: WhenParked,
+    pub(crate) trace: Trace,
     pub(crate) done: oneshot::Sender<Vec<EventAnswer>>,
 }
 
@@ -198,7 +200,7 @@ impl ShardActor {
     }
 
     fn take_events(&mut self, context: &Rc<ShardContext>, call: Ingest, pass: Option<Rc<()>>, ctx: &mut Context<Self>) {
-        let Ingest { events, parked, done } = call;
+        let Ingest { events, parked, trace, done } = call;
         let stores = parked == WhenParked::Store && context.format() >= Format::BACKLOGS;
         let is_catching_up = self.is_catching_up();
         let open = events.len();
@@ -219,7 +221,8 @@ impl ShardActor {
                 Some(reason) => reply(self, ctx, Fate::Retry(reason)),
                 None => {
                     let reply = if stores { or_defer(context, &customer, &event, reply) } else { reply };
-                    self.send(context, &customer, Command::Ingest(Box::new(event)), reply, ctx);
+                    let command = Command::Ingest(Box::new(event));
+                    trace.clone().sync_scope(|| self.send(context, &customer, command, reply, ctx));
                 }
             }
         }
@@ -274,8 +277,9 @@ mod tests {
         let mut turns = Turns::default();
         let (given_up, _) = oneshot::channel();
         let (done, _waits) = oneshot::channel();
-        turns.add(at(1), Ingest { events: Vec::new(), parked: WhenParked::Retry, done: given_up });
-        turns.add(at(2), Ingest { events: Vec::new(), parked: WhenParked::Retry, done });
+        let call = |done| Ingest { events: Vec::new(), parked: WhenParked::Retry, trace: Trace::default(), done };
+        turns.add(at(1), call(given_up));
+        turns.add(at(2), call(done));
         assert_eq!(turns.next_since(), Some(at(2)), "how long the first waited says nothing about the second");
         assert!(turns.next().is_some() && turns.next_since().is_none());
     }

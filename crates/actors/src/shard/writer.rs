@@ -271,7 +271,10 @@ impl ShardActor {
                 Told::Unknown => Fate::Unknown(answer),
             };
             match item {
-                Item::Decision(Decided { command, customer, answer, permits, .. }) => {
+                Item::Decision(Decided { command, customer, answer, permits, mut commit, .. }) => {
+                    if !matches!(told, Told::Applied(_)) {
+                        commit.fail("leadership_lost");
+                    }
                     let fate_of_command = fate(answer);
                     let permits: Vec<_> = permits.into_iter().map(|(send, permit)| (send, fate(permit))).collect();
                     for (send, permit) in permits {
@@ -298,7 +301,7 @@ impl ShardActor {
 
     /// A decision is durable: its timers are armed, its sends released, and whoever asked is told.
     fn decision_applied(&mut self, context: &Rc<ShardContext>, seq: Seq, decided: Decided, ctx: &mut Context<Self>) {
-        let Decided { command, customer, timers, outbox, requests, answer, mut permits, .. } = decided;
+        let Decided { command, customer, timers, outbox, requests, answer, mut permits, commit, .. } = decided;
         self.requests.add(requests);
         let position = self.position(context, seq);
         for change in timers {
@@ -312,7 +315,9 @@ impl ShardActor {
                 QueueChange::Release(send, queue) => {
                     let permit = permits.iter().position(|(permitted, _)| *permitted == send);
                     let permit = permit.map(|at| Fate::of(permits.swap_remove(at).1, position));
-                    self.released(context, (send, &customer), queue, permit, ctx);
+                    let mut waiting = WaitingSend::new(send, customer.clone(), context.machine_now());
+                    waiting.trace = commit.trace();
+                    self.released(context, waiting, queue, permit, ctx);
                 }
                 QueueChange::Withdraw(send) => self.deliveries.outbox.withdraw(send),
             }

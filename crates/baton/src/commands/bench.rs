@@ -32,7 +32,7 @@ pub(crate) struct Bench {
 
 impl Bench {
     pub(crate) async fn run(self, named: Option<ClientConfig>) -> Result<Answer, Failure> {
-        super::start_logs(&TelemetryConfig { filter: "error".to_owned(), json: false })?;
+        super::start_logs(&TelemetryConfig { filter: "error".to_owned(), ..TelemetryConfig::default() })?;
         bench::run(self.workload, named).await.map_err(|error| match error.downcast::<Failure>() {
             Ok(failure) => failure,
             Err(error) => Failure::new(Exit::Failed, format!("{error:#}"), ""),

@@ -44,6 +44,7 @@ impl ConfigVerb {
 /// Does all that `baton serve` does before it opens a folder or a port.
 fn check(loaded: &LoadedConfig) -> Result<Answer, Failure> {
     log::check(&super::logs(&loaded.config.telemetry)).map_err(|error| refused(&error))?;
+    super::start_traces(&loaded.config)?;
     Node::check(&loaded.config).map_err(|error| refused(&error))?;
     let warnings = loaded.warnings();
     let lines = ["the configuration is valid".to_owned()].into_iter();

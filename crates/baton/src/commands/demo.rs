@@ -41,7 +41,7 @@ pub(crate) struct Demo {
 
 impl Demo {
     pub(crate) async fn run(self) -> Result<Answer, Failure> {
-        let telemetry = baton_config::TelemetryConfig { filter: self.log, json: false };
+        let telemetry = baton_config::TelemetryConfig { filter: self.log, ..Default::default() };
         super::start_logs(&telemetry)?;
         if self.kill_leader_at.is_some() && self.nodes == 1 {
             return Err(Failure::usage("--kill-leader-at requires more than one node", "add `--nodes 3`"));

@@ -29,10 +29,12 @@ const PAGES: ([u8; 4], u16) = ([127, 0, 0, 1], 7403);
 const PROVIDER: &str = "file";
 
 /// What a throwaway node has of its own, whatever the environment says: its disk, its providers, and the cluster that it is.
-const OWN: [&str; 10] = [
+const OWN: [&str; 12] = [
+    "keys",
     "tls",
     "storage",
     "delivery",
+    "cluster.bootstrap",
     "cluster.id",
     "cluster.join_token",
     "cluster.join_token_file",
@@ -94,6 +96,7 @@ impl Dev {
         let messages = self.messages.clone().unwrap_or_else(|| folder.path().join("messages.jsonl"));
         let config = self.config(messages.clone())?;
         super::start_logs(&config.telemetry)?;
+        let _exporter = super::start_traces(&config)?;
         let pages = config.public.url.clone().unwrap_or_default();
         let count = usize::try_from(self.nodes).unwrap_or(1);
         let nodes = Nodes::start(config, count, folder.path(), &[]).await.map_err(|error| {

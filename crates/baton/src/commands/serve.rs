@@ -33,6 +33,7 @@ impl Serve {
         let loaded = LoadedConfig::load(self.config.as_deref(), &flags);
         let loaded = loaded.map_err(|error| super::config::refused(&error))?;
         super::start_logs(&loaded.config.telemetry)?;
+        let _exporter = super::start_traces(&loaded.config)?;
         loaded.log_warnings();
         super::outlive_file_limits()?;
         let birth = if self.init { Birth::Alone } else { Birth::AsConfigured };

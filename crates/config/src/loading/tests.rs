@@ -326,7 +326,7 @@ fn what_has_no_effect_is_a_warning_with_what_was_meant() {
 #[test]
 fn a_node_for_trials_has_its_own_defaults_and_hears_only_some_keys() {
     let own = Config {
-        telemetry: super::super::TelemetryConfig { filter: "warn".to_owned(), json: false },
+        telemetry: super::super::TelemetryConfig { filter: "warn".to_owned(), ..Default::default() },
         ..Config::default()
     };
     let flags = [("node.zone", "b".into())];

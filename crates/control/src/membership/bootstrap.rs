@@ -11,8 +11,9 @@ use baton_model::format::Format;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::{Certificates, PeerTls};
 use baton_rpc::peer::channels::{Caller, PeerChannels};
-use baton_rpc::peer::join::{JoinError, JoinRequest, JoinToken, Joined, join as ask_to_join};
+use baton_rpc::peer::join::{ANY_CLUSTER, JoinError, JoinRequest, JoinToken, Joined, join as ask_to_join};
 use baton_rpc::server::founding::{FoundRequest, Founded};
+use futures::future::join_all;
 use tokio::net::TcpListener;
 
 use super::address_proof;
@@ -27,8 +28,11 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 const ROUNDS_PER_LINE: u32 = 40;
 
 /// The token of a cluster that is gone keeps a node from initialising a new one.
-pub const IF_CLUSTER_IS_GONE: &str = "If that cluster no longer exists, delete cluster.join_token and cluster.id (in join.env, .env or \
+const IF_CLUSTER_IS_GONE: &str = "If that cluster no longer exists, delete cluster.join_token and cluster.id (in join.env, .env or \
                                   the secret baton-join), restart this node and run `baton cluster init`";
+
+/// How often the first seed checks whether all others are new.
+const PROBE_EVERY: Duration = Duration::from_secs(1);
 
 /// Why a node cannot join a cluster.
 #[derive(Debug, thiserror::Error)]
@@ -62,10 +66,13 @@ pub enum BootstrapError {
 
 /// Founds a cluster on an empty disk.
 pub fn found(config: &Config, request: &FoundRequest) -> Result<(Identity, Founded), IdentityError> {
+    found_with(config, request, draw_token())
+}
+
+fn found_with(config: &Config, request: &FoundRequest, token: JoinToken) -> Result<(Identity, Founded), IdentityError> {
     let configured = config.cluster.id.parse().ok();
     let drawn = || ClusterId(uuid::Uuid::new_v4().as_u128());
     let cluster = request.cluster.or(configured).unwrap_or_else(drawn);
-    let token = draw_token();
     let founding = Founding {
         nodes: request.nodes.max(1),
         token_hash: hash(&token),
@@ -89,7 +96,7 @@ struct Joining<'c> {
 impl<'c> Joining<'c> {
     fn of(config: &'c ClusterConfig) -> Result<Self, BootstrapError> {
         let refused = |reason: &str| BootstrapError::Unfit { reason: reason.to_owned() };
-        let cluster = config.id.parse();
+        let cluster = if config.bootstrap && config.id.is_empty() { Ok(ANY_CLUSTER) } else { config.id.parse() };
         let cluster = cluster
             .map_err(|_| refused("cluster.id is missing: set it to the id that `baton cluster token` prints"))?;
         if config.seeds.is_empty() {
@@ -110,7 +117,14 @@ pub fn check_joining(config: &ClusterConfig) -> Result<(), BootstrapError> {
     Joining::of(config).map(drop)
 }
 
-/// Joins the configured cluster.
+/// What to do if no seed accepts this node.
+pub fn advice(config: &ClusterConfig) -> &'static str {
+    let automatic = "The first seed initialises a new cluster once every seed is running with an empty data directory, \
+                     and has its entry of cluster.seeds as node.advertise_peer";
+    if config.bootstrap { automatic } else { IF_CLUSTER_IS_GONE }
+}
+
+/// Joins the configured cluster. With `cluster.bootstrap`, the first seed initialises it instead if it does not exist.
 pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> Result<Identity, BootstrapError> {
     let Joining { cluster, token, seeds } = Joining::of(&config.cluster)?;
     let joining = &config.cluster;
@@ -134,20 +148,41 @@ pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> 
     let tls = certificates.cloned().map(|certificates| PeerTls { certificates, is_required });
     let peers = PeerChannels::new(Caller { cluster, node: NodeId(0) }, config.node.dial.clone(), tls);
     let joined = tokio::select! {
-        joined = ask_seeds(&peers, seeds, &request) => joined?,
-        never = address_proof::answer(listener, &nonce) => match never {},
+        joined = ask_seeds(&peers, joining, &request) => joined?,
+        never = address_proof::answer(listener, &nonce, &request.peer_address) => match never {},
+        () = all_are_new(&peers, &seeds[1..]), if joining.bootstrap && seeds[0] == request.peer_address => {
+            tracing::warn!("no seed belongs to a cluster: initialising a new one (cluster.bootstrap)");
+            let nodes = u32::try_from(seeds.len()).unwrap_or(u32::MAX);
+            let init = FoundRequest { nodes, cluster: None, by: "bootstrap".to_owned() };
+            return Ok(found_with(config, &init, request.token.clone())?.0);
+        }
     };
+    let cluster = joined.cluster.or((cluster != ANY_CLUSTER).then_some(cluster)).ok_or_else(|| {
+        BootstrapError::Unfit { reason: "the cluster has nodes of an earlier release: set cluster.id".to_owned() }
+    })?;
     let mut identity = Identity::new(cluster, joined.node, joined.system_replica, joined.shard_count, None);
     identity.closed = joined.is_closed;
     identity.write(folder)?;
     Ok(identity)
 }
 
+/// Waits until each of the seeds confirms that it belongs to no cluster. A silent one may have the data of a cluster, so a majority is not
+/// enough.
+async fn all_are_new(peers: &PeerChannels, seeds: &[String]) {
+    while join_all(seeds.iter().map(|seed| address_proof::is_new(peers.dialled(seed), seed))).await.contains(&false) {
+        tokio::time::sleep(PROBE_EVERY).await;
+    }
+}
+
 /// Asks one seed after the other until one accepts this node, or refuses it permanently.
-async fn ask_seeds(peers: &PeerChannels, seeds: &[String], request: &JoinRequest) -> Result<Joined, BootstrapError> {
+async fn ask_seeds(
+    peers: &PeerChannels,
+    config: &ClusterConfig,
+    request: &JoinRequest,
+) -> Result<Joined, BootstrapError> {
     let mut round = 0;
     loop {
-        for seed in seeds {
+        for seed in &config.seeds {
             match ask_to_join(peers, seed, request.clone()).await {
                 Ok(joined) => {
                     tracing::info!(node = %joined.node, seed, "this node joined the cluster");
@@ -159,7 +194,8 @@ async fn ask_seeds(peers: &PeerChannels, seeds: &[String], request: &JoinRequest
                         tracing::info!(
                             seed,
                             reason,
-                            "no seed has accepted this node yet; retrying. {IF_CLUSTER_IS_GONE}"
+                            "no seed has accepted this node yet; retrying. {}",
+                            advice(config)
                         );
                     }
                 }

@@ -45,9 +45,10 @@ impl SystemGroup {
             );
             return Err(MembershipError::Invalid { field: "format", message });
         }
-        let (shard_count, is_closed) = (cluster.shard_count, topology.keyring.is_closed);
+        let (id, shard_count, is_closed) = (cluster.cluster, cluster.shard_count, topology.keyring.is_closed);
+        let joined = |node, system_replica| Joined { cluster: Some(id), node, system_replica, shard_count, is_closed };
         if let Some(known) = topology.nodes.values().find(|node| node.nonce == request.nonce) {
-            return Ok(Joined { node: known.node, system_replica: known.system_replica, shard_count, is_closed });
+            return Ok(joined(known.node, known.system_replica));
         }
         let is_in_use = |node: &&NodeRecord| node.peer_address == request.peer_address && !away.contains(&node.node);
         if let Some(NodeRecord { node, peer_address, .. }) = topology.nodes.values().find(is_in_use) {
@@ -79,7 +80,7 @@ impl SystemGroup {
         let written = writer.write(vec![cluster_write(&cluster), node_write(&record)], version).await;
         written.map_err(|error| unavailable(error.to_string()))?;
         tracing::info!(node = %record.node, address = record.peer_address, zone = record.zone, "a node joined");
-        Ok(Joined { node: record.node, system_replica: record.system_replica, shard_count, is_closed })
+        Ok(joined(record.node, record.system_replica))
     }
 
     /// Whether the caller answers at the address of a silent member. Only a caller with the join token is probed.

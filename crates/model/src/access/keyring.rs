@@ -71,6 +71,16 @@ pub enum KeyError {
 }
 
 impl Key {
+    /// Begins the name of a key from a node's configuration. The name of a stored key has no colon, so the two never collide.
+    pub const CONFIGURED: &str = "config:";
+
+    /// The name of the key that a node's configuration lists under `name`, if that is valid. Environment variables spell a hyphen as `_`.
+    pub fn configured_name(name: &str) -> Option<KeyName> {
+        let name = name.replace('_', "-");
+        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+        format!("{}{name}", Self::CONFIGURED).parse().ok().filter(|_| is_plain)
+    }
+
     /// Whether one of its roles includes that one.
     pub fn has(&self, role: Role) -> bool {
         self.roles.iter().any(|own| own.includes(role))
@@ -197,7 +207,7 @@ impl Keyring {
     }
 
     /// The key of a secret, and when that secret ends.
-    pub(super) fn find(&self, hash: &KeyHash) -> Option<(&Arc<Key>, Option<Timestamp>)> {
+    pub fn find(&self, hash: &KeyHash) -> Option<(&Arc<Key>, Option<Timestamp>)> {
         self.keys.values().find_map(|key| match &key.previous {
             _ if key.hash == *hash => Some((key, key.expires_at)),
             Some((previous, until)) if previous == hash => Some((key, Some(*until))),

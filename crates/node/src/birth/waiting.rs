@@ -19,7 +19,7 @@ use crate::start_error::StartError;
 
 /// Who is let in meanwhile. A node with a certificate is closed already and has no keys, so its cluster is founded over its socket.
 pub(super) fn guard(config: &Config, certificates: Option<&Arc<Certificates>>) -> Arc<Guard> {
-    Guard::new(certificates.cloned(), config.tls.is_on(), Arc::new(WallClock::default()), Arc::default())
+    Guard::new(&config.keys, certificates.cloned(), config.tls.is_on(), Arc::new(WallClock::default()), Arc::default())
 }
 
 /// Waits until an operator founds the cluster on this node.

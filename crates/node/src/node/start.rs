@@ -155,7 +155,8 @@ impl Context {
     fn new(config: Config, identity: Identity, certificates: Option<Arc<Certificates>>) -> Self {
         let (addresses, clocks) = (Addresses::of(&config), Clocks::of(&config.clock));
         let metrics = Arc::<Metrics>::default();
-        let guard = Guard::new(certificates, identity.closed, Arc::clone(&clocks.clock), Arc::clone(&metrics));
+        let guard =
+            Guard::new(&config.keys, certificates, identity.closed, Arc::clone(&clocks.clock), Arc::clone(&metrics));
         Self { config, identity, addresses, clocks, metrics, guard, background: Background::default() }
     }
 

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use baton_model::text_id::{CustomerId, MessageId};
 use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
+use baton_telemetry::trace::Span;
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
 use futures::future::BoxFuture;
@@ -21,6 +22,7 @@ use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 use tokio::sync::watch;
 use tonic::Status;
+use tonic::codegen::http::HeaderMap;
 
 use super::answer;
 use super::batch::{self, Parsed};
@@ -50,6 +52,8 @@ pub(super) struct Session {
     requests: BoxStream<'static, Result<pb::IngestStreamRequest, Status>>,
     ending: watch::Receiver<bool>,
     answer_within: Duration,
+    /// The stream's headers. Each batch is sampled and traced like a call with these.
+    headers: HeaderMap,
     phase: Phase,
     /// The number of the last event received.
     received: u64,
@@ -110,6 +114,7 @@ impl Session {
         requests: BoxStream<'static, Result<pb::IngestStreamRequest, Status>>,
         ending: watch::Receiver<bool>,
         answer_within: Duration,
+        headers: HeaderMap,
     ) -> Self {
         Self {
             router,
@@ -117,6 +122,7 @@ impl Session {
             requests,
             ending,
             answer_within,
+            headers,
             phase: Phase::New,
             received: 0,
             acknowledged: 0,
@@ -209,7 +215,8 @@ impl Session {
         let mut asked = Vec::with_capacity(count);
         let slots = batch.into_iter().map(|waiting| self.slot(waiting, &mut asked)).collect();
         let router = Arc::clone(&self.router);
-        let answers = async move { router.take(asked, WhenParked::Retry, answer_by).await };
+        let span = Span::server("baton.v1.EventService/IngestStream", &self.headers);
+        let answers = async move { span.trace().scope(router.take(asked, WhenParked::Retry, answer_by)).await };
         Call { slots, answers: Box::pin(answers) }
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use baton_model::ids::NodeId;
 use baton_net::was_not_sent;
 use baton_ports::routing::PeerNode;
+use baton_telemetry::trace::Trace;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
@@ -78,11 +79,15 @@ impl Peer {
         let channel = self.peers.to(&self.node.peer_address).map_err(|error| self.not_reached(error))?;
         let mut request = self.peers.request(message);
         request.set_timeout(deadline.remaining());
-        match deadline.bound(Box::pin(call(channel, request))).await {
+        let mut span = Trace::current().client("forward");
+        span.set("baton.node", self.node.node);
+        request.metadata_mut().as_mut().extend(span.trace().headers());
+        let answered = match deadline.bound(Box::pin(call(channel, request))).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
             Ok(Err(status)) => Err(self.failure(&status)),
             Err(_) => Err(PeerError::Unknown { node: self.node.node }),
-        }
+        };
+        answered.inspect_err(|_| span.fail("forwarding_failed"))
     }
 
     /// Tells an answer of the node from a fault of the way to it: every status that Baton makes has details.

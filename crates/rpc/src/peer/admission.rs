@@ -12,6 +12,7 @@ use tonic::codegen::http::HeaderMap;
 use tonic::metadata::MetadataMap;
 
 use super::channels::{CLUSTER_KEY, NODE_KEY};
+use super::join::ANY_CLUSTER;
 
 /// The one method for those who are not in the node table.
 const JOIN: &str = "/baton.peer.v1.PeerService/Join";
@@ -81,7 +82,7 @@ impl Admission {
         if origin.certificate.is_none() && self.gatekeeper.is_closed() {
             return Err(PeerRefusal::Plaintext);
         }
-        if theirs.parse() != Ok(self.cluster) {
+        if !theirs.parse().is_ok_and(|id: ClusterId| id == self.cluster || (id == ANY_CLUSTER && path == JOIN)) {
             // What a stranger sent is told in the shape of an id only.
             return Err(PeerRefusal::OtherCluster {
                 theirs: theirs.chars().filter(char::is_ascii_hexdigit).take(32).collect(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::format::Format;
-use baton_model::ids::{NodeId, ReplicaId};
+use baton_model::ids::{ClusterId, NodeId, ReplicaId};
 use baton_net::Origin;
 use baton_ports::errors::MembershipError;
 use baton_ports::routing::Route;
@@ -24,6 +24,9 @@ use crate::status::Failure;
 
 /// How long a seed may take: it waits for a quorum of the system group, and outlives an election of it.
 const JOIN_MAX: Duration = Duration::from_secs(10);
+
+/// The cluster id of a caller that joins whichever cluster accepts its token.
+pub const ANY_CLUSTER: ClusterId = ClusterId(0);
 
 /// A node that wants to join.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,6 +52,8 @@ pub struct JoinRequest {
 /// A node joined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Joined {
+    /// Its cluster, unless the seed runs a release that does not report it.
+    pub cluster: Option<ClusterId>,
     /// Its number.
     pub node: NodeId,
     /// Its replica of the system group.
@@ -155,11 +160,13 @@ fn from_pb(request: pb::JoinRequest) -> JoinRequest {
 }
 
 fn joined_to_pb(joined: &Joined) -> pb::JoinResponse {
-    let Joined { node, system_replica, shard_count, is_closed } = *joined;
-    pb::JoinResponse { node: node.0, system_replica: system_replica.0, shard_count, closed: is_closed }
+    let Joined { cluster, node, system_replica, shard_count, is_closed } = *joined;
+    let cluster_id = cluster.map(|id| id.to_string()).unwrap_or_default();
+    pb::JoinResponse { node: node.0, system_replica: system_replica.0, shard_count, closed: is_closed, cluster_id }
 }
 
 fn joined_from_pb(joined: &pb::JoinResponse) -> Joined {
-    let pb::JoinResponse { node, system_replica, shard_count, closed } = *joined;
-    Joined { node: NodeId(node), system_replica: ReplicaId(system_replica), shard_count, is_closed: closed }
+    let pb::JoinResponse { node, system_replica, shard_count, closed, .. } = *joined;
+    let cluster = joined.cluster_id.parse().ok();
+    Joined { cluster, node: NodeId(node), system_replica: ReplicaId(system_replica), shard_count, is_closed: closed }
 }

@@ -112,7 +112,7 @@ impl PortRoutes {
 
     /// Adds a service of the API.
     pub fn add(&mut self, service: impl GrpcService) {
-        let service = Timed { service, observer: self.observer() };
+        let service = Timed { service, observer: self.observer(), port: self.port };
         self.routes.add_service(Aside { service, runtime: self.calls.clone() });
     }
 

@@ -1,9 +1,11 @@
-//! Tells how long each call took, and how it was answered.
+//! Records the duration and the status of each call, in the metrics and in its span.
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use baton_model::access::Method;
+use baton_telemetry::trace::Span;
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 use tonic::body::Body;
@@ -11,6 +13,7 @@ use tonic::codegen::{Service, http};
 use tonic::server::NamedService;
 use tonic::{Code, Status};
 
+use super::routes::Port;
 use crate::observer::Observer;
 
 /// The service `S`, whose calls are told of.
@@ -18,6 +21,7 @@ use crate::observer::Observer;
 pub(super) struct Timed<S> {
     pub(super) service: S,
     pub(super) observer: Arc<dyn Observer>,
+    pub(super) port: Port,
 }
 
 impl<S: NamedService> NamedService for Timed<S> {
@@ -39,11 +43,15 @@ where
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let (began, observer, path) = (Instant::now(), Arc::clone(&self.observer), request.uri().clone());
-        let called = self.service.call(request);
+        let mut span = span(&request, self.port);
+        let called = span.trace().scope(self.service.call(request));
         Box::pin(async move {
             let answer = called.await?;
             // An error stands in the headers; after an answer its code comes behind the message.
             let code = Status::from_header_map(answer.headers()).map_or(Code::Ok, |status| status.code());
+            if code != Code::Ok {
+                span.fail(name(code));
+            }
             // What no service has is asked for under any name.
             if code != Code::Unimplemented {
                 observer.call(method(path.path()), name(code), began.elapsed());
@@ -51,6 +59,15 @@ where
             Ok(answer)
         })
     }
+}
+
+fn span(request: &http::Request<Body>, port: Port) -> Span {
+    // The node that forwards a call has already decided whether it is sampled.
+    if port == Port::Peer && !request.headers().contains_key("traceparent") {
+        return Span::default();
+    }
+    // The name comes from the table, because the path of an unknown method is the caller's text.
+    Span::server(Method::of(request.uri().path()).path.trim_start_matches('/'), request.headers())
 }
 
 /// `/baton.v1.EventService/Ingest` without its package.

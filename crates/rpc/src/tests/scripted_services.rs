@@ -180,7 +180,7 @@ impl Peers {
     fn admit(&self, request: JoinRequest) -> Result<Joined, MembershipError> {
         let joined = if request.token == JoinToken(TOKEN.to_owned()) {
             let shard_count = request.shard_count.unwrap_or(SHARDS);
-            Ok(Joined { node: NodeId(9), system_replica: ReplicaId(17), shard_count, is_closed: false })
+            Ok(Joined { cluster: None, node: NodeId(9), system_replica: ReplicaId(17), shard_count, is_closed: false })
         } else {
             Err(MembershipError::WrongToken)
         };

@@ -21,6 +21,7 @@ use baton_ports::channel::{Delivery, Note, Outcome, RenderError, RenderRequest, 
 use baton_ports::clock::MachineTime;
 use baton_ports::courier::{self, Admission, BRIEFLY, Obstacle, Screening};
 use baton_ports::items::ItemsError;
+use baton_telemetry::trace::Span;
 use tokio::time::timeout;
 
 use super::admissions::Admitted;
@@ -55,10 +56,15 @@ impl ShardActor {
             is_stepped: self.walk.is_some(),
         };
         waiting.permit = self.walk.is_some().then(|| permitted.clone());
-        let made = self.ports.runtime.spawn(async move {
+        let mut span = waiting.trace.client(if permitted.lacks_items { "read items" } else { "send" });
+        span.set("baton.journey", &permitted.journey);
+        span.set("baton.channel", &permitted.channel);
+        let made = self.ports.runtime.spawn(span.trace().scope(async move {
             let mut admitted = admitted;
-            (job.run(*permitted, admitted.as_mut().map(|admitted| &mut admitted.admission)).await, admitted)
-        });
+            let attempted = job.run(*permitted, admitted.as_mut().map(|admitted| &mut admitted.admission)).await;
+            attempted.end(span);
+            (attempted, admitted)
+        }));
         let (task, context) = (self.deliveries.cohort.join(made).into_actor(self), Rc::clone(context));
         ctx.spawn(task.map(move |result, actor, ctx| {
             let (attempted, admitted) =
@@ -121,6 +127,24 @@ struct Attempted {
     /// Who was asked, or could not be.
     provider: Option<String>,
     after: Option<Duration>,
+}
+
+impl Attempted {
+    /// Ends the span of the attempt. It omits the reason, which can quote the recipient's address.
+    fn end(&self, mut span: Span) {
+        if let Some(provider) = &self.provider {
+            span.set("baton.provider", provider);
+        }
+        match &self.outcome {
+            outcome if outcome.is_taken() => {}
+            AttemptOutcome::Prepared(_) => {}
+            AttemptOutcome::NotAsked(_) => span.fail("not_attempted"),
+            AttemptOutcome::InDoubt(_) => span.fail("unknown"),
+            AttemptOutcome::Refused(_) => span.fail("refused"),
+            AttemptOutcome::RenderError(_) => span.fail("render"),
+            _ => span.fail("failed"),
+        }
+    }
 }
 
 impl From<AttemptOutcome> for Attempted {

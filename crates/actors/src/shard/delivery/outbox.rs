@@ -18,6 +18,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
 use baton_ports::courier::Obstacle;
 use baton_storage::records::Queued;
+use baton_telemetry::trace::Trace;
 use jiff::Timestamp;
 
 use crate::ports::Waiting;
@@ -40,6 +41,8 @@ pub(crate) struct WaitingSend {
     pub(crate) waits_for: Option<String>,
     /// It has one already: while the test clock is stepped, further attempts are made with it.
     pub(crate) permit: Option<Box<Permitted>>,
+    /// The trace of the decision that released it. It is not stored.
+    pub(crate) trace: Trace,
     /// The release that it waits by.
     release: u64,
 }
@@ -56,6 +59,7 @@ impl WaitingSend {
             turned_away: 0,
             waits_for: None,
             permit: None,
+            trace: Trace::default(),
             release: 0,
         }
     }

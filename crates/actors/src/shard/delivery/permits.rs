@@ -5,10 +5,8 @@ use std::rc::Rc;
 use actix::Context;
 use baton_customer::{Answer, Asked, Command, PermitAnswer};
 use baton_governance::AttemptOutcome;
-use baton_model::ids::SendId;
 use baton_model::queue::QueueId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
 
 use super::outbox::WaitingSend;
@@ -22,12 +20,12 @@ impl ShardActor {
     pub(in crate::shard) fn released(
         &mut self,
         context: &Rc<ShardContext>,
-        (send, customer): (SendId, &CustomerId),
+        waiting: WaitingSend,
         queue: QueueId,
         permit: Option<Fate>,
         ctx: &mut Context<Self>,
     ) {
-        let waiting = WaitingSend::new(send, customer.clone(), context.machine_now());
+        let send = waiting.send;
         let is_attempted = self.deliveries.attempts.borrow().has(send);
         match context.admissions.take_plan(send).filter(|_| !is_attempted) {
             Some(plan) => self.deliveries.outbox.release_to_lane(queue, waiting.clone(), plan),
@@ -41,10 +39,10 @@ impl ShardActor {
     /// Asks the customer of a send whether an attempt may begin.
     pub(super) fn ask_permit(&mut self, context: &Rc<ShardContext>, waiting: WaitingSend, ctx: &mut Context<Self>) {
         let command = Command::Permit { send: waiting.send, epoch: context.epoch };
-        let customer = waiting.customer.clone();
+        let (customer, trace) = (waiting.customer.clone(), waiting.trace.clone());
         let permit_context = Rc::clone(context);
         let reply: Reply = Box::new(move |actor, ctx, fate| actor.permit_answered(&permit_context, waiting, fate, ctx));
-        self.send(context, &customer, command, reply, ctx);
+        trace.sync_scope(|| self.send(context, &customer, command, reply, ctx));
     }
 
     /// A permit is here, or there is none, or the send is to wait for admission.

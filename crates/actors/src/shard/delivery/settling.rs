@@ -129,7 +129,7 @@ impl ShardActor {
         };
         // Also after the epoch: then it tells whether the next one has to.
         let reply: Reply = Box::new(move |actor, ctx, fate| actor.outcome_told(send, &fate, ctx));
-        self.send(context, &waiting.customer, command, reply, ctx);
+        waiting.trace.sync_scope(|| self.send(context, &waiting.customer, command, reply, ctx));
     }
 
     fn outcome_told(&mut self, send: SendId, fate: &Fate, ctx: &mut Context<Self>) {

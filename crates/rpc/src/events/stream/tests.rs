@@ -19,7 +19,7 @@ async fn run(requests: Vec<(u64, Vec<pb::Event>)>, pause: Duration) -> (Vec<Stri
         .map(|(first_sequence, events)| Ok(pb::IngestStreamRequest { workspace: 0, first_sequence, events }));
     let (_end, ending) = watch::channel(false);
     let requests = futures::stream::iter(requests.collect::<Vec<_>>()).boxed();
-    let session = Session::new(router(&scripted), scripted, requests, ending, WITHIN);
+    let session = Session::new(router(&scripted), scripted, requests, ending, WITHIN, HeaderMap::new());
     let mut responses = Box::pin(session.responses());
     let (mut not_accepted, mut acknowledged) = (Vec::new(), 0);
     while let Some(response) = responses.next().await {
@@ -73,7 +73,8 @@ async fn a_stream_ends_when_too_many_customers_wait_for_their_events() {
     let scripted = Arc::new(Scripted::default());
     let (mut client, requests) = mpsc::channel(1);
     let (_end, ending) = watch::channel(false);
-    let session = Session::new(router(&scripted), scripted, requests.map(Ok).boxed(), ending, ANSWER_WITHIN);
+    let session =
+        Session::new(router(&scripted), scripted, requests.map(Ok).boxed(), ending, ANSWER_WITHIN, HeaderMap::new());
     let mut responses = Box::pin(session.responses());
     let mut first_sequence = 1;
     let mut acknowledged = 0;

@@ -32,7 +32,8 @@ async fn ask(seed: &PeerPort, cluster: ClusterId, request: JoinRequest) -> Resul
     join(&joining(cluster), &seed.address.to_string(), request).await
 }
 
-const JOINED: Joined = Joined { node: NodeId(9), system_replica: ReplicaId(17), shard_count: 8, is_closed: false };
+const JOINED: Joined =
+    Joined { cluster: None, node: NodeId(9), system_replica: ReplicaId(17), shard_count: 8, is_closed: false };
 
 #[tokio::test]
 async fn a_node_joins_with_all_that_it_says() {

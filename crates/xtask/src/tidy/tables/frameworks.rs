@@ -48,6 +48,8 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["age"],                                                  &["baton-ctl"]),
     row(&["csv"],                                                  &["baton-wire", "baton-ctl"]),
     row(&["prometheus-client", "tracing-subscriber"],              &["baton-telemetry"]),
+    row(&["opentelemetry", "opentelemetry_sdk"],                   &["baton-telemetry"]),
+    row(&["opentelemetry-http", "opentelemetry-otlp"],             &["baton-telemetry"]),
     // Chance enters through the real ports; a client invents the ids of the messages it sends, and jitters.
     row(&["rand"],                                                 &["baton-client", "baton-ctl", "baton", "baton-testkit"]),
     row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-ingress", "baton-ctl", "baton", "baton-testkit"]),

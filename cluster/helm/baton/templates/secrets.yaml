@@ -1,0 +1,42 @@
+{{- $generated := dict }}
+
+{{- if not .Values.joinToken.existingSecret }}
+{{- $_ := set $generated (print .Release.Name "-join") (dict "token" (randAlphaNum 64)) }}
+{{- end }}
+
+{{- range include "baton.keys" . | fromJson }}
+{{- if not .existingSecret }}
+{{- $_ := set $generated .secret (dict "key" (print "baton_" (randAlphaNum 43))) }}
+{{- end }}
+{{- end }}
+
+{{- if not .Values.tls.existingSecret }}
+{{- $names := concat (list (print "*." (include "baton.nodesDomain" .)) "localhost") .Values.tls.extraNames }}
+{{- range list .Release.Name (print .Release.Name "-public") }}
+{{- $host := print . "." $.Release.Namespace }}
+{{- $names = concat $names (list . $host (print $host ".svc") (print $host ".svc." $.Values.clusterDomain)) }}
+{{- end }}
+{{- $ca := genCA (print .Release.Name " CA") 3650 }}
+{{- $node := genSignedCert .Release.Name (list "127.0.0.1") $names 3650 $ca }}
+{{- $_ := set $generated (include "baton.tlsSecret" .) (dict "ca.crt" $ca.Cert "tls.crt" $node.Cert "tls.key" $node.Key) }}
+{{- end }}
+
+{{- range $name, $entries := $generated }}
+{{- /* An upgrade keeps the values that were generated first. */}}
+{{- $existing := (lookup "v1" "Secret" $.Release.Namespace $name).data | default dict }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}
+  labels: {{- include "baton.labels" $ | nindent 4 }}
+  {{- if not $entries.key }}
+  annotations:
+    # The volumes outlive the release, and the cluster on them still needs this.
+    helm.sh/resource-policy: keep
+  {{- end }}
+data:
+  {{- range $entry, $value := $entries }}
+  {{ $entry }}: {{ get $existing $entry | default (b64enc $value) | quote }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,93 @@
+# docs/operations/kubernetes.md explains how to use this chart.
+
+image:
+  # Build cluster/compose/Dockerfile, and push it to your registry.
+  repository: baton
+  # The default is the chart's appVersion.
+  tag: ""
+  pullSecrets: []
+
+# The number of nodes. Decommission nodes before you lower it.
+replicas: 3
+
+# The nodes' configuration in TOML, such as providers and channels. The chart sets the listeners, TLS, storage.dir,
+# node.zone, actors.memory_mib and everything that nodes need to join.
+config: ""
+# A Secret whose entries `config` can name as files, as in `password_file = "relay-password"`.
+configSecret: ""
+# Further environment variables of the nodes, as in a container's `env`.
+env: []
+
+# API keys by name. The chart generates the Secret RELEASE-key-NAME for each, unless you name an `existingSecret`. The
+# Secret has the entry `key`, and during a rotation also `previous`.
+keys:
+  admin:
+    roles: [admin]
+
+joinToken:
+  # A Secret with at least 32 random characters in the entry `token`. By default the chart generates RELEASE-join.
+  existingSecret: ""
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. By default the chart generates RELEASE-tls, valid for ten years.
+  existingSecret: ""
+  # Further DNS names of the generated certificate. They apply only when it is first generated.
+  extraNames: []
+
+public:
+  # The URL under which your ingress serves the Service RELEASE-public. Messages need it for unsubscribe links.
+  url: ""
+  service:
+    type: ClusterIP
+    annotations: {}
+
+storage:
+  size: 50Gi
+  # The default is the cluster's default storage class.
+  className: ""
+
+# The memory for customers (actors.memory_mib). The limit below must leave room for the rest of the node.
+customerMemoryMiB: 2048
+resources:
+  requests: { cpu: "1", memory: 4Gi }
+  limits: { memory: 4Gi }
+
+# What the scheduler does if it cannot spread the pods evenly: ScheduleAnyway or DoNotSchedule.
+spread:
+  zones: ScheduleAnyway
+  hosts: ScheduleAnyway
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+priorityClassName: ""
+clusterDomain: cluster.local
+
+backup:
+  # Where to store backups: `s3://bucket/path`, or a directory at which `existingClaim` is mounted. If set, the chart
+  # adds a CronJob and the API key `backup`.
+  location: ""
+  existingClaim: ""
+  schedule: "0 3 * * *"
+  keep: 14
+  # An age public key to encrypt backups with.
+  recipient: ""
+  # A Secret with environment variables for the job, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
+  envSecret: ""
+  # An existing service account for the job, such as one with an IAM role.
+  serviceAccountName: ""
+  resources:
+    requests: { cpu: 250m, memory: 256Mi }
+    limits: { memory: 512Mi }
+
+serviceMonitor:
+  # Adds a ServiceMonitor for the Prometheus Operator, and the API key `metrics`.
+  enabled: false
+  labels: {}
+
+networkPolicy:
+  # Only the nodes can reach each other's peer port.
+  enabled: true
+  # Who can reach the other ports, as in the `from` of a NetworkPolicy rule. An empty list allows every source.
+  grpcFrom: []
+  httpFrom: []
+  publicFrom: []

@@ -1,0 +1,186 @@
+//! The Helm chart, rendered with the values of `docs/operations/kubernetes.md`.
+
+mod pods;
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use baton_local_cluster::get;
+use serde_json::{Value, json};
+use tests::caller::Caller;
+use tests::curl::Reply;
+use tests::page;
+use tests::waiting::eventually;
+use tokio::process::Child;
+use tokio::time::sleep;
+
+use self::pods::{NAMESPACE, Release, address, items, text};
+use crate::Skipped;
+use crate::shell::{require, run, try_run};
+
+const CHART: &str = r#""$SOURCES/cluster/helm/baton" --values values.yaml"#;
+
+/// Adds what the manual's values leave out.
+const EVERYTHING: &str = "--set serviceMonitor.enabled=true,backup.location=/backups,backup.existingClaim=backups \
+                          --set keys.old-shop.existingSecret=rotating,keys.old-shop.roles={read}";
+
+/// The two secrets of a key that is being rotated.
+const NEW: &str = "baton_new00000000000000000000000000000";
+const OLD: &str = "baton_old00000000000000000000000000000";
+
+pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
+    let temporary = tempfile::tempdir().unwrap();
+    let (folder, release) = (temporary.path(), render(temporary.path()).await?);
+    require(folder, "python3 -m venv .\nbin/pip install --no-compile kubernetes-validate==1.37.0").await?;
+    for (version, values) in [("1.27", ""), ("1.36", EVERYTHING)] {
+        let commands = format!(
+            "helm lint --strict {CHART} {values}
+            helm template baton {CHART} {values} --kube-version {version} > all.yaml
+            bin/kubernetes-validate --strict --kubernetes-version {version} all.yaml"
+        );
+        assert!(run(folder, &commands).await.contains("passed for resource statefulset/baton"));
+    }
+    for mistake in ["replica=5", "replicas=2", "keys.shop.roles={root}", "backup.location=/backups"] {
+        try_run(folder, &format!("helm template baton {CHART} --set {mistake}")).await.expect_err(mistake);
+    }
+    for pod in [node(&release), backup(&release)].map(|template| &template["spec"]) {
+        let (outer, inner) = (&pod["securityContext"], &pod["containers"][0]["securityContext"]);
+        assert!(outer["runAsNonRoot"] == true && outer["seccompProfile"]["type"] == "RuntimeDefault", "{outer}");
+        assert!(inner["allowPrivilegeEscalation"] == false && inner["capabilities"] == json!({"drop": ["ALL"]}));
+    }
+    let spec = |kind, name| &release.object(kind, name)["spec"];
+    let mut spread = items(&node(&release)["spec"]["topologySpreadConstraints"]);
+    let zones = spread.find(|by| by["topologyKey"] == "topology.kubernetes.io/zone").unwrap();
+    let peers = &spec("NetworkPolicy", "baton")["ingress"][0];
+    assert_eq!(peers["ports"], json!([{"port": 7401}]));
+    for selector in [
+        &spec("Service", "baton")["selector"],
+        &spec("Service", "baton-public")["selector"],
+        &spec("PodDisruptionBudget", "baton")["selector"]["matchLabels"],
+        &peers["from"][0]["podSelector"]["matchLabels"],
+        &zones["labelSelector"]["matchLabels"],
+    ] {
+        assert!(selects(selector, node(&release)) && !selects(selector, backup(&release)), "{selector}");
+    }
+    let scraped = &spec("ServiceMonitor", "baton")["selector"]["matchLabels"];
+    assert_eq!(release.objects.iter().filter(|object| selects(scraped, object)).count(), 1);
+    Ok(format!("{} objects", release.objects.len()))
+}
+
+pub(crate) async fn it_runs_a_secured_cluster() -> Result<String, Skipped> {
+    let folder = tempfile::tempdir().unwrap();
+    require(folder.path(), "unshare --map-root-user --mount true").await?;
+    let release = render(folder.path()).await?;
+    let mut pods = [0, 1, 2].map(|ordinal| start(&release, ordinal));
+    let first = until_healthy(&release).await;
+    keys_work(&release).await;
+
+    // The pod that initialises a cluster loses its volume while the others are down. It must wait for them.
+    for pod in &mut pods {
+        pod.kill().await.unwrap();
+    }
+    fs::remove_dir_all(release.root(0)).unwrap();
+    pods[0] = start(&release, 0);
+    let readiness = async || get((address(0), 7402).into(), "/readyz").await.ok();
+    eventually("the pod has started", readiness).await;
+    sleep(Duration::from_secs(3)).await;
+    assert!(readiness().await.unwrap().body.contains("no_cluster"));
+    (pods[1], pods[2]) = (start(&release, 1), start(&release, 2));
+    assert_eq!(until_healthy(&release).await, first);
+
+    // Without another node, every quorum needs the new one.
+    pods[2].kill().await.unwrap();
+    let ada = eventually("ada can be read", async || socket(&release).tries("customer get ada").await.ok()).await;
+    assert!(ada.contains("Lovelace"), "{ada}");
+    pods[2] = start(&release, 2);
+    until_healthy(&release).await;
+    assert!(release.command(backup(&release), 3).status().await.unwrap().success());
+    socket(&release).does(&format!("backup verify {}/backups", release.root(3).display())).await;
+
+    // With the same id, the backups of an empty cluster would displace those of the lost one.
+    for (ordinal, pod) in (0..).zip(&mut pods) {
+        pod.kill().await.unwrap();
+        fs::remove_dir_all(release.root(ordinal)).unwrap();
+    }
+    let _pods = [0, 1, 2].map(|ordinal| start(&release, ordinal));
+    assert_ne!(until_healthy(&release).await, first);
+    Ok("it kept its data after a volume was replaced".to_owned())
+}
+
+async fn keys_work(release: &Release) {
+    let key = |secret: &str| release.entries("Secret", secret).remove("key").unwrap();
+    let (shop, ada) = (key("baton-key-shop"), r#"{"userId": "ada", "traits": {"last_name": "Lovelace"}}"#);
+    let public = format!("https://baton-public.{NAMESPACE}.svc:7403/v1/identify");
+    assert_eq!(call(release, &public, Some(&shop), &["--json", ada]).await.status, 200);
+    let admin = key("baton-key-admin");
+    for (scheme, key, is_served) in [
+        ("https", Some(admin.as_str()), true),
+        ("https", Some(NEW), true),
+        ("https", Some(OLD), true),
+        ("https", Some(shop.as_str()), false),
+        ("https", None, false),
+        ("http", Some(admin.as_str()), false),
+    ] {
+        let url = format!("{scheme}://localhost:7400/baton.v1.CustomerService/Get");
+        let reply = call(release, &url, key, &["--json", r#"{"customer_id": "ada"}"#]).await;
+        assert_eq!(reply.body.contains("Lovelace"), is_served, "{scheme} {key:?}: {}", reply.body);
+    }
+    let scrape = &release.object("ServiceMonitor", "baton")["spec"]["endpoints"][0];
+    let url = format!("https://{}:7402/metrics", text(&scrape["tlsConfig"]["serverName"]));
+    let metrics = key(text(&scrape["authorization"]["credentials"]["name"]));
+    assert!(call(release, &url, Some(&metrics), &[]).await.body.contains("baton_ready"));
+    assert!(socket(release).does("key list").await.contains("config:old-shop"));
+    assert!(socket(release).tries("key revoke config:shop").await.unwrap_err().contains("configuration"));
+}
+
+/// Renders the chart, and adds the Secrets that its values name.
+async fn render(folder: &Path) -> Result<Release, Skipped> {
+    require(folder, "helm version").await?;
+    let manual = page::read("docs/operations/kubernetes.md");
+    let (_, values) = page::blocks(&manual).into_iter().find(|(language, _)| *language == "yaml").unwrap();
+    fs::write(folder.join("values.yaml"), values).unwrap();
+    let rendered = run(folder, &format!("helm template baton {CHART} {EVERYTHING} --namespace {NAMESPACE}")).await;
+    let mut objects: Vec<Value> = rendered.split("\n---\n").map(|one| serde_saphyr::from_str(one).unwrap()).collect();
+    let [password, new, old] = ["password", NEW, OLD].map(|secret| BASE64_STANDARD.encode(secret));
+    objects.push(json!({"kind": "Secret", "metadata": {"name": "providers"}, "data": {"relay-password": password}}));
+    objects.push(json!({"kind": "Secret", "metadata": {"name": "rotating"}, "data": {"key": new, "previous": old}}));
+    Ok(Release { folder: folder.to_owned(), objects })
+}
+
+fn node(release: &Release) -> &Value {
+    &release.object("StatefulSet", "baton")["spec"]["template"]
+}
+
+fn backup(release: &Release) -> &Value {
+    &release.object("CronJob", "baton-backup")["spec"]["jobTemplate"]["spec"]["template"]
+}
+
+fn selects(selector: &Value, object: &Value) -> bool {
+    selector.as_object().unwrap().iter().all(|(label, value)| object["metadata"]["labels"][label] == *value)
+}
+
+fn start(release: &Release, ordinal: u8) -> Child {
+    release.command(node(release), ordinal).env("BATON__TELEMETRY__FILTER", "error,openraft=off").spawn().unwrap()
+}
+
+/// Calls the first pod from inside.
+fn socket(release: &Release) -> Caller {
+    Caller::to(format!("unix:{}/var/lib/baton/admin.sock", release.root(0).display()))
+}
+
+/// Calls the first pod under the name in the URL, which its certificate must have.
+async fn call(release: &Release, url: &str, key: Option<&str>, words: &[&str]) -> Reply {
+    let (authority, key) = (Some(release.root(0).join("etc/baton/tls/ca.crt")), key.map(str::to_owned));
+    let route = ["--noproxy", "*", "--connect-to", &format!("::{}:", address(0))];
+    Caller { authority, key, ..Caller::default() }.curl(url, &[&route, words].concat()).await
+}
+
+/// Returns the cluster's id.
+async fn until_healthy(release: &Release) -> String {
+    let health = socket(release).does("cluster health --wait=3m").await;
+    assert!(health.contains("3 nodes are ready") && !health.contains("unsecured"), "{health}");
+    let status: Value = socket(release).does("cluster status -o json").await.parse().unwrap();
+    text(&status["id"]).to_owned()
+}

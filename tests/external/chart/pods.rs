@@ -1,0 +1,108 @@
+//! Runs the pods of rendered manifests as local processes, with their arguments, environment and volumes.
+//!
+//! Each pod gets a loopback address in place of `0.0.0.0`, and a directory in front of its mount paths. In a private mount namespace, its
+//! `/etc/hosts` has the names that Kubernetes' DNS would serve.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde_json::Value;
+use tests::binary::baton;
+use tokio::process::Command;
+
+pub(super) const NAMESPACE: &str = "messaging";
+
+pub(super) struct Release {
+    pub(super) folder: PathBuf,
+    pub(super) objects: Vec<Value>,
+}
+
+/// The pods use the chart's fixed ports, so the process id keeps their addresses apart from those of another run.
+pub(super) fn address(ordinal: u8) -> Ipv4Addr {
+    let [.., high, low] = std::process::id().to_be_bytes();
+    Ipv4Addr::new(127, high, low, 10 + ordinal)
+}
+
+pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_else(|| panic!("{value} is not a string"))
+}
+
+impl Release {
+    pub(super) fn object(&self, kind: &str, name: &str) -> &Value {
+        let found = self.objects.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == name);
+        found.unwrap_or_else(|| panic!("there is no {kind} {name}"))
+    }
+
+    /// The entries of a `Secret` or a `ConfigMap`.
+    pub(super) fn entries(&self, kind: &str, name: &str) -> BTreeMap<String, String> {
+        let decode = |value: &str| match kind {
+            "Secret" => String::from_utf8(BASE64_STANDARD.decode(value).unwrap()).unwrap(),
+            _ => value.to_owned(),
+        };
+        let data = self.object(kind, name)["data"].as_object().unwrap();
+        data.iter().map(|(key, value)| (key.clone(), decode(text(value)))).collect()
+    }
+
+    /// The directory that contains a pod's volumes.
+    pub(super) fn root(&self, ordinal: u8) -> PathBuf {
+        self.folder.join(format!("pod-{ordinal}"))
+    }
+
+    /// Mounts the volumes of a pod template, and returns the command of its container.
+    pub(super) fn command(&self, template: &Value, ordinal: u8) -> Command {
+        let (container, root) = (&template["spec"]["containers"][0], self.root(ordinal));
+        for mount in items(&container["volumeMounts"]) {
+            let folder = root.join(&text(&mount["mountPath"])[1..]);
+            fs::create_dir_all(&folder).unwrap();
+            for volume in items(&template["spec"]["volumes"]).filter(|volume| volume["name"] == mount["name"]) {
+                let secret = volume["secret"]["secretName"].as_str().map(|name| self.entries("Secret", name));
+                let map = volume["configMap"]["name"].as_str().map(|name| self.entries("ConfigMap", name));
+                for (file, contents) in secret.or(map).unwrap_or_default() {
+                    fs::write(folder.join(file), contents).unwrap();
+                }
+            }
+        }
+        fs::write(root.join("hosts"), self.hosts()).unwrap();
+        let local = |value: &str| match value.strip_prefix('/') {
+            Some(path) => root.join(path).display().to_string(),
+            None => value.replace("0.0.0.0", &address(ordinal).to_string()),
+        };
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount", "sh", "-ec", r#"mount --bind hosts /etc/hosts; exec "$0" "$@""#]);
+        command.arg(baton()).args(items(&container["args"]).map(|argument| local(text(argument))));
+        command.env_clear().env("PATH", "/usr/bin:/bin").current_dir(&root).kill_on_drop(true);
+        command.envs(self.environment(container, ordinal).into_iter().map(|(name, value)| (name, local(&value))));
+        command
+    }
+
+    fn environment<'c>(&self, container: &'c Value, ordinal: u8) -> Vec<(&'c str, String)> {
+        let mut all: Vec<(&str, String)> = Vec::new();
+        for variable in items(&container["env"]) {
+            let (field, secret) = (&variable["valueFrom"]["fieldRef"], &variable["valueFrom"]["secretKeyRef"]);
+            let expand = |value: String, (name, known): &(&str, String)| value.replace(&format!("$({name})"), known);
+            let value = match field["fieldPath"].as_str() {
+                Some("metadata.name") => Some(format!("baton-{ordinal}")),
+                Some(_) => Some(format!("zone-{ordinal}")),
+                None if secret.is_null() => Some(all.iter().fold(text(&variable["value"]).to_owned(), expand)),
+                None => self.entries("Secret", text(&secret["name"])).remove(text(&secret["key"])),
+            };
+            assert!(value.is_some() || secret["optional"] == true, "{variable} is missing");
+            all.extend(value.map(|value| (text(&variable["name"]), value)));
+        }
+        all
+    }
+
+    fn hosts(&self) -> String {
+        let headless = text(&self.object("StatefulSet", "baton")["spec"]["serviceName"]);
+        assert_eq!(self.object("Service", headless)["spec"]["publishNotReadyAddresses"], true);
+        let pods = [0, 1, 2].map(|n| format!("{} baton-{n}.{headless}.{NAMESPACE}.svc.cluster.local\n", address(n)));
+        format!("{}{} baton.{NAMESPACE}.svc\n", pods.concat(), address(0))
+    }
+}

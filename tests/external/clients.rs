@@ -1,0 +1,129 @@
+//! Builds and installs the client packages as `docs/guides/send-events.md` says, and runs that page's programs. Each package then delivers
+//! 10,000 events while a leader is killed.
+
+use std::path::Path;
+
+use baton_client::Client;
+use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_wire::json::from_pb;
+use baton_wire::pb::v1 as pb;
+use serde_json::{Value, json};
+use tests::binary::baton;
+use tests::caller::Caller;
+use tests::page;
+use tests::waiting::eventually;
+
+use crate::Skipped;
+use crate::harness::{FILE_SINK, Node, life};
+use crate::shell::{require, run};
+
+/// A customer's second event in a call is refused, so the client must retry it.
+const BUSY: &str = "[actors]\ncustomer_queue_max = 1\n";
+
+/// Creates a copy of the repository without build output, and a project next to it.
+const PREPARE: &str = r#"mkdir baton shop && echo {} > shop/package.json
+(cd "$SOURCES" && git ls-files clients proto | tar -cf - -T -) | tar -xf - -C baton"#;
+
+/// What the tests of each package send: event `n` has the id `n`, and belongs to customer `c{n % CUSTOMERS}`.
+const EVENTS: usize = 10_000;
+const CUSTOMERS: usize = 50;
+
+struct Language {
+    heading: &'static str,
+    /// Succeeds if the machine has the language.
+    probe: &'static str,
+    /// The customer of the page's program.
+    customer: &'static str,
+    /// Runs the tests of the package.
+    tests: &'static str,
+}
+
+pub(crate) async fn node_js() -> Result<String, Skipped> {
+    let tests = "cp ../baton/clients/typescript/tests/*.mjs .\nnode cluster.test.mjs";
+    check(Language { heading: "Node.js", probe: "npm --version", customer: "nora", tests }).await
+}
+
+pub(crate) async fn python() -> Result<String, Skipped> {
+    let tests = "venv/bin/python -m unittest discover ../baton/clients/python/tests";
+    check(Language { heading: "Python", probe: "python3 --version", customer: "petra", tests }).await
+}
+
+async fn check(Language { heading, probe, customer, tests }: Language) -> Result<String, Skipped> {
+    let (folder, text) = (tempfile::tempdir().unwrap(), page::read("docs/guides/send-events.md"));
+    require(folder.path(), probe).await?;
+    let [("sh", install), (language, program), ("sh", start), ("text", output)] =
+        page::blocks(page::section(&text, heading))[..]
+    else {
+        panic!("{heading}: expected what to install, a program, how to run it, and what it prints");
+    };
+    run(folder.path(), &format!("{PREPARE}\ncd shop\n{install}")).await;
+    let shop = folder.path().join("shop");
+    let file = shop.join(start.split(' ').next_back().unwrap());
+
+    let node = Node::start_with(&format!("{FILE_SINK}{BUSY}")).await;
+    let plain = program.lines().find(|line| line.contains("127.0.0.1:7400")).unwrap();
+    std::fs::write(&file, program.replace("127.0.0.1:7400", node.endpoint())).unwrap();
+    assert_eq!(run(&shop, start).await, output);
+    assert_eq!(run(&shop, start).await, output.replace(" accepted", " duplicate"));
+    knows(&node, customer, output).await;
+    drop(node);
+
+    let mut config =
+        Config { closed: true, shard_count: 3, elections: Some(Elections::CALM), ..Config::new(baton(), 3) };
+    // Most batches then have events to retry, which later batches must not overtake.
+    config.every_node.settings = "actors.customer_queue_max = 16".parse().unwrap();
+    let mut cluster = LocalCluster::start(config).await.unwrap();
+    let admin = Caller::admin(&cluster, 1);
+    admin.until_settled().await;
+    std::fs::copy(cluster.authority().unwrap(), shop.join("ca.pem")).unwrap();
+    let (key, endpoints) = (admin.does("key create shop --role ingest,read").await, cluster.endpoints().join(","));
+    let exports = format!("export BATON_KEY={key} BATON_CA=ca.pem BATON_ENDPOINT={endpoints}");
+    let blocks = page::blocks(page::section(&text, "TLS and API keys"));
+    let (_, secured) = blocks.iter().find(|(of, _)| *of == language).unwrap();
+    std::fs::write(&file, program.replace(plain, &secured.replace("https://baton.shop.example:7400", &endpoints)))
+        .unwrap();
+    assert_eq!(run(&shop, &format!("{exports}\n{start}")).await, output);
+
+    outlives_a_leader(&mut cluster, &shop, &format!("{exports}\n{tests}")).await;
+    Ok(format!("{EVENTS} events arrived once and in order"))
+}
+
+/// Each node leads one shard, and a client moves on to the next node after every pass, so it also calls the dead one.
+#[expect(clippy::disallowed_methods, reason = "the nodes record their decisions by the same clock")]
+async fn outlives_a_leader(cluster: &mut LocalCluster, shop: &Path, commands: &str) {
+    let client = Caller::admin(cluster, 1).client();
+    let kill = async {
+        eventually("the first events arrive", async || numbers(&client, 0).await.pop()).await;
+        cluster.node_mut(2).kill().await.unwrap();
+        jiff::Timestamp::now()
+    };
+    let (_, killed_at) = tokio::join!(run(shop, commands), kill);
+    for customer in 0..CUSTOMERS {
+        let (numbers, times): (Vec<_>, Vec<_>) = numbers(&client, customer).await.into_iter().unzip();
+        assert_eq!(numbers, (customer..EVENTS).step_by(CUSTOMERS).collect::<Vec<_>>());
+        assert!(times.last() > Some(&killed_at), "all events had arrived before the kill");
+    }
+}
+
+/// The numbers of a customer's events with the times of their decisions, oldest first.
+async fn numbers(client: &Client, customer: usize) -> Vec<(usize, jiff::Timestamp)> {
+    let request = pb::TimelineRequest { customer_id: format!("c{customer}"), page_size: 1_000, ..Default::default() };
+    let timeline = client.ask(request, async |node, request| node.customers().timeline(request).await).await;
+    let numbered =
+        |entry: pb::TimelineEntry| Some((entry.event?.message_id.parse().ok()?, entry.time?.to_string().parse().ok()?));
+    timeline.unwrap_or_default().entries.into_iter().rev().filter_map(numbered).collect()
+}
+
+/// The node knows what the program said of its customer, in that order.
+async fn knows(node: &Node, customer: &str, output: &str) {
+    let asked = node.command(&["customer", "get", customer]).await;
+    let profile: Value = serde_json::from_slice(&asked.stdout).unwrap();
+    assert_eq!(profile["traits"]["email"], format!("{customer}@example.com"), "{profile}");
+    let life = life(node.connection(), customer).await;
+    let sent: Vec<&str> = output.lines().map(|line| line.split(' ').next().unwrap()).collect();
+    assert_eq!(life.message_ids().collect::<Vec<_>>(), sent);
+    let order = from_pb(life.entries[1].event.as_ref().unwrap());
+    assert_eq!(order["name"], "Order Completed");
+    let properties = &order["properties"];
+    assert_eq!((&properties["total"], &properties["items"]), (&json!(42.5), &json!([{"sku": "tea", "quantity": 2}])));
+}
