@@ -61,6 +61,7 @@ mod support_acts;
 mod support_request;
 mod template_preview;
 mod test_clock;
+mod tested_journeys;
 mod unsubscribe;
 mod versions;
 mod wake_sources;

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use baton_journey::document::step::TYPE_KEYS;
 use baton_journey::text::Source;
-use baton_testkit::scenario::{Scenario, play};
+use baton_scenario::{Scenario, play};
 use tests::page;
 
 /// Says for each word of the language where it is played.

@@ -1,13 +1,16 @@
-//! The commands that run or configure a node, one file each. The verbs over the API are in `baton-ctl`.
+//! The commands that need more than the API, one file each. The verbs over the API are in `baton-ctl`.
 
 pub(crate) mod bench;
 pub(crate) mod completions;
 pub(crate) mod config;
 pub(crate) mod demo;
 pub(crate) mod dev;
+pub(crate) mod init;
 pub(crate) mod provider;
 pub(crate) mod schema;
 pub(crate) mod serve;
+pub(crate) mod test;
+pub(crate) mod validate;
 
 use baton_config::address::Addresses;
 use baton_config::{Config, TelemetryConfig};

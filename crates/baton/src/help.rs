@@ -10,7 +10,7 @@ type Group = (&'static str, &'static [&'static str]);
 /// The commands of `baton`.
 const GROUPS: &[Group] = &[
     ("Run Baton", &["dev", "demo", "serve", "config"]),
-    ("Documents", &["apply", "validate", "list", "get", "delete", "schema"]),
+    ("Documents", &["init", "validate", "test", "diff", "apply", "list", "get", "delete", "schema"]),
     ("Events and customers", &["event", "source", "customer", "segment", "erasure"]),
     ("Journeys and messages", &["journey", "approval", "message", "template", "catalog", "suppression", "provider"]),
     ("Results and proposals", &["insights", "measure", "trial", "model", "proposal", "mcp"]),

@@ -7,7 +7,7 @@ use baton_ctl::{Credentials, Endpoints, Exit, Failure, Format, Mcp, Surroundings
 use baton_ports::clock::Clock;
 use clap::{CommandFactory, FromArgMatches};
 
-use crate::commands::{bench, completions, config, demo, dev, provider, schema, serve};
+use crate::commands::{bench, completions, config, demo, dev, init, provider, schema, serve, test, validate};
 use crate::{arguments, help};
 
 /// Run customer journeys on a cluster: receive events, send messages and explain every decision.
@@ -52,6 +52,14 @@ enum Command {
     #[command(subcommand)]
     Provider(provider::ProviderVerb),
     Mcp(Mcp),
+    /// Create a project with a journey, its tests, editor settings and a CI workflow
+    ///
+    /// To initialise a cluster instead, run `baton cluster init`.
+    Init(init::InitProject),
+    /// Test journeys in simulated time, without a node
+    ///
+    /// Runs every `*.test.txt` file against the documents. Exits with code 7 if a test fails.
+    Test(test::Test),
     /// Print the JSON Schema of the documents
     ///
     /// Editors use the schema to complete and check YAML files. The output is always JSON, and no node is needed.
@@ -94,6 +102,9 @@ impl Program {
             }
             Command::Config(command) => command.run()?,
             Command::Provider(command) => command.run().await?,
+            Command::Init(command) => command.run()?,
+            Command::Test(command) => command.run()?,
+            Command::Verb(Verb::Validate(verb)) if verb.offline => verb.run_offline(validate::offline)?,
             Command::Verb(verb) => verb.run(&self.endpoints, &self.credentials, &surroundings()).await?,
         };
         let printed = answer.print(self.output);

@@ -16,7 +16,7 @@ use super::error::ConfigError;
 use super::{ActorsSection, ClusterConfig, Config, DeliveryConfig, ProviderKind, RaftConfig, StorageConfig};
 
 /// Ten years in days: more than any retention needs, less than what calendars overflow at.
-pub(crate) const DAYS_MAX: u32 = 3_660;
+pub const DAYS_MAX: u32 = 3_660;
 
 /// A day in milliseconds: a longer wait between two attempts is a mistake in the unit.
 const RETRY_WAIT_MAX_MS: u64 = 24 * 60 * 60 * 1_000;

@@ -11,6 +11,7 @@ mod cluster;
 mod context;
 mod customer;
 mod delete;
+mod diff;
 pub mod documents;
 mod erasure;
 mod event;
@@ -51,6 +52,8 @@ pub enum Verb {
     Delete(delete::Delete),
     /// Check documents for errors without publishing them
     Validate(validate::Validate),
+    /// Show what `apply` would change in the documents and for customers
+    Diff(diff::Diff),
     /// Show a published document
     Get(get::Get),
     /// List the published documents
@@ -153,6 +156,7 @@ impl Verb {
                 Self::Apply(verb) => verb.run(&connect().await?).await,
                 Self::Delete(verb) => verb.run(&connect().await?).await,
                 Self::Validate(verb) => verb.run(&connect().await?).await,
+                Self::Diff(verb) => verb.run(&connect().await?).await,
                 Self::Get(verb) => verb.run(&connect().await?).await,
                 Self::List(verb) => verb.run(&connect().await?).await,
                 Self::Event(verb) => verb.run(&connect().await?).await,

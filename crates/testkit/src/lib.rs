@@ -1,10 +1,8 @@
 //! Test support for developers of Baton. It is never part of the released binary.
 //!
-//! * [`scenario`] runs journey scenarios, written as text, against the pure core with a simulated shard.
 //! * [`random_scenario`] generates random scenarios.
 //! * [`simulation`] runs shards in a simulated environment that injects faults.
 
 pub mod random_scenario;
-pub mod scenario;
 pub mod seeded;
 pub mod simulation;

@@ -3,12 +3,14 @@
 
 use std::sync::Arc;
 
+use baton_config::check::DAYS_MAX;
 use baton_journey::document::{Document, Kind, overlay};
+use baton_journey::error::DocumentError;
 use baton_journey::parse::parse_all;
-use baton_journey::publish::{check_dates, check_format, check_migrations, likely_mistakes};
+use baton_journey::publish::{check_dates, check_format, check_links, check_migrations, likely_mistakes};
 use baton_journey::text::Source;
 use baton_model::ids::DefinitionsVersion;
-use baton_ports::errors::DefinitionsError;
+use baton_ports::errors::{DefinitionsError, DocumentFault};
 use baton_templates::TemplateSet;
 use baton_wire::pb::v1::DocumentFile;
 use tokio::sync::OwnedMutexGuard;
@@ -17,7 +19,7 @@ use super::deleting::{Name, refusal};
 use super::requests::ApplyRequest;
 use super::template_faults::template_faults;
 use super::template_sources::template_sources;
-use super::{Compiled, DefinitionStore, invalid, unavailable};
+use super::{Compiled, DefinitionStore, fault, invalid, unavailable};
 
 /// A set that may be published.
 pub(super) struct Checked {
@@ -78,6 +80,25 @@ impl DefinitionStore {
         warnings.extend(self.item_warnings(&deleted).await?);
         Ok(Checked { compiled, next, changed, deleted, unchanged, warnings })
     }
+}
+
+/// Checks a complete set without a cluster, and returns its documents and warnings. It omits the checks that need the published documents,
+/// the data format or a node's configuration.
+pub fn check_offline(files: &[DocumentFile]) -> Result<(Vec<Document>, Vec<String>), Vec<DocumentFault>> {
+    let faults = |errors: Vec<DocumentError>| errors.iter().map(fault).collect::<Vec<_>>();
+    let sources: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+    let mut documents = parse_all(&sources).map_err(faults)?;
+    let mut warnings = take_fits(&mut documents);
+    let history = crate::settings::days(DAYS_MAX);
+    let Compiled { definitions, templates } = DefinitionStore::compile(&documents, DefinitionsVersion(1), history)?;
+    if !templates.errors().is_empty() {
+        return Err(template_faults(templates.errors(), &[], &documents, &documents));
+    }
+    check_dates(&documents, &definitions).map_err(faults)?;
+    check_links(&documents, &documents, &definitions, &|template| templates.prints_link(template)).map_err(faults)?;
+    warnings.extend(documents.iter().filter_map(Document::id_warning));
+    warnings.extend(likely_mistakes(&documents, &definitions).iter().map(ToString::to_string));
+    Ok((documents, warnings))
 }
 
 /// Runs a job on a thread that may block. The job keeps the turn until it ends, even if the call is cancelled.

@@ -8,7 +8,7 @@ use baton_wire::pb::v1 as pb;
 use crate::{Exit, Failure};
 
 /// What a document's file ends in, in any letter case.
-const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
+const ENDINGS: [&str; 3] = [".yaml", ".yml", ".json"];
 
 /// The paths of a command whose only arguments are documents, so that `--file` is optional.
 #[derive(Debug, clap::Args)]
@@ -39,20 +39,26 @@ pub struct Sources {
 impl Sources {
     /// Reads them, in the order of their names.
     pub fn read(&self) -> Result<Vec<pb::DocumentFile>, Failure> {
+        let files = self.read_with(&ENDINGS)?;
+        if files.is_empty() {
+            let advice = "save the documents as .yaml, .yml or .json files, or pass the path of a file";
+            return Err(Failure::usage("no documents found in the given paths", advice));
+        }
+        Ok(files)
+    }
+
+    /// Reads the named files, and those in the directories whose names have one of these endings.
+    pub fn read_with(&self, endings: &[&str]) -> Result<Vec<pb::DocumentFile>, Failure> {
         let mut files = Vec::new();
         for path in &self.files {
             if path.as_os_str() == "-" {
                 let text = io::read_to_string(io::stdin()).map_err(|error| Failure::file(path, &error))?;
                 files.push(pb::DocumentFile { name: "standard input".to_owned(), text });
             } else if path.is_dir() {
-                read_folder(path, &mut files)?;
+                read_folder(path, endings, &mut files)?;
             } else {
                 files.push(read_file(path)?);
             }
-        }
-        if files.is_empty() {
-            let advice = "save the documents as .yaml, .yml or .json files, or pass the path of a file";
-            return Err(Failure::usage("no documents found in the given paths", advice));
         }
         Ok(files)
     }
@@ -69,16 +75,16 @@ pub(super) fn note(files: &[pb::DocumentFile]) -> Option<String> {
     is_empty.then(|| format!("no documents found in {}: only blank lines and comments", names()))
 }
 
-fn read_folder(folder: &Path, files: &mut Vec<pb::DocumentFile>) -> Result<(), Failure> {
+fn read_folder(folder: &Path, endings: &[&str], files: &mut Vec<pb::DocumentFile>) -> Result<(), Failure> {
     let entries = fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let entries = entries.map_err(|error| Failure::file(folder, &error))?;
     let mut paths: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| !is_left_behind(path)).collect();
     paths.sort();
     for path in paths {
-        let ending = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+        let name = path.to_string_lossy().to_lowercase();
         if path.is_dir() {
-            read_folder(&path, files)?;
-        } else if ENDINGS.contains(&ending.as_str()) {
+            read_folder(&path, endings, files)?;
+        } else if endings.iter().any(|ending| name.ends_with(ending)) {
             files.push(read_file(&path)?);
         }
     }

@@ -12,28 +12,48 @@ use crate::{Answer, Connection, Exit, Failure, reading};
 pub struct Validate {
     #[command(flatten)]
     sources: DocumentPaths,
+    /// Check the files as a complete set, without a node
+    #[arg(long)]
+    pub offline: bool,
 }
 
 impl Validate {
+    /// Checks the documents with a function instead of a node.
+    pub fn run_offline(self, check: fn(&[pb::DocumentFile]) -> pb::ValidateResponse) -> Result<Answer, Failure> {
+        let files = self.sources.read()?;
+        let response = check(&files);
+        let valid = || format!("valid: {}", counted(response.changed.len(), "document"));
+        Ok(answer(&response, documents::note(&files).unwrap_or_else(valid)))
+    }
+
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let files = self.sources.read()?;
         let note = documents::note(&files);
-        let request = pb::ValidateRequest { files, detailed: true, ..pb::ValidateRequest::default() };
-        let mut response =
-            connection.client().ask(request, async |node, request| node.definitions().validate(request).await).await?;
+        let mut response = validate(connection, files).await?;
         // The details are for the warnings; the texts would only repeat the files.
         response.changes.clear();
-        let value = json::from_pb(&response);
-        if response.errors.is_empty() {
-            let count = response.changed.len();
-            let text =
-                || format!("valid: {} {} new or changed", counted(count, "document"), agreeing(count, "is", "are"));
-            let warnings = response.warnings.iter().map(|warning| format!("warning: {warning}"));
-            let lines: Vec<String> = std::iter::once(note.unwrap_or_else(text)).chain(warnings).collect();
-            return Ok(Answer::new(value, lines.join("\n")));
-        }
-        let mut lines: Vec<String> = response.errors.iter().map(reading::document_error).collect();
-        lines.push(counted(response.errors.len(), "error"));
-        Ok(Answer { exit: Exit::Refused, ..Answer::new(value, lines.join("\n")) })
+        let count = response.changed.len();
+        let valid = || format!("valid: {} {} new or changed", counted(count, "document"), agreeing(count, "is", "are"));
+        Ok(answer(&response, note.unwrap_or_else(valid)))
     }
+}
+
+pub(super) async fn validate(
+    connection: &Connection,
+    files: Vec<pb::DocumentFile>,
+) -> Result<pb::ValidateResponse, Failure> {
+    let request = pb::ValidateRequest { files, detailed: true, ..pb::ValidateRequest::default() };
+    Ok(connection.client().ask(request, async |node, request| node.definitions().validate(request).await).await?)
+}
+
+/// The errors, or else `valid` followed by the warnings.
+pub(super) fn answer(response: &pb::ValidateResponse, valid: String) -> Answer {
+    let value = json::from_pb(response);
+    if response.errors.is_empty() {
+        let warnings = response.warnings.iter().map(|warning| format!("warning: {warning}"));
+        return Answer::new(value, std::iter::once(valid).chain(warnings).collect::<Vec<_>>().join("\n"));
+    }
+    let mut lines: Vec<String> = response.errors.iter().map(reading::document_error).collect();
+    lines.push(counted(response.errors.len(), "error"));
+    Answer { exit: Exit::Refused, ..Answer::new(value, lines.join("\n")) }
 }

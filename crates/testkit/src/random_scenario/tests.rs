@@ -10,8 +10,8 @@ use baton_model::ids::DefinitionsVersion;
 use jiff::{SignedDuration, Timestamp};
 
 use super::{CAP_HOURS, CAP_LIMIT, documents, random_scenario, script};
-use crate::scenario::{Scenario, decisions, sends};
 use crate::seeded::Seeded;
+use baton_scenario::{Scenario, decisions, sends};
 
 /// How many made-up scenarios are played; `BATON_SEEDS` plays others, as `from..to`.
 const SEEDS: Range<u64> = 0..40;

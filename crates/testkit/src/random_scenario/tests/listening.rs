@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::seeds;
 use crate::random_scenario::{listeners, random_scenario};
-use crate::scenario::{Scenario, decisions, decisions_asking_everybody};
+use baton_scenario::{Scenario, decisions, decisions_asking_everybody};
 
 /// How many scenarios of each kind are played; `BATON_SEEDS` plays others, as `from..to`.
 const SEEDS: Range<u64> = 0..12;

@@ -54,7 +54,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["rand"],                                                 &["baton-client", "baton-ctl", "baton", "baton-testkit"]),
     row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-ingress", "baton-ctl", "baton", "baton-testkit"]),
     // Below the programs an error is a type.
-    row(&["anyhow"],                                               &["baton-node", "baton-ctl", "baton", "baton-testkit", "xtask"]),
+    row(&["anyhow"],                                               &["baton-node", "baton-ctl", "baton", "baton-scenario", "xtask"]),
     row(&["proc-macro2", "pulldown-cmark", "syn"],                 &["xtask"]),
     row(&["proptest"],                                             &["baton-testkit"]),
     row(&["hdrhistogram", "plotters"],                             &["baton"]),

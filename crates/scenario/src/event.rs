@@ -1,6 +1,6 @@
 //! Events as lines write them.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use baton_model::event::{Event, EventKind};
 use baton_model::text_id::{EventName, MessageId};
 use baton_model::value::{Fields, Value};
@@ -10,15 +10,21 @@ use jiff::tz::TimeZone;
 use super::line::Line;
 use super::moment;
 
+const OPTIONS: [&str; 4] = ["@id", "@timestamp", "@sent_at", "@historical"];
+
 /// The event of an `event` or `identify` line. Without `@id` it is named after its line.
 pub(crate) fn read(line: &Line, kind: EventKind, now: Timestamp, zone: &TimeZone) -> Result<Event> {
+    let is_named = kind == EventKind::Track || line.words.is_empty();
+    ensure!(is_named, "unexpected `{}`: put a value with spaces in double quotes", line.phrase());
     let name = if kind == EventKind::Track { line.phrase() } else { kind.name().to_owned() };
     let named = |name: &str| line.named.get(name);
     let instant = |name: &str| named(name).map(|text| moment::read(text, now, zone)).transpose();
     let id = named("@id").cloned().unwrap_or_else(|| format!("line-{}", line.number));
     let (mut properties, mut context, mut traits) = (Fields::new(), Fields::new(), Fields::new());
-    for (name, value) in line.named.iter().filter(|(name, _)| !name.starts_with('@')) {
-        let value = serde_json::from_str(value).unwrap_or_else(|_| Value::from(value.as_str()));
+    for (name, value) in line.named.iter().filter(|(name, _)| !OPTIONS.contains(&name.as_str())) {
+        ensure!(!name.starts_with('@'), "unknown option `{name}`: expected one of {}", OPTIONS.join(", "));
+        let json = serde_json::from_str(value).ok().filter(|_| !line.quoted.contains(name));
+        let value = json.unwrap_or_else(|| Value::from(value.as_str()));
         let (fields, path) = match (name.strip_prefix("context."), kind) {
             (Some(path), _) => (&mut context, path),
             (None, EventKind::Identify) => (&mut traits, name.as_str()),

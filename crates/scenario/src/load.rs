@@ -2,7 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use baton_customer::Permitted;
+use baton_journey::document::Document;
+use baton_journey::library::Library;
 use baton_journey::text::Source;
+use baton_model::text_id::CustomerId;
 
 use super::line::Line;
 
@@ -15,6 +19,29 @@ pub struct Scenario {
     pub(crate) documents: Option<Source>,
     /// The script.
     pub(crate) lines: Vec<Line>,
+    /// What it tests, unless it brings all its documents itself.
+    pub project: Option<Project>,
+}
+
+/// The documents under test.
+#[derive(Debug, Clone)]
+pub struct Project {
+    /// A scenario's own documents replace those of the same kind and id.
+    pub documents: Vec<Document>,
+    /// Renders their messages.
+    pub render: Render,
+}
+
+/// Renders a message, or returns why it cannot.
+pub(crate) type Render = fn(&CustomerId, Permitted, &Library) -> Result<Content, String>;
+
+/// A rendered message.
+#[derive(Debug, Clone, Default)]
+pub struct Content {
+    /// The subject or title.
+    pub subject: String,
+    /// Its text, followed by its HTML.
+    pub body: String,
 }
 
 /// A scenario that cannot be read.
@@ -37,6 +64,7 @@ impl Scenario {
 
     /// Reads a text; `path` is where files that it names are looked for.
     pub fn parse(path: &Path, text: &str) -> Self {
+        let text = text.trim_start_matches('\u{feff}');
         let divider = text.lines().position(|line| line.starts_with("===="));
         let script_from = divider.map_or(0, |divider| divider + 1);
         let documents = divider.map(|divider| {
@@ -45,6 +73,6 @@ impl Scenario {
         });
         let numbered = text.lines().enumerate().skip(script_from);
         let lines = numbered.filter_map(|(index, line)| Line::cut(index + 1, line)).collect();
-        Self { path: path.to_owned(), documents, lines }
+        Self { path: path.to_owned(), documents, lines, project: None }
     }
 }

@@ -26,7 +26,7 @@ pub(crate) fn read(text: &str, now: Timestamp, zone: &TimeZone) -> Result<Timest
         return Ok(zone.to_timestamp(date.at(0, 0, 0, 0))?);
     }
     let time: Time =
-        text.parse().with_context(|| format!("`{text}` is no time: write 09:00, +3d or 2024-01-08T09:00"))?;
+        text.parse().with_context(|| format!("invalid time `{text}`: expected 09:00, +3d or 2024-01-08T09:00"))?;
     next(time, now, zone)
 }
 

@@ -1,11 +1,12 @@
 //! A scenario, played from its first line to its last.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use baton_customer::{Choice, Command, Enrolment, Waiting, was_attempted};
 use baton_journey::document::{Document, overlay};
+use baton_journey::step::call::CALL;
 use baton_journey::step::recommend::thousandths;
 use baton_journey::text::Source;
 use baton_model::event::EventKind;
@@ -28,8 +29,8 @@ use super::{event, expectation, moment, support};
 /// When a scenario begins that does not say: a Monday, at midnight in its zone.
 const START: &str = "2024-01-08";
 
-/// How long a rule may look back: as long as events are kept by default.
-const HISTORY: &str = "400d";
+/// How long a rule may look back: as long as any cluster can keep events.
+const HISTORY: &str = "3660d";
 
 /// A scenario that did not go as written.
 #[derive(Debug, thiserror::Error)]
@@ -48,10 +49,14 @@ pub struct Failure {
 /// Plays a scenario.
 pub fn play(scenario: &Scenario) -> Result<(), Failure> {
     let stage = play_all(scenario)?;
-    match expectation::unexpected_send(&stage.shard.happenings, &stage.zone) {
-        Some(message) => Err(failure(scenario, scenario.lines.last(), &anyhow!(message))),
-        None => Ok(()),
-    }
+    let checked = expectation::check_complete(&stage.shard.happenings, &stage.zone).and_then(|()| {
+        ensure!(
+            scenario.lines.iter().any(|line| line.verb == "expect"),
+            "this test checks nothing: add an `expect` line"
+        );
+        Ok(())
+    });
+    checked.map_err(|error| failure(scenario, scenario.lines.last(), &error))
 }
 
 /// Plays a scenario in which nobody has to expect what is sent; gives the messages that were taken, with their channels.
@@ -123,6 +128,9 @@ impl<'s> Stage<'s> {
             at,
             begun: false,
         };
+        if let Some(project) = &scenario.project {
+            (stage.documents, stage.shard.render) = (project.documents.clone(), Some(project.render));
+        }
         if let Some(source) = &scenario.documents {
             stage.lay(source)?;
         }
@@ -134,6 +142,9 @@ impl<'s> Stage<'s> {
     }
 
     fn play(&mut self, line: &Line) -> Result<()> {
+        if let Some(error) = &line.error {
+            bail!("{error}");
+        }
         match (line.verb.as_str(), self.begun) {
             ("documents" | "journey", false) => return self.read_documents(line),
             ("zone", false) => return self.set_zone(line),
@@ -143,6 +154,7 @@ impl<'s> Stage<'s> {
                 self.publish()?;
                 self.begun = true;
             }
+            ("documents" | "zone" | "start" | "customer", true) => bail!("move `{}` to the top of the test", line.verb),
             (_, true) => {}
         }
         let before = self.at;
@@ -150,7 +162,7 @@ impl<'s> Stage<'s> {
             self.at = moment::read(time, self.at, &self.zone)?;
         }
         if self.at < before {
-            bail!("lies before the line above");
+            bail!("this time is before that of the previous line: write the lines in order");
         }
         self.act(line)
     }
@@ -161,7 +173,7 @@ impl<'s> Stage<'s> {
         }
         if line.verb == "expect" {
             self.advance(saturating_add(self.at, expectation::MOMENT))?;
-            return expectation::check(line, self.at, &mut self.shard.happenings, &self.zone);
+            return expectation::check(line, self.at, &mut self.shard, &self.zone);
         }
         if line.verb == "down" {
             self.shard.now = self.shard.now.max(self.at);
@@ -182,7 +194,10 @@ impl<'s> Stage<'s> {
             "provider" => return self.provider(line),
             "publish" => return self.publish_again(line),
             "kill-switch" => self.kill_switch(line)?,
-            other => bail!("`{other}` is no verb: see the table in crates/testkit/src/scenario.rs"),
+            other => bail!(
+                "unknown action `{other}`: expected event, identify, expect, report, provider, approve, reject, pause, \
+                 resume, end, resend, retry, operator, kill-switch, down or publish"
+            ),
         };
         let answer = self.shard.command(command).map_err(|fault| anyhow!(fault))?;
         support::check(line, &answer)
@@ -236,7 +251,9 @@ impl<'s> Stage<'s> {
                 settings.journey_holds.clear();
                 settings.channel_holds.clear();
             }
-            (other, _) => bail!("`{other}` is no switch: write `everything`, `journey ID`, `channel ID` or `off`"),
+            (other, _) => {
+                bail!("unknown kill switch `{other}`: expected `everything`, `journey ID`, `channel ID` or `off`")
+            }
         }
         Ok(Command::Unhold)
     }
@@ -247,7 +264,8 @@ impl<'s> Stage<'s> {
         };
         let reader: serde::de::value::StrDeserializer<'_, serde::de::value::Error> =
             status.as_str().into_deserializer();
-        let status = MessageStatus::deserialize(reader).with_context(|| format!("`{status}` is no status"))?;
+        let status =
+            MessageStatus::deserialize(reader).with_context(|| format!("unknown message status `{status}`"))?;
         let sends = sends_of(&self.shard.customer, step);
         let send = sends.first().with_context(|| format!("step `{step}` sent nothing"))?.id;
         Ok(Command::Report { send, status, at: self.at, detail: String::new(), attempted: false })
@@ -259,6 +277,7 @@ impl<'s> Stage<'s> {
         };
         let sends = sends_of(&self.shard.customer, step);
         let send = sends.first().with_context(|| format!("step `{step}` sent nothing"))?.id;
+        ensure!(what == "retry" || what == "drop", "unknown action `{what}`: expected retry or drop");
         Ok(Command::Redeliver { send, retry: what == "retry", by: Owner::new("operator")? })
     }
 
@@ -267,7 +286,7 @@ impl<'s> Stage<'s> {
         let mut live = self.shard.customer.sections().enrolments.live.values();
         let asks = |one: &&Enrolment| matches!(one.position.waiting, Waiting::Approval { .. }) && one.held.is_none();
         let waits = live.find(|enrolment| asks(enrolment) && enrolment.position.step.as_str() == step);
-        let enrolment = waits.with_context(|| format!("nobody waits at step `{step}`"))?.id;
+        let enrolment = waits.with_context(|| format!("no approval is waiting at step `{step}`"))?.id;
         let (approved, reason) = (line.verb == "approve", reason.join(" "));
         let confidence = thousandths(line.named.get("confidence").map_or(Ok(1.0), |confidence| confidence.parse())?);
         let choice = line.named.get("choice").map(|value| Choice { value: value.clone(), confidence });
@@ -278,17 +297,21 @@ impl<'s> Stage<'s> {
         let [channel, mood] = line.words.as_slice() else {
             bail!("write `provider email fails`: a channel and what its provider does");
         };
-        let mood = Mood::named(mood).with_context(|| format!("`{mood}` is nothing a provider does"))?;
+        let mood =
+            Mood::named(mood).with_context(|| format!("unknown behaviour `{mood}`: try accepts, refuses or fails"))?;
+        let is_known = self.shard.library.current().taxonomy.channels.keys().any(|id| id.as_str() == channel);
+        ensure!(is_known || channel == CALL, "unknown channel `{channel}`: expected the id of a Channel, or `{CALL}`");
         self.shard.delivery.set(channel, mood);
         self.shard.deliver().map_err(|fault| anyhow!(fault))
     }
 
     fn set_zone(&mut self, line: &Line) -> Result<()> {
-        let name = line.phrase();
-        self.zone = baton_model::time::zone(&name).with_context(|| format!("`{name}` is no zone"))?;
+        let (name, start) = (line.phrase(), self.zone.to_datetime(self.at));
+        self.zone = baton_model::time::zone(&name)
+            .with_context(|| format!("unknown time zone `{name}`: expected one such as Europe/Berlin"))?;
         self.shard.settings.fallback_zone = self.zone.clone();
         self.shard.settings.fallback_zone_name = name;
-        self.at = moment::read(START, Timestamp::MIN, &self.zone)?;
+        self.at = self.zone.to_timestamp(start)?;
         self.shard.now = self.at;
         Ok(())
     }
@@ -307,19 +330,11 @@ impl<'s> Stage<'s> {
 
     fn read_documents(&mut self, line: &Line) -> Result<()> {
         for name in &line.words {
-            let path = self.find(name)?;
+            let path = self.scenario.path.with_file_name(name);
             let text = std::fs::read_to_string(&path).with_context(|| path.display().to_string())?;
             self.lay(&Source::new(&path.display().to_string(), &text))?;
         }
         Ok(())
-    }
-
-    /// A file beside the scenario, or below the folder in which the program was started, or one above.
-    fn find(&self, name: &str) -> Result<PathBuf> {
-        let beside = self.scenario.path.parent().unwrap_or(Path::new(".")).join(name);
-        let candidates = [beside, PathBuf::from(name), Path::new("..").join(name)];
-        let found = candidates.into_iter().find(|path| path.is_file());
-        found.with_context(|| format!("there is no file `{name}` beside the scenario or in the repository"))
     }
 
     fn lay(&mut self, source: &Source) -> Result<()> {

@@ -11,6 +11,15 @@ use jiff::tz::TimeZone;
 
 use super::moment;
 
+/// Every verb of a happening.
+pub(crate) const VERBS: &str = "send, none, drop, defer, cancel, expire, guard_false, render_error, fail, dead, unknown, \
+    release, permit, hold, send_after_exit, enter, refuse, leave, follow, exit, goal, segment, paused, resumed, bound, \
+    duplicate, reject";
+
+/// Every attribute that an `expect` can name.
+pub(crate) const ATTRIBUTES: &str =
+    "reason, refused_by, detail, until, journey, step, subject, contains, to, from, by, goal, value, visit, id";
+
 /// One decision, or one answer.
 #[derive(Debug, Clone)]
 pub(crate) struct Happening {
@@ -22,6 +31,8 @@ pub(crate) struct Happening {
     pub words: Vec<Vec<String>>,
     /// Details.
     pub named: BTreeMap<&'static str, String>,
+    /// The rendered text of a message.
+    pub body: String,
     /// When something happens next by itself.
     pub next: Option<Timestamp>,
     /// An `expect` has named it.
@@ -32,10 +43,10 @@ impl Happening {
     /// A happening without details.
     pub fn new(at: Timestamp, verb: &'static str, words: &[&str]) -> Self {
         let words = words.iter().map(|word| vec![(*word).to_owned()]).collect();
-        Self { at, verb, words, named: BTreeMap::new(), next: None, expected: false }
+        Self { at, verb, words, named: BTreeMap::new(), body: String::new(), next: None, expected: false }
     }
 
-    fn with(mut self, name: &'static str, value: impl Into<String>) -> Self {
+    pub fn with(mut self, name: &'static str, value: impl Into<String>) -> Self {
         self.named.insert(name, value.into());
         self
     }
@@ -45,9 +56,26 @@ impl Happening {
         said.with("detail", reason.detail.clone())
     }
 
-    /// Whether it is a message that a provider took: the one thing that nobody may overlook.
+    /// Whether it is a message that a provider took.
     pub fn is_send(&self) -> bool {
         self.verb == "send"
+    }
+
+    /// Whether a scenario fails unless it expects this.
+    pub fn must_be_expected(&self) -> bool {
+        ["send", "send_after_exit", "render_error", "reject"].contains(&self.verb)
+    }
+
+    /// [`show`](Self::show) without the details that rarely explain a failure.
+    pub fn summary(&self, zone: &TimeZone) -> String {
+        let mut short = self.clone();
+        short.named.retain(|name, value| match *name {
+            "id" => false,
+            "visit" => value != "1",
+            "refused_by" => self.named.get("reason") != Some(value),
+            _ => true,
+        });
+        short.show(zone)
     }
 
     /// The line that would expect it.
@@ -60,14 +88,18 @@ impl Happening {
             let _ = write!(line, " {name}={}", quoted(value));
         }
         if let Some(next) = self.next {
-            let _ = write!(line, " until={}", moment::show(next, zone).replace(' ', "_"));
+            let _ = write!(line, " until={}", zone.to_datetime(next));
         }
         line
     }
 }
 
 fn quoted(value: &str) -> String {
-    if value.contains(' ') { format!("\"{value}\"") } else { value.to_owned() }
+    if value.contains([' ', '"', '[', '{', '\'']) {
+        serde_json::Value::from(value).to_string()
+    } else {
+        value.to_owned()
+    }
 }
 
 /// A decision record as a happening; `find` looks a send up.

@@ -12,9 +12,10 @@ use baton_customer::{
     IngestAnswer, PermitAnswer, Permitted, SectionSet, Seen, Settings, Stored, StoredSections, TimerChange, TimerKey,
 };
 use baton_journey::library::Library;
-use baton_model::decision::DecisionRecord;
+use baton_model::decision::{DecisionRecord, Verdict};
 use baton_model::history::InputNumber;
 use baton_model::ids::{ClusterId, Epoch, SendId};
+use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Send;
 use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
@@ -22,6 +23,7 @@ use jiff::Timestamp;
 use super::delivery::{Act, Delivery};
 use super::figures::Books;
 use super::happening::{Happening, of_record};
+use super::load::{Content, Render};
 
 /// The most attempts and timers at one instant; more is a circle.
 const ACTS_MAX: usize = 10_000;
@@ -39,6 +41,9 @@ pub(crate) struct Shard {
     pub happenings: Vec<Happening>,
     /// A kill switch was on: what is held now says nothing of what was held then.
     pub was_held: bool,
+    pub render: Option<Render>,
+    /// The address and the content of each attempted message.
+    contents: BTreeMap<SendId, (String, Content)>,
     timers: BTreeSet<(Timestamp, TimerKey)>,
     history: Vec<HistoryRow>,
     seen: Vec<Seen>,
@@ -82,6 +87,8 @@ impl Shard {
             delivery: Delivery::default(),
             happenings: Vec::new(),
             was_held: false,
+            render: None,
+            contents: BTreeMap::new(),
             timers: BTreeSet::new(),
             history: Vec::new(),
             seen: Vec::new(),
@@ -125,21 +132,32 @@ impl Shard {
             match self.delivery.next(channel) {
                 None => return Ok(()),
                 Some(Act::Ask(send)) => self.ask(send)?,
-                Some(Act::Tell(send, outcome)) => {
-                    self.delivery.end(send);
-                    self.permits.end(send, &outcome);
-                    self.decide(Command::Settle { send, attempt: None, outcome, asked: Asked::default() })?;
-                }
+                Some(Act::Tell(send, outcome)) => self.settle(send, outcome)?,
             }
         }
         Err(format!("more than {ACTS_MAX} attempts at one instant"))
+    }
+
+    fn settle(&mut self, send: SendId, outcome: AttemptOutcome) -> Result<(), String> {
+        self.delivery.end(send);
+        self.permits.end(send, &outcome);
+        self.decide(Command::Settle { send, attempt: None, outcome, asked: Asked::default() }).map(drop)
     }
 
     fn ask(&mut self, send: SendId) -> Result<(), String> {
         match self.decide(Command::Permit { send, epoch: Epoch(1) })? {
             Answer::Permit(PermitAnswer::Given(permitted)) if permitted.send == send => {
                 self.delivery.begin(send);
-                self.permits.in_use.insert(send, *permitted);
+                self.permits.in_use.insert(send, *permitted.clone());
+                // Catalog items are stored in the cluster.
+                let render = self.render.filter(|_| permitted.call.is_none() && !permitted.lacks_items);
+                let address = permitted.address.clone();
+                match render.map(|render| render(self.customer.id(), *permitted, &self.library)).transpose() {
+                    Ok(content) => drop(self.contents.insert(send, (address, content.unwrap_or_default()))),
+                    Err(error) => {
+                        self.settle(send, AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, error)))?;
+                    }
+                }
             }
             Answer::Permit(PermitAnswer::Given(other)) => return Err(format!("asked for {send}, got {}", other.send)),
             _ => self.delivery.end(send),
@@ -251,14 +269,22 @@ impl Shard {
     fn note_happenings(&mut self, decision: &Decision) {
         let ledger = self.customer.sections().ledger;
         let find = |send: SendId| -> Option<Send> { ledger.get(send) };
-        self.happenings.extend(decision.records.iter().map(|record| of_record(record, find)));
+        for record in &decision.records {
+            let mut happening = of_record(record, find);
+            if let Verdict::Send { send, .. } = &record.verdict
+                && let Some((to, Content { subject, body })) = self.contents.get(send).filter(|_| happening.is_send())
+            {
+                happening = Happening { body: body.clone(), ..happening.with("to", to).with("subject", subject) };
+            }
+            self.happenings.push(happening);
+        }
         match &decision.answer {
             Answer::Ingest(IngestAnswer::Duplicate) => {
                 self.happenings.push(Happening::new(decision.at, "duplicate", &[]));
             }
             Answer::Ingest(IngestAnswer::Rejected(rejection)) => {
                 let words = [rejection.reason.as_str(), rejection.field.as_str()];
-                self.happenings.push(Happening::new(decision.at, "reject", &words));
+                self.happenings.push(Happening::new(decision.at, "reject", &words).with("detail", &rejection.detail));
             }
             _ => {}
         }

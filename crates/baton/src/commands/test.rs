@@ -1,0 +1,106 @@
+//! `baton test`
+
+mod junit;
+
+use std::path::{Path, PathBuf};
+
+use baton_control::definitions::{check_offline, template_source};
+use baton_ctl::documents::Sources;
+use baton_ctl::reading::document_error;
+use baton_ctl::{Answer, Exit, Failure};
+use baton_customer::Permitted;
+use baton_journey::library::Library;
+use baton_model::plural::counted;
+use baton_model::text_id::CustomerId;
+use baton_ports::channel::{RenderRequest, Rendered};
+use baton_scenario::{Content, Project, Scenario, play};
+use baton_templates::TemplateSet;
+use serde_json::json;
+
+use super::init::DIRECTORY;
+
+const ENDING: &str = ".test.txt";
+
+/// Stands for `public.url` in links.
+const PUBLIC_URL: &str = "https://baton.example";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Test {
+    /// Directories or files with documents and tests; if you name test files, only those run
+    #[arg(value_name = "PATH", default_value = DIRECTORY)]
+    paths: Vec<PathBuf>,
+    /// File to write a report to, in the `JUnit` XML format
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+}
+
+#[derive(serde::Serialize)]
+struct Outcome {
+    file: String,
+    failure: Option<String>,
+}
+
+impl Test {
+    pub(crate) fn run(self) -> Result<Answer, Failure> {
+        let is_test = |path: &PathBuf| path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("txt"));
+        let (tests, documents): (Vec<_>, Vec<_>) = self.paths.into_iter().partition(is_test);
+        let outcomes = run_all(tests, if documents.is_empty() { vec![DIRECTORY.into()] } else { documents });
+        if let Some(path) = &self.junit {
+            // The report of an earlier run must not stay if no test could start.
+            let broken = |error: &Failure| {
+                junit::report(&[Outcome { file: "documents".to_owned(), failure: Some(error.to_string()) }])
+            };
+            super::init::write(path, &outcomes.as_deref().map_or_else(broken, junit::report))?;
+        }
+        let outcomes = outcomes?;
+        let failed = outcomes.iter().filter(|outcome| outcome.failure.is_some()).count();
+        let passed = outcomes.len() - failed;
+        let lines = outcomes.iter().map(|Outcome { file, failure }| match failure {
+            Some(failure) => format!("FAILED  {failure}\n"),
+            None => format!("ok      {file}\n"),
+        });
+        let text = format!("{}\n{} passed, {failed} failed", lines.collect::<String>(), counted(passed, "test"));
+        let exit = if failed == 0 { Exit::Done } else { Exit::Violations };
+        Ok(Answer { exit, ..Answer::new(json!({"passed": passed, "failed": failed, "tests": outcomes}), text) })
+    }
+}
+
+fn run_all(tests: Vec<PathBuf>, mut paths: Vec<PathBuf>) -> Result<Vec<Outcome>, Failure> {
+    let advice = "pass the directory of your documents and tests, or create an example with `baton init`";
+    if let Some(missing) = paths.iter().find(|path| !path.exists()) {
+        return Err(Failure::usage(format!("{} does not exist", missing.display()), advice));
+    }
+    let (documents, _) = check_offline(&Sources { files: paths.clone() }.read()?).map_err(|faults| Failure {
+        details: faults.into_iter().map(|fault| document_error(&super::validate::to_pb(fault))).collect(),
+        ..Failure::new(Exit::Refused, "no test has run, because the documents have errors", "")
+    })?;
+    paths.retain(|path| path.is_dir());
+    let tests = Sources { files: if tests.is_empty() { paths } else { tests } }.read_with(&[ENDING])?;
+    if tests.is_empty() {
+        return Err(Failure::usage(format!("no tests found: expected files whose names end in `{ENDING}`"), advice));
+    }
+    let outcomes = tests.into_iter().map(|test| {
+        let mut scenario = Scenario::parse(Path::new(&test.name), &test.text);
+        scenario.project = Some(Project { documents: documents.clone(), render });
+        Outcome { failure: play(&scenario).err().map(|failure| failure.to_string()), file: test.name }
+    });
+    Ok(outcomes.collect())
+}
+
+/// Renders a message as a node would, but with links that lead nowhere.
+fn render(customer: &CustomerId, permitted: Permitted, library: &Library) -> Result<Content, String> {
+    let documents = library.version(permitted.version).unwrap_or(library.current());
+    let templates = TemplateSet::for_template(&permitted.template, &|id| template_source(documents, id));
+    let kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
+    let unsubscribe = permitted.topic.as_ref().map(|_| format!("{PUBLIC_URL}/unsubscribe/test"));
+    let request =
+        baton_actors::rendering(customer, kind, permitted, library, |_| Some(format!("{PUBLIC_URL}/survey/test")));
+    Ok(match templates.render(&RenderRequest { unsubscribe, ..request }).map_err(|error| error.to_string())? {
+        Rendered::Email(email) => Content {
+            subject: email.subject,
+            body: email.text.into_iter().chain(email.html).collect::<Vec<_>>().join("\n"),
+        },
+        Rendered::Note(note) => Content { subject: note.title.unwrap_or_default(), body: note.body },
+        Rendered::Request(_) => Content::default(),
+    })
+}

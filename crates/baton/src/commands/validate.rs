@@ -1,0 +1,20 @@
+//! `baton validate --offline`
+
+use baton_control::definitions::check_offline;
+use baton_ports::errors::DocumentFault;
+use baton_wire::pb::v1 as pb;
+
+/// What a node without documents would respond.
+pub(crate) fn offline(files: &[pb::DocumentFile]) -> pb::ValidateResponse {
+    match check_offline(files) {
+        Ok((documents, warnings)) => {
+            let changed = documents.iter().map(|document| format!("{}/{}", document.kind, document.id)).collect();
+            pb::ValidateResponse { changed, warnings, ..Default::default() }
+        }
+        Err(faults) => pb::ValidateResponse { errors: faults.into_iter().map(to_pb).collect(), ..Default::default() },
+    }
+}
+
+pub(super) fn to_pb(DocumentFault { file, line, column, path, message }: DocumentFault) -> pb::DocumentError {
+    pb::DocumentError { file, line, column, path, message }
+}

@@ -1,0 +1,76 @@
+//! `baton diff`
+
+use baton_model::plural::counted;
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use similar::TextDiff;
+
+use super::delete::failure;
+use super::documents::{self, DocumentPaths};
+use super::journey::preview::effects;
+use super::validate::{answer, validate};
+use crate::{Answer, Connection, Exit, Failure};
+
+/// Show what `apply` would change.
+#[derive(Debug, clap::Args)]
+pub struct Diff {
+    #[command(flatten)]
+    sources: DocumentPaths,
+    /// Also list the documents that `apply --prune` would delete
+    #[arg(long)]
+    prune: bool,
+    /// Leave out the effect on customers, which takes longer the more customers there are
+    #[arg(long)]
+    no_effects: bool,
+    /// Exit with code 7 if anything would change
+    #[arg(long)]
+    exit_code: bool,
+}
+
+impl Diff {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let (files, client) = (self.sources.read()?, connection.client());
+        let checked = validate(connection, files.clone()).await?;
+        if !checked.errors.is_empty() {
+            return Ok(answer(&checked, String::new()));
+        }
+        let (mut value, mut parts) = (json::from_pb(&checked), checked.changes.iter().map(unified).collect::<Vec<_>>());
+        if self.prune {
+            let request = pb::ApplyRequest { files: files.clone(), prune: true, dry_run: true, ..Default::default() };
+            let applied = client.ask(request, async |node, request| node.definitions().apply(request).await).await;
+            let deleted = applied.map_err(failure)?.deleted;
+            value["deleted"] = deleted.iter().map(json::from_pb).collect();
+            parts.extend(deleted.iter().map(|it| match it.enrolment_count {
+                0 => format!("{} would be deleted", it.name),
+                count => format!("{} would be deleted, and has {}", it.name, counted(count, "running enrolment")),
+            }));
+        }
+        let exit = if self.exit_code && !parts.is_empty() { Exit::Violations } else { Exit::Done };
+        parts.push(format!("{} would change", counted(parts.len(), "document")));
+        parts.extend(documents::note(&files));
+        if !self.no_effects && !checked.changes.is_empty() {
+            let request = pb::PreviewRequest { files };
+            let preview = client.ask(request, async |node, request| node.journeys().preview(request).await).await?;
+            value["effects"] = json::from_pb(&preview);
+            parts.push(if preview.journeys.is_empty() {
+                "no enrolment is affected".to_owned()
+            } else {
+                effects(&preview)
+            });
+        }
+        Ok(Answer { value, exit, ..answer(&checked, parts.join("\n\n")) })
+    }
+}
+
+fn unified(pb::DocumentChange { name, text, published }: &pb::DocumentChange) -> String {
+    let (old_name, old) = match published {
+        Some(published) => (format!("{name} (version {})", published.version), published.text.as_str()),
+        None => ("/dev/null".to_owned(), ""),
+    };
+    let lines = |text: &str| text.lines().flat_map(|line| [line, "\n"]).collect::<String>();
+    let (old, new) = (lines(old), lines(text));
+    if old == new {
+        return format!("{name} differs only in its line endings");
+    }
+    TextDiff::from_lines(&old, &new).unified_diff().header(&old_name, name).to_string().trim_end().to_owned()
+}

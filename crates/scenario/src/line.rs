@@ -1,0 +1,82 @@
+//! One line of a scenario, cut into words.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A verb with its arguments.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Line {
+    /// Its place in the file, from 1.
+    pub number: usize,
+    /// The line as written.
+    pub text: String,
+    /// The time in front, if there is one.
+    pub time: Option<String>,
+    /// What to do.
+    pub verb: String,
+    /// The arguments without a name, in order.
+    pub words: Vec<String>,
+    /// The arguments with a name.
+    pub named: BTreeMap<String, String>,
+    /// The names whose values are in quotes, and therefore strings.
+    pub quoted: BTreeSet<String>,
+    /// Why the line cannot be read.
+    pub error: Option<String>,
+}
+
+impl Line {
+    /// Cuts a line; `None` if nothing stands on it. A word that begins with a digit or `+` is a time.
+    pub fn cut(number: usize, text: &str) -> Option<Self> {
+        let mut line = Self { number, text: text.trim().to_owned(), ..Self::default() };
+        if line.text.is_empty() || line.text.starts_with('#') {
+            return None;
+        }
+        line.error = line.read(text.trim()).err();
+        let mut words = std::mem::take(&mut line.words).into_iter().peekable();
+        line.time = words.next_if(|word| word.starts_with(|c: char| c.is_ascii_digit() || c == '+'));
+        line.verb = words.next().unwrap_or_default();
+        line.words = words.collect();
+        Some(line)
+    }
+
+    /// The words as one text, such as the name of an event.
+    pub fn phrase(&self) -> String {
+        self.words.join(" ")
+    }
+
+    fn read(&mut self, mut rest: &str) -> Result<(), String> {
+        while !rest.is_empty() && !rest.starts_with('#') {
+            let word = token(&mut rest, |c| c == '=' || c.is_whitespace())?;
+            if let Some(value) = rest.strip_prefix('=') {
+                rest = value;
+                self.quoted.extend(value.starts_with('"').then(|| word.clone()));
+                if word.is_empty() {
+                    return Err("expected `name=value`, without spaces around `=`".to_owned());
+                }
+                if self.named.insert(word.clone(), token(&mut rest, char::is_whitespace)?).is_some() {
+                    return Err(format!("`{word}` occurs twice: give it only once"));
+                }
+            } else {
+                self.words.push(word);
+            }
+            rest = rest.trim_start();
+        }
+        Ok(())
+    }
+}
+
+/// Takes a word, a quoted string, or the text of a JSON list or object.
+fn token(rest: &mut &str, is_end: fn(char) -> bool) -> Result<String, String> {
+    let (mut string, mut end) = (None, rest.find(is_end).unwrap_or(rest.len()));
+    if rest.starts_with(['\'', '“', '„']) {
+        return Err("unexpected quotation mark: write a string in straight double quotes".to_owned());
+    }
+    if rest.starts_with(['"', '[', '{']) {
+        let mut json = serde_json::Deserializer::from_str(rest).into_iter::<serde_json::Value>();
+        let value = json.next().and_then(Result::ok);
+        let value = value.ok_or_else(|| format!("cannot read `{rest}`: expected a JSON string, list or object"))?;
+        (string, end) = (value.as_str().map(str::to_owned), json.byte_offset());
+    }
+    let text;
+    (text, *rest) = rest.split_at(end);
+    Ok(string.unwrap_or_else(|| text.to_owned()))
+}

@@ -1,0 +1,89 @@
+//! The runner must notice what does not happen, and what nobody expected.
+
+use std::path::Path;
+
+use super::{Scenario, play};
+
+const DOCUMENTS: &str = "kind: Channel
+id: email
+type: email
+providers: [relay]
+---
+kind: Template
+id: hello
+subject: Hello
+text: Hello
+---
+kind: Journey
+id: welcome
+category: transactional
+entry: {event: Signed Up}
+steps:
+  - {id: pause, delay: {for: 1d}}
+  - {id: greet, message: {channel: email, template: hello}}
+====
+";
+
+#[track_caller]
+fn check(script: &str, expected: &str) {
+    let scenario = Scenario::parse(Path::new("test.txt"), &format!("{DOCUMENTS}{script}"));
+    let got = play(&scenario).map_or_else(|failure| failure.to_string(), |()| "passes".to_owned());
+    assert!(got.contains(expected), "got: {got}");
+}
+
+#[test]
+fn what_happens_as_written_passes() {
+    check(
+        "09:00 identify email=a@example.org
+         09:00 event Signed Up
+         09:00 expect enter welcome until=+1d
+         +1d   expect send email greet
+         +0s   expect exit welcome reason=completed",
+        "passes",
+    );
+    check("09:00 event Signed Up\n+1d expect none greet reason=unreachable", "passes");
+}
+
+#[test]
+fn what_does_not_happen_fails() {
+    check("09:00 event Signed Up\n09:00 expect send email", "expected  Mon 2024-01-08T09:00:00  send email");
+    check("09:00 event Signed Up\n+1d expect send email", "actual    Tue 2024-01-09T09:00:00.001  none greet");
+    check("09:00 event Signed Up\n+1d expect none greet reason=consent", "none greet detail=");
+}
+
+#[test]
+fn a_send_that_nobody_expected_fails() {
+    check("09:00 identify email=a@example.org\n09:00 event Signed Up\n+2d expect nothing", "no other message");
+}
+
+#[test]
+fn a_line_that_cannot_be_read_fails() {
+    check("09:00 juggle", "unknown action `juggle`");
+    check("noon event Signed Up", "unknown action `noon`");
+    check("documents missing.yaml\n", "missing.yaml: No such file");
+    check("09:00 provider email sulks", "unknown behaviour `sulks`");
+    check("provider mail fails", "unknown channel `mail`");
+    check("+3d", "unknown action");
+    check("identify name=Ada Lovelace", "unexpected `Lovelace`");
+    check("event Paid total = 3", "without spaces");
+    check("event Paid tags=[a]", "expected a JSON");
+    check("event Paid @time=09:00", "unknown option `@time`");
+    check("event Paid\nzone UTC", "move `zone` to the top");
+}
+
+#[test]
+fn a_test_that_cannot_fail_is_refused() {
+    check("event Paid", "checks nothing");
+    check("expect no sent email", "unknown decision `sent`");
+    check("expect no exit welcome cause=completed", "unknown attribute `cause`");
+}
+
+#[test]
+fn a_failure_shows_when_the_message_is_sent() {
+    for wait in ["+1h", "+2d"] {
+        let script = format!(
+            "start 2026-03-02T09:00\nzone Asia/Tokyo\nidentify email=a@example.org\nevent Signed Up\n{wait} expect send email"
+        );
+        check(&script, "actual    Tue 2026-03-03T09:00:00.001  send email greet");
+    }
+}
