@@ -88,7 +88,7 @@ async fn check(Language { heading, probe, customer, tests }: Language) -> Result
     Ok(format!("{EVENTS} events arrived once and in order"))
 }
 
-/// Each node leads one shard, and a client moves on to the next node after every pass, so it also calls the dead one.
+/// Each node leads one shard. During the election a client tries the nodes in turn, so it also calls the dead one.
 #[expect(clippy::disallowed_methods, reason = "the nodes record their decisions by the same clock")]
 async fn outlives_a_leader(cluster: &mut LocalCluster, shop: &Path, commands: &str) {
     let client = Caller::admin(cluster, 1).client();

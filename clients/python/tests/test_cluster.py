@@ -1,6 +1,7 @@
 """Tests of the installed package. `tests/external/clients.rs` provides a secured cluster, and kills a leader."""
 
 import os
+import socket
 import unittest
 from datetime import datetime
 
@@ -40,6 +41,14 @@ class ClusterTest(unittest.TestCase):
     def test_a_certificate_of_an_unknown_ca_is_refused(self) -> None:
         with Client(ENDPOINTS, key=KEY) as client, self.assertRaises(IngestError):
             client.ingest([track("ada", "Counted")], timeout=2)
+
+    def test_one_frozen_node_is_avoided(self) -> None:
+        with (
+            socket.create_server(("127.0.0.1", 0)) as frozen,
+            Client(f"{ENDPOINTS},127.0.0.1:{frozen.getsockname()[1]}", ca=CA, key=KEY) as client,
+        ):
+            results = client.ingest((track("busy", "Counted") for _ in range(600)), headers={"X-Mixed-Case": "1"})
+        self.assertTrue(results[-1].HasField("accepted"))
 
     def test_mistakes_are_named(self) -> None:
         self.assertRaisesRegex(ValueError, "require TLS", Client, "http://127.0.0.1:7400", key=KEY)

@@ -11,6 +11,8 @@ import { type Event, type EventResult, EventSchema, EventService } from "./gen/b
 
 /** A node that has not responded by then is treated as down. */
 const CALL_MS_MAX = 10_000;
+/** How long other nodes are preferred after that, or after any other failed call. */
+const DOWN_MS = 30_000;
 const BACKOFF_MS_MIN = 20;
 const BACKOFF_MS_MAX = 1000;
 
@@ -66,6 +68,7 @@ export class IngestError extends Error {
 /** A client of one cluster. It connects on first use. */
 export class Client {
   readonly #nodes: Connection[];
+  readonly #downUntil = new Map<number, number>();
   #current: number;
 
   /** @param endpoints The `host:port` of one or more nodes, as an array or separated by commas. */
@@ -76,7 +79,7 @@ export class Client {
     this.#current = randomInt(this.#nodes.length);
   }
 
-  /** Returns an authenticated client of a generated service, on one of the nodes. Its calls are not retried. */
+  /** Returns an authenticated client of a generated service, on one of the nodes. Its calls do not fail over. */
   service<S extends DescService>(service: S): ServiceClient<S> {
     return createClient(service, (this.#nodes[this.#current] as Connection).transport);
   }
@@ -97,12 +100,10 @@ export class Client {
     let backoff = BACKOFF_MS_MIN;
     let pending = all.filter(isPending);
     while (pending.length > 0) {
-      const [node, count] = [this.#current, pending.length];
+      const count = pending.length;
       const failure = await this.#send(pending, deadline, headers);
       pending = pending.filter(isPending);
       if (pending.length === 0) break;
-      // A node that responds may still be cut off from the others.
-      this.#current = (node + 1) % this.#nodes.length;
       backoff = pending.length < count ? BACKOFF_MS_MIN : Math.min(2 * backoff, BACKOFF_MS_MAX);
       const wait = Math.max(retryAfterMs(pending), randomInt(backoff / 2, backoff));
       if ((failure && PERMANENT.includes(failure.code)) || performance.now() + wait >= deadline) {
@@ -124,18 +125,34 @@ export class Client {
     deadline: number,
     headers?: Record<string, string>,
   ): Promise<ConnectError | undefined> {
-    const service = this.service(EventService);
+    const [node, service] = [this.#current, this.service(EventService)];
     for (const batch of batches(pending)) {
       // A timeout of 0 would mean no timeout.
       const timeoutMs = Math.max(1, Math.min(CALL_MS_MAX, Math.ceil(deadline - performance.now())));
       try {
         const { results } = await service.ingest({ events: batch.map(({ event }) => event) }, { timeoutMs, headers });
         for (const [index, sent] of batch.entries()) sent.latest = results[index] ?? UNKNOWN;
+        if (results.some(suggestsIsolation)) this.#leave(node);
       } catch (failure) {
         for (const sent of batch) sent.latest = UNKNOWN;
+        this.#downUntil.set(node, performance.now() + DOWN_MS);
+        this.#leave(node);
         return ConnectError.from(failure);
       }
     }
     return undefined;
   }
+
+  /** Switches to the next node that has not failed recently, or else to the one that failed longest ago. */
+  #leave(node: number): void {
+    const now = performance.now();
+    const upAt = (other: number): number => Math.max(now, this.#downUntil.get(other) ?? 0);
+    const inTurn = this.#nodes.map((_, step) => (node + step + 1) % this.#nodes.length);
+    this.#current = inTurn.reduce((best, other) => (upAt(other) < upAt(best) ? other : best));
+  }
+}
+
+/** A node that responds may still be cut off from the others. */
+function suggestsIsolation({ result }: EventResult): boolean {
+  return result.case === "unknown" || (result.case === "retry" && result.value.reason === "no_leader");
 }

@@ -5,6 +5,8 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type Event, type EventResult, EventResultSchema, EventSchema } from "./gen/baton/v1/event_pb.js";
 
 const BATCH_EVENTS_MAX = 1000;
+/** By default, a node queues only so many events of one customer. */
+const CUSTOMER_EVENTS_MAX = 64;
 /** The server's limit of 4 MiB, less the framing of the events. */
 const BATCH_BYTES_MAX = 4_000_000;
 
@@ -38,16 +40,20 @@ export function isPending({ latest: { result } }: Delivery): boolean {
  */
 export function* batches(pending: Delivery[]): Generator<Delivery[]> {
   const blocked = new Set<string>();
+  const counts = new Map<string, number>();
   let batch: Delivery[] = [];
   let bytes = 0;
   for (const next of pending) {
-    if (batch.length === BATCH_EVENTS_MAX || bytes + next.bytes > BATCH_BYTES_MAX) {
+    const isFull = batch.length === BATCH_EVENTS_MAX || counts.get(next.customer) === CUSTOMER_EVENTS_MAX;
+    if (isFull || bytes + next.bytes > BATCH_BYTES_MAX) {
       yield batch;
       for (const sent of batch.filter(isPending)) blocked.add(sent.customer);
       [batch, bytes] = [[], 0];
+      counts.clear();
     }
     if (!blocked.has(next.customer)) {
       batch.push(next);
+      counts.set(next.customer, (counts.get(next.customer) ?? 0) + 1);
       bytes += next.bytes;
     }
   }

@@ -22,11 +22,19 @@ function event(fields: EventFields): Event {
 }
 
 function json(fields: object): string {
-  return JSON.stringify(fields, (name, value: unknown) => {
-    // It would become `null`, which removes a trait.
-    if (typeof value === "number" && !Number.isFinite(value)) {
-      throw new TypeError(`\`${name}\` is ${value}: expected a finite number`);
-    }
+  return JSON.stringify(fields, function (this: Record<string, unknown>, name: string, value: unknown): unknown {
+    const expected = alternative(this[name]);
+    if (expected) throw new TypeError(`the value of "${name}" cannot be sent: expected ${expected}`);
     return value;
   });
+}
+
+/** What to send instead of a value that JSON would distort. If it became `null`, it would even remove a trait. */
+function alternative(value: unknown): string | undefined {
+  if (typeof value === "number" && !Number.isFinite(value)) return "a finite number";
+  if (typeof value === "bigint" || (Number.isInteger(value) && !Number.isSafeInteger(value))) {
+    return "a string for a BigInt, or for an integer of 2^53 or more";
+  }
+  if (value instanceof Date && Number.isNaN(value.getTime())) return "a valid date";
+  return value instanceof Set || value instanceof Map ? "an array or a plain object" : undefined;
 }

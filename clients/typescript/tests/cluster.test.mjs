@@ -1,6 +1,8 @@
 // Tests of the installed package. `tests/external/clients.rs` provides a secured cluster, and kills a leader.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { after, test } from "node:test";
 import { Client, identify, track } from "baton-client";
 import { CustomerService } from "baton-client/v1/customer";
@@ -36,8 +38,21 @@ test("a certificate of an unknown CA is refused", async () => {
   await assert.rejects(call, { name: "IngestError" });
 });
 
+test("one frozen node is avoided", async (t) => {
+  const frozen = createServer((socket) => t.after(() => socket.destroy()))
+    .listen(0, "127.0.0.1")
+    .unref();
+  await once(frozen, "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (frozen.address());
+  const events = Array.from({ length: 600 }, () => track("busy", "Counted"));
+  const results = await new Client(`${endpoints},127.0.0.1:${port}`, { ca, key }).ingest(events);
+  assert.equal(results.at(-1)?.result.case, "accepted");
+});
+
 test("mistakes are named", () => {
   assert.throws(() => new Client("http://127.0.0.1:7400", { key }), /require TLS/);
   assert.throws(() => new Client("localhost"), /host:port/);
-  assert.throws(() => identify("ada", { age: Number.NaN }), /finite number/);
+  for (const value of [Number.NaN, new Date(""), 2 ** 53, 1n, new Set()]) {
+    assert.throws(() => identify("ada", { value }), /cannot be sent/);
+  }
 });

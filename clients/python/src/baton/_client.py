@@ -16,6 +16,8 @@ from baton.v1.event_pb2_grpc import EventServiceStub
 
 # A node that has not responded by then is treated as down.
 CALL_SECONDS_MAX = 10.0
+# How long other nodes are preferred after that, or after any other failed call.
+DOWN_SECONDS = 30.0
 BACKOFF_SECONDS_MIN = 0.02
 BACKOFF_SECONDS_MAX = 1.0
 
@@ -65,11 +67,12 @@ class Client:
         if not listed:
             raise ValueError("endpoints is empty: expected at least one `host:port`")
         self._channels = [_connect(endpoint.strip(), ca, key) for endpoint in listed]
+        self._down_until = [0.0] * len(self._channels)
         self._current = random.randrange(len(self._channels))
 
     @property
     def channel(self) -> grpc.Channel:
-        """An authenticated channel to one of the nodes, for the generated stubs. Their calls are not retried."""
+        """An authenticated channel to one of the nodes, for the generated stubs. Their calls do not fail over."""
         return self._channels[self._current]
 
     def ingest(
@@ -89,8 +92,6 @@ class Client:
             failure = self._send(node, delivery, deadline, headers or {})
             if not (pending := delivery.pending()):
                 break
-            # A node that responds may still be cut off from the others.
-            self._current = (node + 1) % len(self._channels)
             backoff = BACKOFF_SECONDS_MIN if len(pending) < count else min(2 * backoff, BACKOFF_SECONDS_MAX)
             wait = max(delivery.retry_after(), random.uniform(backoff / 2, backoff))
             if (failure and failure.code() in PERMANENT) or time.monotonic() + wait >= deadline:
@@ -115,18 +116,30 @@ class Client:
     def _send(self, node: int, delivery: Delivery, deadline: float, headers: Mapping[str, str]) -> grpc.RpcError | None:
         """Makes one pass over the pending events, and returns the failure that ended it early."""
         service = EventServiceStub(self._channels[node])
+        metadata = tuple((name.lower(), value) for name, value in headers.items())
         for batch in delivery.batches():
             request = IngestRequest(events=[delivery.events[index] for index in batch])
             timeout = min(CALL_SECONDS_MAX, deadline - time.monotonic())
             try:
-                results = service.Ingest(request, timeout=timeout, metadata=tuple(headers.items())).results
+                results = service.Ingest(request, timeout=timeout, metadata=metadata).results
             except grpc.RpcError as failure:
                 for index in batch:
                     delivery.results[index] = EventResult(unknown=Unknown())
+                self._down_until[node] = time.monotonic() + DOWN_SECONDS
+                self._leave(node)
                 return failure
             for index, result in zip(batch, results, strict=True):
                 delivery.results[index] = result
+            # A node that responds may still be cut off from the others.
+            if any(result.HasField("unknown") or result.retry.reason == "no_leader" for result in results):
+                self._leave(node)
         return None
+
+    def _leave(self, node: int) -> None:
+        """Switches to the next node that has not failed recently, or else to the one that failed longest ago."""
+        count, now = len(self._channels), time.monotonic()
+        in_turn = ((node + step) % count for step in range(1, count + 1))
+        self._current = min(in_turn, key=lambda other: max(now, self._down_until[other]))
 
 
 def _connect(endpoint: str, ca: str | Path | None, key: str | None) -> grpc.Channel:

@@ -1,10 +1,13 @@
 """Decides which events to send next, so that each customer's events stay in order. It does no I/O."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from baton.v1.event_pb2 import Event, EventResult, Rejected, Unknown
 
 BATCH_EVENTS_MAX = 1000
+# By default, a node queues only so many events of one customer.
+CUSTOMER_EVENTS_MAX = 64
 # The server's limit of 4 MiB, less the framing of the events.
 BATCH_BYTES_MAX = 4_000_000
 
@@ -27,15 +30,18 @@ class Delivery:
         """
         blocked: set[str] = set()
         batch: list[int] = []
+        counts: Counter[str] = Counter()
         size = 0
         for index in self.pending():
             event = self.events[index]
-            if len(batch) == BATCH_EVENTS_MAX or size + event.ByteSize() > BATCH_BYTES_MAX:
+            is_full = len(batch) == BATCH_EVENTS_MAX or counts[_customer(event)] == CUSTOMER_EVENTS_MAX
+            if is_full or size + event.ByteSize() > BATCH_BYTES_MAX:
                 yield batch
                 blocked.update(_customer(self.events[sent]) for sent in batch if self._is_pending(sent))
-                batch, size = [], 0
+                batch, counts, size = [], Counter(), 0
             if _customer(event) not in blocked:
                 batch.append(index)
+                counts[_customer(event)] += 1
                 size += event.ByteSize()
         if batch:
             yield batch
