@@ -85,7 +85,9 @@ pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
     }
     let nodes: BTreeSet<_> = spans.values().filter(|span| span.trace == SAMPLED).map(|span| &span.node).collect();
     assert_eq!(nodes.len(), 3);
-    assert!(spans.values().any(|span| span.name == "send" && span.has_failed));
+    for name in ["send", "not accepted"] {
+        assert!(spans.values().any(|span| span.name == name && span.has_failed), "{name}");
+    }
     assert_eq!(spans.values().map(|span| span.trace).collect::<BTreeSet<_>>(), [SAMPLED, STREAMED].into());
     assert!(!fs::read_to_string(received).unwrap().contains(PERSONAL));
     Ok(format!("{} spans", spans.len()))
@@ -115,6 +117,7 @@ async fn send(caller: &Caller) {
         let mut request = tonic::Request::new((0..CUSTOMERS).map(order).collect());
         let header = format!("00-{trace:032x}-{CALLER:016x}-0{}", u8::from(trace != NOT_SAMPLED));
         request.metadata_mut().insert("traceparent", header.parse().unwrap());
+        request.metadata_mut().insert("tracestate", format!("user={PERSONAL}").parse().unwrap());
         if trace == STREAMED {
             let batch =
                 |events| futures::stream::iter([pb::IngestStreamRequest { workspace: 0, first_sequence: 1, events }]);
@@ -124,6 +127,11 @@ async fn send(caller: &Caller) {
             service.ingest(request.map(|events| pb::IngestRequest { events, ..Default::default() })).await.unwrap();
         }
     }
+    // More than a customer's queue holds.
+    let events = (0..70).map(|n| track(PERSONAL, &n.to_string(), PERSONAL, &json!({}))).collect();
+    let mut request = tonic::Request::new(pb::IngestRequest { events, ..Default::default() });
+    request.metadata_mut().insert("traceparent", format!("00-{SAMPLED:032x}-{CALLER:016x}-01").parse().unwrap());
+    service.ingest(request).await.unwrap();
 }
 
 /// The spans that the receiver has printed, by id.

@@ -11,7 +11,7 @@ mod exporter;
 use std::fmt::Display;
 use std::sync::{Arc, OnceLock};
 
-use http::HeaderMap;
+use http::{HeaderMap, HeaderName};
 use opentelemetry::propagation::TextMapPropagator;
 use opentelemetry::trace::{Span as _, SpanBuilder, SpanContext, SpanKind, Status, TraceContextExt};
 use opentelemetry::{Context, KeyValue};
@@ -20,6 +20,8 @@ use opentelemetry_sdk::propagation::TraceContextPropagator;
 use opentelemetry_sdk::trace::{SdkTracer, Span as SdkSpan};
 
 pub use self::exporter::Exporter;
+
+static TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
 /// Set once an [`Exporter`] has started.
 static TRACER: OnceLock<SdkTracer> = OnceLock::new();
@@ -62,11 +64,12 @@ impl Trace {
         self.context().map(|parent| Span::start(name, SpanKind::Client, &parent)).unwrap_or_default()
     }
 
-    /// The W3C headers with which another process continues this trace.
+    /// The W3C header with which another process continues this trace.
     pub fn headers(&self) -> HeaderMap {
         let mut headers = HeaderMap::new();
         if let Some(context) = self.context() {
             TraceContextPropagator::new().inject_context(&context, &mut HeaderInjector(&mut headers));
+            headers.remove("tracestate");
         }
         headers
     }
@@ -79,8 +82,12 @@ impl Trace {
 impl Span {
     /// Starts the span of an incoming request. Its `traceparent` decides whether it is sampled, or else the configured ratio does.
     pub fn server(name: &'static str, headers: &HeaderMap) -> Self {
-        let caller = TRACER.get().map(|_| TraceContextPropagator::new().extract(&HeaderExtractor(headers)));
-        caller.map(|caller| Self::start(name, SpanKind::Server, &caller)).unwrap_or_default()
+        if TRACER.get().is_none() {
+            return Self::default();
+        }
+        // Some vendors put a user id into `tracestate`, so it is left behind.
+        let parent = headers.get(&TRACEPARENT).map(|value| (TRACEPARENT.clone(), value.clone())).into_iter().collect();
+        Self::start(name, SpanKind::Server, &TraceContextPropagator::new().extract(&HeaderExtractor(&parent)))
     }
 
     /// The position of this span, for its children.

@@ -14,6 +14,7 @@ use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
+use baton_telemetry::trace::Trace;
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
@@ -80,6 +81,10 @@ impl Router {
             for (place, answer) in places.into_iter().zip(self.take_once(moved, parked, deadline).await.answers) {
                 taken.answers[place] = answer;
             }
+        }
+        // The call succeeds either way, so its own span does not show this.
+        if let Some(reason) = taken.answers.iter().find_map(reason_to_retry) {
+            Trace::current().child("not accepted").fail(reason);
         }
         taken
     }
@@ -186,6 +191,14 @@ impl Router {
             }
         };
         Taken { answers, hints: Vec::new() }
+    }
+}
+
+fn reason_to_retry(answer: &EventAnswer) -> Option<&'static str> {
+    match answer {
+        EventAnswer::Retry { reason, .. } => Some(reason.as_str()),
+        EventAnswer::Unknown => Some("unknown"),
+        _ => None,
     }
 }
 
