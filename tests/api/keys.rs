@@ -9,6 +9,7 @@ use tests::caller::Caller;
 use tokio::process::Command;
 use tokio::time::timeout;
 
+use crate::harness::Node;
 use crate::harness::{Stream, baton, closed, eventually, get};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -122,4 +123,13 @@ async fn a_node_is_not_ready_from_the_end_of_its_certificate_to_its_renewal() {
     admin.does(&renew).await;
     cluster.wait_until_ready(WAIT_MAX).await.unwrap();
     admin.does("cluster health").await;
+}
+
+#[tokio::test]
+async fn a_configured_admin_key_counts_when_a_cluster_is_secured() {
+    let secret = format!("baton_{:032}", 7);
+    let node = Node::start_with(&format!("[keys.root]\nroles = ['admin']\nsecret = '{secret}'\n")).await;
+    let admin = Caller { key: Some(secret), ..Caller::to(node.endpoint().to_owned()) };
+    let refused = admin.tries("cluster secure").await.unwrap_err();
+    assert!(refused.contains("has no certificate") && !refused.contains("no admin API key"), "{refused}");
 }

@@ -110,7 +110,7 @@ pub(crate) async fn it_runs_a_secured_cluster() -> Result<String, Skipped> {
 }
 
 async fn keys_work(release: &Release) {
-    let key = |secret: &str| release.entries("Secret", secret).remove("key").unwrap();
+    let key = |secret: &str| release.secret(secret).remove("key").unwrap();
     let (shop, ada) = (key("baton-key-shop"), r#"{"userId": "ada", "traits": {"last_name": "Lovelace"}}"#);
     let public = format!("https://baton-public.{NAMESPACE}.svc:7403/v1/identify");
     assert_eq!(call(release, &public, Some(&shop), &["--json", ada]).await.status, 200);

@@ -11,7 +11,8 @@ image:
 replicas: 3
 
 # The nodes' configuration in TOML, such as providers and channels. The chart sets the listeners, TLS, storage.dir,
-# node.zone, actors.memory_mib and everything that nodes need to join.
+# node.zone, actors.memory_mib and everything that nodes need to join. It is visible in the pods, so use `configSecret`
+# for secrets.
 config: ""
 # A Secret whose entries `config` can name as files, as in `password_file = "relay-password"`.
 configSecret: ""
@@ -56,6 +57,8 @@ resources:
 spread:
   zones: ScheduleAnyway
   hosts: ScheduleAnyway
+# What the replicas of a shard are spread over (node.zone): `zone`, or `host` if your hosts have no zone label.
+failureZone: zone
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}

@@ -51,7 +51,7 @@ impl pb::access_service_server::AccessService for AccessService {
     async fn list_keys(&self, request: Request<pb::ListKeysRequest>) -> Result<Response<pb::Keys>, Status> {
         let here = async |_| {
             let reports = self.keys.reports(false).await;
-            let keyring = with_uses(&self.keys.guard.all_keys(), &reports);
+            let keyring = with_uses(&self.keys.guard.all_keys(&self.keys.system.topology()), &reports);
             Ok(pb::Keys { keys: keyring.keys.values().map(|key| key_to_pb(key)).collect() })
         };
         self.forwarder.decide(request, here, method!(AccessServiceClient::list_keys)).await

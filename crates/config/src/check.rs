@@ -1,6 +1,7 @@
 //! What the types of the configuration alone do not say: which values are in range. What is refused here would stop the node
 //! later, or have it do nothing as fast as it can.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
@@ -35,6 +36,11 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
     if config.cluster.bootstrap && token.is_none_or(|token| token.expose().len() < SECRET_CHARS_MIN) {
         let advice = format!("cluster.bootstrap requires at least {SECRET_CHARS_MIN} random characters");
         return refuse("cluster.join_token", "missing or too short", advice);
+    }
+    // A single seed could not tell a new cluster from the loss of its own disk.
+    if config.cluster.bootstrap && config.cluster.seeds.iter().collect::<BTreeSet<_>>().len() < 3 {
+        let advice = "cluster.bootstrap requires all nodes, and at least three; for one node, use `baton serve --init`";
+        return refuse("cluster.seeds", "too short", advice);
     }
     within("node.capacity", config.node.capacity, 1..=CAPACITY_MAX)?;
     within("clock.time_scale", config.clock.time_scale, 1..=1_000_000)?;

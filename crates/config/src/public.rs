@@ -55,6 +55,9 @@ fn parse_url(text: &str) -> Result<Option<String>, String> {
     if text.is_empty() {
         return Ok(None);
     }
+    if text.contains('@') {
+        return Err("contains credentials: expected a host and an optional path".to_owned());
+    }
     let refuse = |advice: &str| Err(format!("is `{text}`: {advice}"));
     let Some((scheme, rest)) = text.split_once("://") else {
         return refuse(&format!("add a scheme, as in `https://{text}`"));
@@ -65,7 +68,7 @@ fn parse_url(text: &str) -> Result<Option<String>, String> {
     }
     let rest = rest.trim_end_matches('/');
     let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    if host.is_empty() || host.contains('@') {
+    if host.is_empty() {
         return refuse("expected a host and an optional path, such as `https://news.shop.example/mail`");
     }
     if !host.is_ascii() {
@@ -111,9 +114,9 @@ mod tests {
             ("https://", "expected a host"),
             ("https://ada:secret@news.shop.example", "expected a host"),
             ("https://münchen.example", "`xn--`"),
-            ("https://news.shop.example/?a=", "links are appended"),
-            ("https://news.shop.example/{link}", "links are appended"),
-            ("https://news.shop.example/a b", "links are appended"),
+            ("https://news.shop.example/?a=", "paths are appended"),
+            ("https://news.shop.example/{link}", "paths are appended"),
+            ("https://news.shop.example/a b", "paths are appended"),
             (&long, "expected at most 200"),
         ];
         for (text, said) in wrong {

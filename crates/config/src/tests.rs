@@ -191,6 +191,8 @@ fn a_weak_or_ambiguous_secret_is_refused_without_repeating_it() {
         (format!("keys.'a (socket)' = {{roles = [], {secret}}}"), "invalid name"),
         (format!("keys.a = {{roles = [], {secret}}}\nkeys.b = {{roles = [], {secret}}}"), "also a secret of keys.a"),
         ("cluster = {bootstrap = true, join_token = 's3cret'}".to_owned(), "at least 32 random characters"),
+        (format!("cluster = {{bootstrap = true, seeds = ['a:1'], join_token = '{:032}'}}", 1), "at least three"),
+        ("telemetry.otlp_endpoint = 'http://ada:s3cret@collector'".to_owned(), "contains credentials"),
     ] {
         let error = load(&toml).unwrap_err();
         assert!(error.contains(expected) && !error.contains("s3cret"), "{error}");

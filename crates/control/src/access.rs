@@ -113,8 +113,8 @@ impl Guard {
     }
 
     /// The stored keys together with the configured ones.
-    pub fn all_keys(&self) -> Keyring {
-        let mut all = self.topology().keyring.clone();
+    pub fn all_keys(&self, topology: &Topology) -> Keyring {
+        let mut all = topology.keyring.clone();
         all.keys.extend(self.configured.keys.clone());
         all
     }

@@ -15,15 +15,13 @@ use crate::stage::build;
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// What `share/baton` contains. The paths stay as they are in the repository, so that the manual's commands work there.
-const SHARED: [&str; 13] = [
+const SHARED: [&str; 11] = [
     "CHANGELOG.md",
+    "CONTRIBUTING.md",
     "LICENSE",
     "README.md",
     "clients",
-    "cluster/config",
-    "cluster/helm",
-    "cluster/observability",
-    "cluster/systemd",
+    "cluster",
     "docs",
     "journeys",
     "proto",
@@ -81,7 +79,7 @@ fn install(root: &Path, baton: &Path, prefix: &Path) -> anyhow::Result<()> {
         write(&prefix.join(path), output(Command::new(baton).args(["completions", shell]))? + "\n")?;
     }
     // Only tracked files, so that no key or build output of this checkout is released.
-    let files = output(Command::new("git").args(["ls-files", "-z"]).args(SHARED).current_dir(root))?;
+    let files = output(Command::new("git").args(["ls-files", "-z", ":!cluster/local"]).args(SHARED).current_dir(root))?;
     files.split_terminator('\0').try_for_each(|file| copy(&root.join(file), &prefix.join("share/baton").join(file)))
 }
 

@@ -40,14 +40,11 @@ impl Release {
         found.unwrap_or_else(|| panic!("there is no {kind} {name}"))
     }
 
-    /// The entries of a `Secret` or a `ConfigMap`.
-    pub(super) fn entries(&self, kind: &str, name: &str) -> BTreeMap<String, String> {
-        let decode = |value: &str| match kind {
-            "Secret" => String::from_utf8(BASE64_STANDARD.decode(value).unwrap()).unwrap(),
-            _ => value.to_owned(),
-        };
-        let data = self.object(kind, name)["data"].as_object().unwrap();
-        data.iter().map(|(key, value)| (key.clone(), decode(text(value)))).collect()
+    /// The entries of a Secret.
+    pub(super) fn secret(&self, name: &str) -> BTreeMap<String, String> {
+        let decode = |value| String::from_utf8(BASE64_STANDARD.decode(text(value)).unwrap()).unwrap();
+        let data = self.object("Secret", name)["data"].as_object().unwrap();
+        data.iter().map(|(key, value)| (key.clone(), decode(value))).collect()
     }
 
     /// The directory that contains a pod's volumes.
@@ -62,10 +59,14 @@ impl Release {
             let folder = root.join(&text(&mount["mountPath"])[1..]);
             fs::create_dir_all(&folder).unwrap();
             for volume in items(&template["spec"]["volumes"]).filter(|volume| volume["name"] == mount["name"]) {
-                let secret = volume["secret"]["secretName"].as_str().map(|name| self.entries("Secret", name));
-                let map = volume["configMap"]["name"].as_str().map(|name| self.entries("ConfigMap", name));
-                for (file, contents) in secret.or(map).unwrap_or_default() {
+                let secret = volume["secret"]["secretName"].as_str().map(|name| self.secret(name));
+                for (file, contents) in secret.unwrap_or_default() {
                     fs::write(folder.join(file), contents).unwrap();
+                }
+                for item in items(&volume["downwardAPI"]["items"]) {
+                    let name = text(&item["fieldRef"]["fieldPath"]).split('\'').nth(1).unwrap();
+                    fs::write(folder.join(text(&item["path"])), text(&template["metadata"]["annotations"][name]))
+                        .unwrap();
                 }
             }
         }
@@ -91,7 +92,7 @@ impl Release {
                 Some("metadata.name") => Some(format!("baton-{ordinal}")),
                 Some(_) => Some(format!("zone-{ordinal}")),
                 None if secret.is_null() => Some(all.iter().fold(text(&variable["value"]).to_owned(), expand)),
-                None => self.entries("Secret", text(&secret["name"])).remove(text(&secret["key"])),
+                None => self.secret(text(&secret["name"])).remove(text(&secret["key"])),
             };
             assert!(value.is_some() || secret["optional"] == true, "{variable} is missing");
             all.extend(value.map(|value| (text(&variable["name"]), value)));

@@ -30,7 +30,8 @@ app.kubernetes.io/component: node
 {{- define "baton.keys" -}}
 {{- $keys := deepCopy (.Values.keys | default dict) }}
 {{- if .Values.backup.location }}
-{{- $keys = merge $keys (dict "backup" (dict "roles" (list "admin"))) }}
+{{- $key := $keys.backup | default dict }}
+{{- $_ := set $keys "backup" (set $key "roles" (dig "roles" (list "admin") $key)) }}
 {{- end }}
 {{- if .Values.serviceMonitor.enabled }}
 {{- $keys = merge $keys (dict "metrics" (dict "roles" list)) }}

@@ -7,6 +7,8 @@
 {{- range include "baton.keys" . | fromJson }}
 {{- if not .existingSecret }}
 {{- $_ := set $generated .secret (dict "key" (print "baton_" (randAlphaNum 43))) }}
+{{- else if lookup "v1" "Secret" $.Release.Namespace .secret | dig "metadata" "annotations" "baton/generated" "" }}
+{{- fail (printf "Helm would delete the generated Secret %s: copy its key into a Secret of your own" .secret) }}
 {{- end }}
 {{- end }}
 
@@ -30,8 +32,10 @@ kind: Secret
 metadata:
   name: {{ $name }}
   labels: {{- include "baton.labels" $ | nindent 4 }}
-  {{- if not $entries.key }}
   annotations:
+  {{- if $entries.key }}
+    baton/generated: "true"
+  {{- else }}
     # The volumes outlive the release, and the cluster on them still needs this.
     helm.sh/resource-policy: keep
   {{- end }}

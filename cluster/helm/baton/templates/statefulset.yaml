@@ -22,8 +22,8 @@ spec:
   template:
     metadata:
       labels: {{- include "baton.nodeLabels" . | nindent 8 }}
-      # A node reads its configuration only at start, so a change must restart it.
-      annotations: {{ merge (dict "checksum/config" (sha256sum .Values.config)) .Values.podAnnotations | toJson }}
+      # Unlike a ConfigMap, this changes for one pod at a time, so a mistake in it stops only the first.
+      annotations: {{ merge (dict "baton/config" .Values.config) .Values.podAnnotations | toJson }}
     spec:
       {{- include "baton.podSpec" . | nindent 6 }}
       priorityClassName: {{ .Values.priorityClassName | quote }}
@@ -47,7 +47,7 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: BATON__NODE__ZONE
               {{- /* From 1.35 on, Kubernetes copies the zone label of a host to its pods. */}}
-              {{- if semverCompare ">=1.35.0-0" .Capabilities.KubeVersion.Version }}
+              {{- if and (eq .Values.failureZone "zone") (semverCompare ">=1.35.0-0" .Capabilities.KubeVersion.Version) }}
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
               {{- else }}
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
@@ -112,7 +112,8 @@ spec:
             {{- end }}
       volumes:
         - name: config
-          configMap: { name: {{ .Release.Name }} }
+          downwardAPI:
+            items: [{ path: node.toml, fieldRef: { fieldPath: "metadata.annotations['baton/config']" } }]
         - name: tls
           secret: { secretName: {{ include "baton.tlsSecret" . }} }
         {{- with .Values.configSecret }}

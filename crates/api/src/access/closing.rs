@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_control::access::Guard;
 use baton_control::system::audit::Call;
 use baton_control::system::placing::Placing;
 use baton_control::system::topology::Topology;
@@ -38,7 +39,7 @@ impl KeyStore {
         if topology.keyring.is_closed {
             return Ok(pb::Closing { closed: true, obstacles: Vec::new(), callers });
         }
-        let mut found = obstacles(&topology, &reports, now);
+        let mut found = obstacles(&self.guard, &topology, &reports, now);
         if !request.force && last_call.is_some_and(|last| now.duration_since(last) < STILL_CALLS) {
             found.push(
                 "a client called without an API key or without TLS in the last minute: configure it with both, or use \
@@ -51,7 +52,7 @@ impl KeyStore {
         }
         let close = |placing: &mut Placing| {
             // A node may have joined meanwhile, or the admin's key be gone.
-            if let Some(reason) = obstacles(&placing.topology, &reports, now).into_iter().next() {
+            if let Some(reason) = obstacles(&self.guard, &placing.topology, &reports, now).into_iter().next() {
                 return Err(ClusterError::Refused { reason });
             }
             placing.change_keyring(|keyring| {
@@ -84,7 +85,7 @@ impl KeyStore {
 }
 
 /// What would lock a node or the admins out.
-fn obstacles(topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<String> {
+fn obstacles(guard: &Guard, topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<String> {
     let mut found = Vec::new();
     if topology.format() < Some(Format::KEYS) {
         found.push(format!(
@@ -101,7 +102,7 @@ fn obstacles(topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<Stri
             None => found.push(format!("node {node} has just joined: try again")),
         }
     }
-    let keyring = with_uses(&topology.keyring, reports);
+    let keyring = with_uses(&guard.all_keys(topology), reports);
     if !keyring
         .keys
         .values()

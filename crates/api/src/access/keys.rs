@@ -44,7 +44,7 @@ impl KeyStore {
         let (topology, mut usage) = (self.system.topology(), self.guard.usage());
         AccessReport {
             keyring_version: topology.keyring.version,
-            uses: usage.uses(&self.guard.all_keys()),
+            uses: usage.uses(&self.guard.all_keys(&topology)),
             callers: usage.open_callers(self.system.node()),
             nodes: topology.nodes.values().map(|node| (node.node, node.peer_address.clone())).collect(),
             obstacles,

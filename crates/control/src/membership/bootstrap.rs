@@ -29,7 +29,7 @@ const ROUNDS_PER_LINE: u32 = 40;
 
 /// The token of a cluster that is gone keeps a node from initialising a new one.
 const IF_CLUSTER_IS_GONE: &str = "If that cluster no longer exists, delete cluster.join_token and cluster.id (in join.env, .env or \
-                                  the secret baton-join), restart this node and run `baton cluster init`";
+                                  a Kubernetes secret), restart this node and run `baton cluster init`";
 
 /// How often the first seed checks whether all others are new.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
@@ -119,8 +119,9 @@ pub fn check_joining(config: &ClusterConfig) -> Result<(), BootstrapError> {
 
 /// What to do if no seed accepts this node.
 pub fn advice(config: &ClusterConfig) -> &'static str {
-    let automatic = "The first seed initialises a new cluster once every seed is running with an empty data directory, \
-                     and has its entry of cluster.seeds as node.advertise_peer";
+    let automatic = "A new cluster starts when all seeds are running, each with its entry of cluster.seeds as \
+                     node.advertise_peer. An existing cluster needs a quorum: if that is lost, keep the remaining \
+                     disks and run `baton backup --survivors-of`";
     if config.bootstrap { automatic } else { IF_CLUSTER_IS_GONE }
 }
 
