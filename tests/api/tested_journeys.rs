@@ -105,3 +105,13 @@ async fn init_overwrites_nothing_and_a_project_without_tests_fails() {
     project.check("baton init", 3, "already contains files").await;
     project.check("rm journeys/*.txt\nbaton test", 2, "no tests found").await;
 }
+
+#[tokio::test]
+async fn a_test_runs_against_its_own_documents_which_must_be_valid() {
+    let project = Project::new();
+    project.check("baton init\nbaton init other\nsed -i s/2d/3d/ other/journeys/welcome.yaml", 0, "created").await;
+    project.check("baton test other/journeys/welcome.test.txt", 7, "actual Thu").await;
+    project.write("own.test.txt", "{kind: Template, id: broken, text: '{% if %}'}\n====\nexpect nothing");
+    project.check("baton test own.test.txt", 2, "also pass the directory").await;
+    project.check("baton test journeys own.test.txt", 7, "own.test.txt:1:").await;
+}

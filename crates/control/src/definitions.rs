@@ -36,7 +36,7 @@ use guarded::guarded;
 use renderer::Templates;
 use template_sources::template_sources;
 
-pub use checked::{check_offline, source_ids};
+pub use checked::{check_offline, check_set, source_ids};
 pub use template_sources::template_source;
 
 mod archive;

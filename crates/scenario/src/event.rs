@@ -15,10 +15,13 @@ const OPTIONS: [&str; 4] = ["@id", "@timestamp", "@sent_at", "@historical"];
 /// The event of an `event` or `identify` line. Without `@id` it is named after its line.
 pub(crate) fn read(line: &Line, kind: EventKind, now: Timestamp, zone: &TimeZone) -> Result<Event> {
     let is_named = kind == EventKind::Track || line.words.is_empty();
-    ensure!(is_named, "unexpected `{}`: put a value with spaces in double quotes", line.phrase());
+    ensure!(is_named, "unexpected `{}`: expected `trait=value`", line.phrase());
     let name = if kind == EventKind::Track { line.phrase() } else { kind.name().to_owned() };
     let named = |name: &str| line.named.get(name);
-    let instant = |name: &str| named(name).map(|text| moment::read(text, now, zone)).transpose();
+    // A time of day is on the date of the line, so that it can be in the past.
+    let today = now.to_zoned(zone.clone()).start_of_day()?.timestamp();
+    let from = |text: &str| if text.starts_with(['+', '-']) { now } else { today };
+    let instant = |name: &str| named(name).map(|text| moment::read(text, from(text), zone)).transpose();
     let id = named("@id").cloned().unwrap_or_else(|| format!("line-{}", line.number));
     let (mut properties, mut context, mut traits) = (Fields::new(), Fields::new(), Fields::new());
     for (name, value) in line.named.iter().filter(|(name, _)| !OPTIONS.contains(&name.as_str())) {
@@ -32,7 +35,7 @@ pub(crate) fn read(line: &Line, kind: EventKind, now: Timestamp, zone: &TimeZone
         };
         put(fields, path, value);
     }
-    Ok(Event {
+    let event = Event {
         message_id: MessageId::new(&id)?,
         former_message_id: None,
         kind,
@@ -40,11 +43,17 @@ pub(crate) fn read(line: &Line, kind: EventKind, now: Timestamp, zone: &TimeZone
         client_timestamp: named("@timestamp").cloned(),
         timestamp: instant("@timestamp")?,
         sent_at: instant("@sent_at")?,
-        historical: named("@historical").is_some_and(|value| value == "true"),
+        historical: named("@historical").map_or(Ok(false), |value| value.parse()).context("invalid `@historical`")?,
         properties: properties.into(),
         context: context.into(),
         traits,
-    })
+    };
+    ensure!(
+        event.weight() <= Event::WEIGHT_MAX,
+        "the event is too large: expected at most {} bytes",
+        Event::WEIGHT_MAX
+    );
+    Ok(event)
 }
 
 /// Sets the field at a dotted path.

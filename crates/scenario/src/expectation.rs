@@ -1,24 +1,26 @@
 //! An `expect` line, compared with what happened.
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, anyhow, bail, ensure};
 use baton_model::time::saturating_add;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use super::happening::{ATTRIBUTES, Happening, VERBS};
+use super::happening::Happening;
 use super::line::Line;
 use super::moment;
 use super::shard::Shard;
 
-/// How long after the instant of an `expect` it looks: deadlines fall due one millisecond after their instant, and those of
-/// a chain of steps some milliseconds.
-pub(crate) const MOMENT: SignedDuration = SignedDuration::from_millis(5);
+/// An `expect` covers the whole second that begins at its time. A timer fires one millisecond after its deadline, and that adds up over a
+/// chain of steps.
+pub(crate) const MOMENT: SignedDuration = SignedDuration::from_millis(999);
 
 /// How far a failed expectation looks ahead, to report that its decision comes later.
 const LOOK_AHEAD: SignedDuration = SignedDuration::from_hours(24 * 90);
 
 /// The most decisions that a failure lists.
 const SHOWN_MAX: usize = 8;
+
+const NOT_RENDERED: &str = "a test cannot read the text of a message with catalog items or recommendations";
 
 /// What is looked for.
 struct Wanted<'l> {
@@ -29,18 +31,26 @@ struct Wanted<'l> {
     at: Timestamp,
 }
 
-/// Checks an `expect` line against what happened at its instant.
-pub(crate) fn check(line: &Line, at: Timestamp, shard: &mut Shard, zone: &TimeZone) -> Result<()> {
-    let mut now = shard.happenings.iter_mut().filter(|happening| is_at(happening.at, at));
+/// Checks an `expect` line against what happens from `at` to `end`.
+pub(crate) fn check(line: &Line, at: Timestamp, end: Timestamp, shard: &mut Shard, zone: &TimeZone) -> Result<()> {
+    let period = at..=saturating_add(end, MOMENT);
+    shard.fire_timers(*period.end()).map_err(|fault| anyhow!(fault))?;
+    if let Some(until) = line.named.get("until") {
+        moment::read(until, at, zone)?;
+    }
+    let mut now = shard.happenings.iter_mut().filter(|happening| period.contains(&happening.at));
     let unwanted = match line.words.as_slice() {
         [] => bail!("write what is expected, such as `expect send email welcome`, or `expect nothing`"),
         [word] if word == "nothing" => now.find(|happening| !happening.expected),
         [word, verb, words @ ..] if word == "no" => {
-            let wanted = Wanted::new(verb, words, line, at)?;
-            now.find(|happening| wanted.is(happening, zone))
+            let wanted = Wanted { verb, words, line, at };
+            let similar: Vec<_> = now.filter(|happening| wanted.resembles(happening)).collect();
+            let reads_text = line.named.contains_key("contains") || line.named.contains_key("subject");
+            ensure!(!reads_text || similar.iter().all(|happening| happening.body.is_some()), NOT_RENDERED);
+            similar.into_iter().find(|happening| wanted.is(happening, zone))
         }
         [verb, words @ ..] => {
-            let wanted = Wanted::new(verb, words, line, at)?;
+            let wanted = Wanted { verb, words, line, at };
             let Some(found) = now.find(|happening| !happening.expected && wanted.is(happening, zone)) else {
                 // The scenario ends here, so a fault in its future does not matter.
                 let _ = shard.advance(saturating_add(at, LOOK_AHEAD));
@@ -75,17 +85,7 @@ fn is_at(happened: Timestamp, at: Timestamp) -> bool {
     (SignedDuration::ZERO..=MOMENT).contains(&happened.duration_since(at))
 }
 
-impl<'l> Wanted<'l> {
-    /// Refuses unknown words, with which `expect no` could never fail.
-    fn new(verb: &'l str, words: &'l [String], line: &'l Line, at: Timestamp) -> Result<Self> {
-        ensure!(VERBS.split(", ").any(|known| known == verb), "unknown decision `{verb}`: expected one of {VERBS}");
-        for name in line.named.keys() {
-            let is_known = ATTRIBUTES.split(", ").any(|known| known == name);
-            ensure!(is_known, "unknown attribute `{name}`: expected one of {ATTRIBUTES}");
-        }
-        Ok(Self { verb, words, line, at })
-    }
-
+impl Wanted<'_> {
     fn is(&self, happening: &Happening, zone: &TimeZone) -> bool {
         self.resembles(happening) && self.line.named.iter().all(|(name, value)| self.has(happening, name, value, zone))
     }
@@ -100,7 +100,8 @@ impl<'l> Wanted<'l> {
     fn has(&self, happening: &Happening, name: &str, value: &str, zone: &TimeZone) -> bool {
         match name {
             "until" => happening.next.is_some_and(|next| moment::is_named(value, next, self.at, zone)),
-            "contains" => happening.body.contains(value),
+            "within" => true,
+            "contains" => happening.body.as_ref().is_some_and(|body| body.contains(value)),
             _ => happening.named.get(name).is_some_and(|got| got == value),
         }
     }
@@ -109,8 +110,9 @@ impl<'l> Wanted<'l> {
     fn actual(&self, happenings: &[Happening], zone: &TimeZone) -> String {
         let similar = happenings.iter().filter(|happening| !happening.expected && self.resembles(happening));
         if let Some(nearest) = similar.min_by_key(|happening| happening.at.duration_since(self.at).abs()) {
-            let lacks_text = self.line.named.get("contains").is_some_and(|text| !nearest.body.contains(text));
-            let text = nearest.body.lines().filter(|_| lacks_text).take(20).flat_map(|line| ["\n        ", line]);
+            let body = nearest.body.as_deref().unwrap_or(NOT_RENDERED);
+            let lacks_text = self.line.named.get("contains").is_some_and(|text| !body.contains(text));
+            let text = body.lines().filter(|_| lacks_text).take(20).flat_map(|line| ["\n        ", line]);
             let is_cause =
                 |other: &&Happening| other.verb == "defer" && other.named.get("id") == nearest.named.get("id");
             let cause = happenings.iter().rfind(is_cause).map(|cause| row("because", cause, zone));

@@ -11,15 +11,6 @@ use jiff::tz::TimeZone;
 
 use super::moment;
 
-/// Every verb of a happening.
-pub(crate) const VERBS: &str = "send, none, drop, defer, cancel, expire, guard_false, render_error, fail, dead, unknown, \
-    release, permit, hold, send_after_exit, enter, refuse, leave, follow, exit, goal, segment, paused, resumed, bound, \
-    duplicate, reject";
-
-/// Every attribute that an `expect` can name.
-pub(crate) const ATTRIBUTES: &str =
-    "reason, refused_by, detail, until, journey, step, subject, contains, to, from, by, goal, value, visit, id";
-
 /// One decision, or one answer.
 #[derive(Debug, Clone)]
 pub(crate) struct Happening {
@@ -31,8 +22,8 @@ pub(crate) struct Happening {
     pub words: Vec<Vec<String>>,
     /// Details.
     pub named: BTreeMap<&'static str, String>,
-    /// The rendered text of a message.
-    pub body: String,
+    /// The rendered text of a sent message, unless it could not be rendered here.
+    pub body: Option<String>,
     /// When something happens next by itself.
     pub next: Option<Timestamp>,
     /// An `expect` has named it.
@@ -43,7 +34,7 @@ impl Happening {
     /// A happening without details.
     pub fn new(at: Timestamp, verb: &'static str, words: &[&str]) -> Self {
         let words = words.iter().map(|word| vec![(*word).to_owned()]).collect();
-        Self { at, verb, words, named: BTreeMap::new(), body: String::new(), next: None, expected: false }
+        Self { at, verb, words, named: BTreeMap::new(), body: None, next: None, expected: false }
     }
 
     pub fn with(mut self, name: &'static str, value: impl Into<String>) -> Self {

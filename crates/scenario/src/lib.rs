@@ -17,6 +17,7 @@ mod moment;
 mod play;
 mod shard;
 mod support;
+mod vocabulary;
 
 pub use load::{Content, LoadError, Project, Scenario};
 pub use play::{Failure, decisions, decisions_asking_everybody, play, sends};

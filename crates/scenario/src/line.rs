@@ -33,6 +33,10 @@ impl Line {
         line.error = line.read(text.trim()).err();
         let mut words = std::mem::take(&mut line.words).into_iter().peekable();
         line.time = words.next_if(|word| word.starts_with(|c: char| c.is_ascii_digit() || c == '+'));
+        if let (Some(date), Some(time)) = (&mut line.time, words.peek().filter(|word| word.contains(':'))) {
+            *date = format!("{date}T{time}");
+            words.next();
+        }
         line.verb = words.next().unwrap_or_default();
         line.words = words.collect();
         Some(line)
@@ -55,8 +59,10 @@ impl Line {
                 if self.named.insert(word.clone(), token(&mut rest, char::is_whitespace)?).is_some() {
                     return Err(format!("`{word}` occurs twice: give it only once"));
                 }
-            } else {
+            } else if self.named.is_empty() {
                 self.words.push(word);
+            } else {
+                return Err(format!("unexpected `{word}`: put a value with spaces in double quotes"));
             }
             rest = rest.trim_start();
         }

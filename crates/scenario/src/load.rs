@@ -28,6 +28,8 @@ pub struct Scenario {
 pub struct Project {
     /// A scenario's own documents replace those of the same kind and id.
     pub documents: Vec<Document>,
+    /// Validates a set of documents as a node would, templates included.
+    pub check: fn(&[Document]) -> Result<(), Vec<String>>,
     /// Renders their messages.
     pub render: Render,
 }

@@ -14,11 +14,14 @@ pub(crate) fn read(text: &str, now: Timestamp, zone: &TimeZone) -> Result<Timest
         let span: Span = span.parse()?;
         return Ok(span.after(now, zone));
     }
+    if let Some(span) = text.strip_prefix('-') {
+        return Ok(span.parse::<Span>()?.before(now, zone));
+    }
     if let Ok(instant) = text.parse::<Timestamp>() {
         return Ok(instant);
     }
     if let Ok(local) = text.parse::<DateTime>()
-        && text.contains('T')
+        && text.contains(':')
     {
         return Ok(zone.to_timestamp(local)?);
     }
@@ -26,7 +29,7 @@ pub(crate) fn read(text: &str, now: Timestamp, zone: &TimeZone) -> Result<Timest
         return Ok(zone.to_timestamp(date.at(0, 0, 0, 0))?);
     }
     let time: Time =
-        text.parse().with_context(|| format!("invalid time `{text}`: expected 09:00, +3d or 2024-01-08T09:00"))?;
+        text.parse().ok().with_context(|| format!("invalid time `{text}`: expected 09:00, +3d or 2024-01-08T09:00"))?;
     next(time, now, zone)
 }
 
@@ -45,10 +48,13 @@ fn next(time: Time, now: Timestamp, zone: &TimeZone) -> Result<Timestamp> {
 
 /// Whether an instant is the one that `expected` names: `HH:MM` on the local clock, or a full time.
 pub(crate) fn is_named(expected: &str, instant: Timestamp, now: Timestamp, zone: &TimeZone) -> bool {
-    if expected.starts_with('+') || expected.contains('T') {
-        return read(expected, now, zone).is_ok_and(|expected| is_close(instant, expected));
-    }
-    expected.parse::<Time>().is_ok_and(|time| zone.to_datetime(instant).time() == time)
+    let expected = match expected.parse::<Time>() {
+        Ok(time) if !expected.contains('T') => {
+            zone.to_timestamp(zone.to_datetime(instant).date().to_datetime(time)).ok()
+        }
+        _ => read(expected, now, zone).ok(),
+    };
+    expected.is_some_and(|expected| is_close(instant, expected))
 }
 
 /// Deadlines in a chain of steps drift by the millisecond that lets events of that instant come first.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use baton_customer::{Choice, Command, Enrolment, Waiting, was_attempted};
 use baton_journey::document::{Document, overlay};
-use baton_journey::step::call::CALL;
 use baton_journey::step::recommend::thousandths;
 use baton_journey::text::Source;
 use baton_model::event::EventKind;
@@ -14,7 +13,6 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::profile::Pause;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, Owner};
-use baton_model::time::saturating_add;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde::Deserialize;
@@ -24,7 +22,7 @@ use super::delivery::Mood;
 use super::line::Line;
 use super::load::Scenario;
 use super::shard::{Shard, sends_of};
-use super::{event, expectation, moment, support};
+use super::{event, expectation, moment, support, vocabulary};
 
 /// When a scenario begins that does not say: a Monday, at midnight in its zone.
 const START: &str = "2024-01-08";
@@ -48,7 +46,8 @@ pub struct Failure {
 
 /// Plays a scenario.
 pub fn play(scenario: &Scenario) -> Result<(), Failure> {
-    let stage = play_all(scenario)?;
+    let stage = Stage::new(scenario).map_err(|error| failure(scenario, None, &error))?;
+    let stage = play_lines(Stage { checks_names: true, ..stage })?;
     let checked = expectation::check_complete(&stage.shard.happenings, &stage.zone).and_then(|()| {
         ensure!(
             scenario.lines.iter().any(|line| line.verb == "expect"),
@@ -115,6 +114,9 @@ struct Stage<'s> {
     at: Timestamp,
     /// Something has happened: the documents and the start can no longer change.
     begun: bool,
+    has_own_documents: bool,
+    /// A generated scenario may name documents that do not exist.
+    checks_names: bool,
 }
 
 impl<'s> Stage<'s> {
@@ -127,6 +129,8 @@ impl<'s> Stage<'s> {
             documents: Vec::new(),
             at,
             begun: false,
+            has_own_documents: false,
+            checks_names: false,
         };
         if let Some(project) = &scenario.project {
             (stage.documents, stage.shard.render) = (project.documents.clone(), Some(project.render));
@@ -164,6 +168,9 @@ impl<'s> Stage<'s> {
         if self.at < before {
             bail!("this time is before that of the previous line: write the lines in order");
         }
+        if self.checks_names {
+            vocabulary::check(line, self.shard.library.current())?;
+        }
         self.act(line)
     }
 
@@ -172,8 +179,11 @@ impl<'s> Stage<'s> {
             return self.act_if(line);
         }
         if line.verb == "expect" {
-            self.advance(saturating_add(self.at, expectation::MOMENT))?;
-            return expectation::check(line, self.at, &mut self.shard, &self.zone);
+            let from = self.at;
+            if let Some(within) = line.named.get("within") {
+                self.at = moment::read(&format!("+{within}"), from, &self.zone)?.max(from);
+            }
+            return expectation::check(line, from, self.at, &mut self.shard, &self.zone);
         }
         if line.verb == "down" {
             self.shard.now = self.shard.now.max(self.at);
@@ -299,8 +309,6 @@ impl<'s> Stage<'s> {
         };
         let mood =
             Mood::named(mood).with_context(|| format!("unknown behaviour `{mood}`: try accepts, refuses or fails"))?;
-        let is_known = self.shard.library.current().taxonomy.channels.keys().any(|id| id.as_str() == channel);
-        ensure!(is_known || channel == CALL, "unknown channel `{channel}`: expected the id of a Channel, or `{CALL}`");
         self.shard.delivery.set(channel, mood);
         self.shard.deliver().map_err(|fault| anyhow!(fault))
     }
@@ -329,6 +337,7 @@ impl<'s> Stage<'s> {
     }
 
     fn read_documents(&mut self, line: &Line) -> Result<()> {
+        ensure!(!line.words.is_empty(), "expected the path of a file after `{}`", line.verb);
         for name in &line.words {
             let path = self.scenario.path.with_file_name(name);
             let text = std::fs::read_to_string(&path).with_context(|| path.display().to_string())?;
@@ -339,6 +348,7 @@ impl<'s> Stage<'s> {
 
     fn lay(&mut self, source: &Source) -> Result<()> {
         let documents = baton_journey::parse(source).map_err(|errors| listed(&errors))?;
+        self.has_own_documents = true;
         self.documents = overlay(std::mem::take(&mut self.documents), documents);
         Ok(())
     }
@@ -347,6 +357,9 @@ impl<'s> Stage<'s> {
         let version = DefinitionsVersion(self.shard.library.current().version.0 + 1);
         let definitions =
             baton_journey::publish(&self.documents, version, HISTORY.parse()?).map_err(|errors| listed(&errors))?;
+        if let Some(project) = self.scenario.project.as_ref().filter(|_| self.has_own_documents) {
+            (project.check)(&self.documents).map_err(|errors| listed(&errors))?;
+        }
         let before = self.shard.library.current();
         baton_journey::publish::check_migrations(&self.documents, &definitions, before)
             .map_err(|errors| listed(&errors))?;

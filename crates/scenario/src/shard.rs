@@ -43,7 +43,7 @@ pub(crate) struct Shard {
     pub was_held: bool,
     pub render: Option<Render>,
     /// The address and the content of each attempted message.
-    contents: BTreeMap<SendId, (String, Content)>,
+    contents: BTreeMap<SendId, (String, Option<Content>)>,
     timers: BTreeSet<(Timestamp, TimerKey)>,
     history: Vec<HistoryRow>,
     seen: Vec<Seen>,
@@ -100,10 +100,14 @@ impl Shard {
 
     /// Moves the clock to `until`, firing what becomes due on the way, each timer at its instant.
     pub fn advance(&mut self, until: Timestamp) -> Result<(), String> {
+        self.fire_timers(until).map(|()| self.now = self.now.max(until))
+    }
+
+    /// The same, but the clock stays at the last timer.
+    pub fn fire_timers(&mut self, until: Timestamp) -> Result<(), String> {
         for _ in 0..ACTS_MAX {
             let due = self.timers.first().map(|(due, _)| *due).filter(|due| *due <= until);
             let Some(due) = due else {
-                self.now = self.now.max(until);
                 return Ok(());
             };
             self.now = self.now.max(due);
@@ -153,7 +157,7 @@ impl Shard {
                 let render = self.render.filter(|_| permitted.call.is_none() && !permitted.lacks_items);
                 let address = permitted.address.clone();
                 match render.map(|render| render(self.customer.id(), *permitted, &self.library)).transpose() {
-                    Ok(content) => drop(self.contents.insert(send, (address, content.unwrap_or_default()))),
+                    Ok(content) => drop(self.contents.insert(send, (address, content))),
                     Err(error) => {
                         self.settle(send, AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, error)))?;
                     }
@@ -272,9 +276,13 @@ impl Shard {
         for record in &decision.records {
             let mut happening = of_record(record, find);
             if let Verdict::Send { send, .. } = &record.verdict
-                && let Some((to, Content { subject, body })) = self.contents.get(send).filter(|_| happening.is_send())
+                && let Some((to, content)) = self.contents.get(send).filter(|_| happening.is_send())
             {
-                happening = Happening { body: body.clone(), ..happening.with("to", to).with("subject", subject) };
+                let subject = content.as_ref().map_or("", |content| &content.subject);
+                happening = Happening {
+                    body: content.as_ref().map(|content| content.body.clone()),
+                    ..happening.with("to", to).with("subject", subject)
+                };
             }
             self.happenings.push(happening);
         }

@@ -74,6 +74,12 @@ fn a_line_that_cannot_be_read_fails() {
 #[test]
 fn a_test_that_cannot_fail_is_refused() {
     check("event Paid", "checks nothing");
+    check("expect no drop greet", "unknown channel `greet`");
+    check("expect no enter welcom", "unknown journey `welcom`");
+    check("expect no enter journey=welcome", "unknown attribute `journey`");
+    check("expect no drop reason=no_consent", "unknown reason `no_consent`");
+    check("event Paid plan=Pro Plus", "unexpected `Plus`");
+    check("pause untill=+1h", "unknown attribute `untill`");
     check("expect no sent email", "unknown decision `sent`");
     check("expect no exit welcome cause=completed", "unknown attribute `cause`");
 }
@@ -86,4 +92,19 @@ fn a_failure_shows_when_the_message_is_sent() {
         );
         check(&script, "actual    Tue 2026-03-03T09:00:00.001  send email greet");
     }
+}
+
+#[test]
+fn the_milliseconds_of_many_timers_do_not_add_up_to_a_failure() {
+    check(
+        &format!("identify email=a@example.org\n{}", "event Signed Up\n+1d expect send email\n".repeat(20)),
+        "passes",
+    );
+}
+
+#[test]
+fn an_expectation_can_cover_a_period() {
+    check("event Signed Up\n+20h expect none greet within=5h", "passes");
+    check("event Signed Up\n+20h expect none greet within=3h", "actual    Tue");
+    check("2024-01-09 09:00 event Signed Up\nexpect no exit welcome within=30d", "actual    Wed 2024-01-10T09:00");
 }

@@ -4,7 +4,7 @@ mod junit;
 
 use std::path::{Path, PathBuf};
 
-use baton_control::definitions::{check_offline, template_source};
+use baton_control::definitions::{check_offline, check_set, template_source};
 use baton_ctl::documents::Sources;
 use baton_ctl::reading::document_error;
 use baton_ctl::{Answer, Exit, Failure};
@@ -13,6 +13,7 @@ use baton_journey::library::Library;
 use baton_model::plural::counted;
 use baton_model::text_id::CustomerId;
 use baton_ports::channel::{RenderRequest, Rendered};
+use baton_ports::errors::DocumentFault;
 use baton_scenario::{Content, Project, Scenario, play};
 use baton_templates::TemplateSet;
 use serde_json::json;
@@ -29,8 +30,7 @@ pub(crate) struct Test {
     /// Directories or files with documents and tests; if you name test files, only those run
     #[arg(value_name = "PATH", default_value = DIRECTORY)]
     paths: Vec<PathBuf>,
-    /// File to write a report to, in the `JUnit` XML format
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help = "File to write a JUnit XML report to")]
     junit: Option<PathBuf>,
 }
 
@@ -42,9 +42,7 @@ struct Outcome {
 
 impl Test {
     pub(crate) fn run(self) -> Result<Answer, Failure> {
-        let is_test = |path: &PathBuf| path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("txt"));
-        let (tests, documents): (Vec<_>, Vec<_>) = self.paths.into_iter().partition(is_test);
-        let outcomes = run_all(tests, if documents.is_empty() { vec![DIRECTORY.into()] } else { documents });
+        let outcomes = run_all(self.paths);
         if let Some(path) = &self.junit {
             // The report of an earlier run must not stay if no test could start.
             let broken = |error: &Failure| {
@@ -65,13 +63,21 @@ impl Test {
     }
 }
 
-fn run_all(tests: Vec<PathBuf>, mut paths: Vec<PathBuf>) -> Result<Vec<Outcome>, Failure> {
+fn run_all(paths: Vec<PathBuf>) -> Result<Vec<Outcome>, Failure> {
     let advice = "pass the directory of your documents and tests, or create an example with `baton init`";
     if let Some(missing) = paths.iter().find(|path| !path.exists()) {
         return Err(Failure::usage(format!("{} does not exist", missing.display()), advice));
     }
+    let is_test = |path: &PathBuf| path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("txt"));
+    let (tests, mut paths): (Vec<_>, Vec<_>) = paths.into_iter().partition(is_test);
+    if paths.is_empty() {
+        let unknown = "cannot tell which documents these tests are for";
+        paths.push(
+            project_of(&tests).ok_or_else(|| Failure::usage(unknown, "also pass the directory of the documents"))?,
+        );
+    }
     let (documents, _) = check_offline(&Sources { files: paths.clone() }.read()?).map_err(|faults| Failure {
-        details: faults.into_iter().map(|fault| document_error(&super::validate::to_pb(fault))).collect(),
+        details: lines(faults),
         ..Failure::new(Exit::Refused, "no test has run, because the documents have errors", "")
     })?;
     paths.retain(|path| path.is_dir());
@@ -81,10 +87,25 @@ fn run_all(tests: Vec<PathBuf>, mut paths: Vec<PathBuf>) -> Result<Vec<Outcome>,
     }
     let outcomes = tests.into_iter().map(|test| {
         let mut scenario = Scenario::parse(Path::new(&test.name), &test.text);
-        scenario.project = Some(Project { documents: documents.clone(), render });
+        scenario.project = Some(Project {
+            documents: documents.clone(),
+            check: |all| check_set(all).map(drop).map_err(lines),
+            render,
+        });
         Outcome { failure: play(&scenario).err().map(|failure| failure.to_string()), file: test.name }
     });
     Ok(outcomes.collect())
+}
+
+/// The directory `journeys` that contains all these tests.
+fn project_of(tests: &[PathBuf]) -> Option<PathBuf> {
+    let of =
+        |test: &PathBuf| Some(test.canonicalize().ok()?.ancestors().find(|path| path.ends_with(DIRECTORY))?.to_owned());
+    of(tests.first()?).filter(|first| tests.iter().all(|test| of(test).as_ref() == Some(first)))
+}
+
+fn lines(faults: Vec<DocumentFault>) -> Vec<String> {
+    faults.into_iter().map(|fault| document_error(&super::validate::to_pb(fault))).collect()
 }
 
 /// Renders a message as a node would, but with links that lead nowhere.

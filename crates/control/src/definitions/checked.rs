@@ -89,16 +89,22 @@ pub fn check_offline(files: &[DocumentFile]) -> Result<(Vec<Document>, Vec<Strin
     let sources: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
     let mut documents = parse_all(&sources).map_err(faults)?;
     let mut warnings = take_fits(&mut documents);
-    let history = crate::settings::days(DAYS_MAX);
-    let Compiled { definitions, templates } = DefinitionStore::compile(&documents, DefinitionsVersion(1), history)?;
-    if !templates.errors().is_empty() {
-        return Err(template_faults(templates.errors(), &[], &documents, &documents));
-    }
-    check_dates(&documents, &definitions).map_err(faults)?;
-    check_links(&documents, &documents, &definitions, &|template| templates.prints_link(template)).map_err(faults)?;
-    warnings.extend(documents.iter().filter_map(Document::id_warning));
-    warnings.extend(likely_mistakes(&documents, &definitions).iter().map(ToString::to_string));
+    warnings.extend(check_set(&documents)?);
     Ok((documents, warnings))
+}
+
+/// The same for documents that are already parsed. Returns the warnings.
+pub fn check_set(documents: &[Document]) -> Result<Vec<String>, Vec<DocumentFault>> {
+    let faults = |errors: Vec<DocumentError>| errors.iter().map(fault).collect::<Vec<_>>();
+    let history = crate::settings::days(DAYS_MAX);
+    let Compiled { definitions, templates } = DefinitionStore::compile(documents, DefinitionsVersion(1), history)?;
+    if !templates.errors().is_empty() {
+        return Err(template_faults(templates.errors(), &[], documents, documents));
+    }
+    check_dates(documents, &definitions).map_err(faults)?;
+    check_links(documents, documents, &definitions, &|template| templates.prints_link(template)).map_err(faults)?;
+    let mistakes = likely_mistakes(documents, &definitions);
+    Ok(documents.iter().filter_map(Document::id_warning).chain(mistakes.iter().map(ToString::to_string)).collect())
 }
 
 /// Runs a job on a thread that may block. The job keeps the turn until it ends, even if the call is cancelled.
