@@ -95,10 +95,16 @@ impl Providers {
         self.log.lock().unwrap().arrivals.get(&medium).cloned().unwrap_or_default()
     }
 
-    /// Waits until that recipient or a later one has got a message.
+    /// Waits until that recipient or a later one has got a message, and at least half that many messages have arrived.
+    ///
+    /// Messages of different customers can overtake each other. Without the second condition, one early message to a late
+    /// recipient would end all waits before the first fault.
     pub(super) async fn reaches(&self, recipient: usize) {
         let began = Instant::now();
-        let has_reached = || self.log.lock().unwrap().arrivals.values().flatten().any(|it| it.recipient >= recipient);
+        let is_far_enough = |arrivals: &Vec<Arrival>| {
+            arrivals.len() >= recipient / 2 && arrivals.iter().any(|it| it.recipient >= recipient)
+        };
+        let has_reached = || self.log.lock().unwrap().arrivals.values().any(is_far_enough);
         while !has_reached() && began.elapsed() < CAMPAIGN_MAX {
             sleep(Duration::from_millis(100)).await;
         }
