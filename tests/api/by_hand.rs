@@ -197,6 +197,7 @@ async fn the_readme_and_the_tutorials_deliver_their_messages() {
         ("docs/getting-started/first-journey.md", 3),
         ("docs/guides/transactional-message.md", 1),
         ("docs/guides/newsletter.md", 1),
+        ("docs/guides/recipient-pages.md", 1),
         ("docs/guides/ab-test.md", 2),
         ("docs/guides/measures.md", 0),
     ];

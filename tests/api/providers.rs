@@ -9,6 +9,7 @@ mod limits;
 mod own_recipe;
 mod push;
 mod quoted_links;
+mod recipient_pages;
 mod replies;
 mod stage;
 mod suite;

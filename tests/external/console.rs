@@ -25,10 +25,7 @@ pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
     let folder = tempfile::tempdir().unwrap();
     let (installed, (_demo, said), mut troubles) =
         tokio::join!(install(folder.path()), demo(folder.path()), Troubles::with_spare(1, 1));
-    if let Err(why) = installed {
-        assert!(std::env::var_os("CI").is_none(), "{why}");
-        return Err(Skipped(why));
-    }
+    installed?;
     // A node without replicas, for an alarm and a plan.
     troubles.admin.does("cluster pause-balancer --for 1h --reason tests").await;
     troubles.cluster.node_mut(2).start().unwrap();
@@ -41,24 +38,32 @@ pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
     let assistant = json!({"baton": baton(), "endpoint": admin.endpoint, "ca": admin.authority, "key": key});
     let stage =
         json!({"assistant": assistant, "demo": said, "troubles": troubles.console(1), "keys": keys, "odd": ODD});
-    std::fs::copy(concat!(env!("CARGO_MANIFEST_DIR"), "/external/console/walk.mjs"), folder.path().join("walk.mjs"))
-        .unwrap();
+    Ok(walk(folder.path(), include_str!("console/walk.mjs"), &stage).await)
+}
+
+/// Runs a script beside the installed packages, and returns its output.
+pub(crate) async fn walk(folder: &Path, script: &str, stage: &serde_json::Value) -> String {
+    std::fs::write(folder.join("walk.mjs"), script).unwrap();
     let mut walk = Command::new("node");
     walk.arg("walk.mjs")
         .env("STAGE", stage.to_string())
-        .current_dir(&folder)
+        .current_dir(folder)
         .stderr(Stdio::inherit())
         .kill_on_drop(true);
     let walked = timeout(WAIT_MAX, walk.output()).await.expect("the walk ends").unwrap();
     assert!(walked.status.success(), "{}", String::from_utf8_lossy(&walked.stderr));
-    Ok(String::from_utf8_lossy(&walked.stdout).trim().to_owned())
+    String::from_utf8_lossy(&walked.stdout).trim().to_owned()
 }
 
-async fn install(folder: &Path) -> Result<(), String> {
+pub(crate) async fn install(folder: &Path) -> Result<(), Skipped> {
     let installing = Command::new("sh").args(["-e", "-c", INSTALL]).current_dir(folder).kill_on_drop(true).output();
-    let installed =
-        timeout(WAIT_MAX, installing).await.map_err(|_| format!("nothing is installed within {WAIT_MAX:?}"))?.unwrap();
-    if installed.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&installed.stderr).into_owned()) }
+    let why = match timeout(WAIT_MAX, installing).await.map(Result::unwrap) {
+        Ok(installed) if installed.status.success() => return Ok(()),
+        Ok(installed) => String::from_utf8_lossy(&installed.stderr).into_owned(),
+        Err(_) => format!("nothing is installed within {WAIT_MAX:?}"),
+    };
+    assert!(std::env::var_os("CI").is_none(), "{why}");
+    Err(Skipped(why))
 }
 
 /// The demo once it has played, and the link that it prints.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
+use baton_journey::journey::JOURNEY_STARTED;
 use baton_model::event::{Event, EventWarning, MESSAGE_RECEIVED};
 use baton_model::ids::ShardId;
 use baton_model::redaction::SignedLinks;
@@ -101,10 +102,10 @@ impl LocalEvents {
         self.list.follow_up(&served.replica, watched, &mut answers).await;
         for Odd { index, customer, warnings } in odd {
             if let Some(EventAnswer::Accepted(taken)) = answers.get_mut(index) {
-                for warning in &warnings {
+                taken.warnings.extend(warnings);
+                for warning in &taken.warnings {
                     self.warnings.note(warning, Some(&customer));
                 }
-                taken.warnings = warnings;
             }
         }
         places.into_iter().zip(answers).collect()
@@ -122,13 +123,17 @@ impl LocalEvents {
         reply.properties = properties.into();
     }
 
-    /// The events that their senders should look at.
+    /// The events that have warnings, or can get one from their decision.
     fn odd(&self, events: &[IngestEvent]) -> Vec<Odd> {
         let library = self.definitions.newest();
         let taxonomy = &library.current().taxonomy;
         let warned = events.iter().enumerate().filter_map(|(index, IngestEvent { customer, event })| {
             let warnings = baton_customer::warnings(event, taxonomy);
-            (!warnings.is_empty()).then(|| Odd { index, customer: customer.clone(), warnings })
+            (!warnings.is_empty() || event.name.as_str() == JOURNEY_STARTED).then(|| Odd {
+                index,
+                customer: customer.clone(),
+                warnings,
+            })
         });
         warned.collect()
     }

@@ -10,6 +10,7 @@ pub mod opt_outs;
 mod place;
 pub mod reports;
 mod resending;
+mod sending;
 
 use std::sync::Arc;
 
@@ -36,6 +37,8 @@ use baton_wire::pb::v1::message_service_client::MessageServiceClient;
 use baton_worker::customers::LocalCustomers;
 use tonic::{Request, Response, Status};
 
+use crate::events::LocalEvents;
+
 pub(crate) struct MessageService {
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) system: Arc<SystemGroup>,
@@ -45,11 +48,20 @@ pub(crate) struct MessageService {
     pub(crate) providers: Arc<ProviderHealth>,
     pub(crate) items: Arc<CatalogItems>,
     pub(crate) links: Links,
+    pub(crate) events: Arc<LocalEvents>,
     pub(crate) forwarder: Forwarder,
 }
 
 #[tonic::async_trait]
 impl pb::message_service_server::MessageService for MessageService {
+    async fn send(
+        &self,
+        request: Request<pb::SendMessageRequest>,
+    ) -> Result<Response<pb::SendMessageResponse>, Status> {
+        let here = |request, customer| self.send_here(request, customer);
+        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::send)).await
+    }
+
     async fn list(
         &self,
         request: Request<pb::ListMessagesRequest>,

@@ -55,6 +55,8 @@ pub struct OwnCallError {
 /// What decides whether a customer gets messages.
 #[derive(Debug, Clone, Default)]
 pub struct KnownCustomer {
+    /// The customer's id. For an alias, that of its primary.
+    pub id: Option<CustomerId>,
     /// The traits, which include addresses and the country.
     pub traits: Fields,
     /// What the customer has stated about topics.
@@ -71,6 +73,7 @@ impl From<pb::Customer> for KnownCustomer {
     fn from(customer: pb::Customer) -> Self {
         let traits = customer.traits.as_ref().and_then(|traits| fields::pack(traits).ok());
         Self {
+            id: customer.customer_id.parse().ok(),
             traits: traits.map(|traits| traits.to_fields()).unwrap_or_default(),
             subscriptions: profile::subscriptions(&customer),
             suppressed: customer.suppressed.into_iter().map(|statement| statement.subject).collect(),

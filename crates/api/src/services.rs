@@ -335,6 +335,7 @@ impl Api {
             providers: Arc::clone(&self.providers),
             items: Arc::clone(&self.items),
             links: self.links.clone(),
+            events: self.events(),
             forwarder: self.forwarder(port),
         }
     }

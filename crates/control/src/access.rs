@@ -18,7 +18,7 @@ use baton_model::redaction::SignedLinks;
 use baton_net::{Certificates, PeerTls};
 use baton_ports::clock::Clock;
 use baton_ports::gatekeeper::{Gatekeeper, Listed, Visit};
-use baton_ports::public_paths::{LINKS, SURVEY, TRACK};
+use baton_ports::public_paths::{CONFIRM, LINKS, SURVEY, TRACK};
 use baton_rpc::server::Entrance;
 use baton_telemetry::Metrics;
 use jiff::Timestamp;
@@ -215,7 +215,7 @@ fn configured(keys: &BTreeMap<String, KeyConfig>) -> Keyring {
 
 /// The links whose holder can act as a customer: unsubscribe, or count as an open or a click.
 pub fn signed_links(config: &Config) -> SignedLinks {
-    config.public.url.as_ref().map(|url| SignedLinks::new(url, &[LINKS, SURVEY, TRACK])).unwrap_or_default()
+    config.public.url.as_ref().map(|url| SignedLinks::new(url, &[CONFIRM, LINKS, SURVEY, TRACK])).unwrap_or_default()
 }
 
 /// A new secret, and what is kept of it.

@@ -16,13 +16,21 @@ pub(crate) const PUBLIC: u32 = 0o644;
 /// Writes the file, and the folders above it.
 pub(crate) fn write(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
     let written = || -> io::Result<()> {
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        fs::create_dir_all(folder)?;
-        let mut file = tempfile::NamedTempFile::new_in(folder)?;
+        fs::create_dir_all(directory_of(path))?;
+        let mut file = beside(path)?;
         file.write_all(text.as_bytes())?;
         file.as_file().set_permissions(Permissions::from_mode(mode))?;
         file.as_file().sync_all()?;
         file.persist(path).map(drop).map_err(io::Error::from)
     };
     written().map_err(|error| Failure::file(path, &error))
+}
+
+/// A private temporary file that can be renamed to `path` once it is complete.
+pub(crate) fn beside(path: &Path) -> io::Result<tempfile::NamedTempFile> {
+    tempfile::NamedTempFile::new_in(directory_of(path))
+}
+
+fn directory_of(path: &Path) -> &Path {
+    path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -70,7 +70,7 @@ pub enum Verb {
     /// List and export the records of erased customers
     #[command(subcommand)]
     Erasure(erasure::ErasureVerb),
-    /// Inspect, retry and resend messages, and report their delivery status
+    /// Send, inspect, retry and resend messages, and report their delivery status
     #[command(subcommand)]
     Message(message::MessageVerb),
     /// Manage the suppression list of opt-outs, bounces and complaints

@@ -61,6 +61,8 @@ pub enum Answer {
 pub enum IngestAnswer {
     /// It was taken.
     Accepted,
+    /// It was taken, but the customer did not enter the journey that it was to start.
+    NotStarted(baton_model::event::EventWarning),
     /// It had been taken before; nothing was written.
     Duplicate,
     /// It was refused; nothing was written.

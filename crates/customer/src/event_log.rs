@@ -282,7 +282,9 @@ impl EventLog {
         known.any(|known| {
             let age = at.duration_since(known.received_at);
             let same_time = event.client_timestamp.is_some() && known.client_timestamp == event.client_timestamp;
-            let is_same = same_time || baton_model::survey::is_answer_id(id);
+            let is_same = same_time
+                || baton_model::survey::is_answer_id(id)
+                || id.as_str().starts_with(baton_model::confirmation::EVENT_ID);
             age <= settings.dedup_retention || (is_same && age <= settings.history_retention)
         })
     }

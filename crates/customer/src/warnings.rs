@@ -34,7 +34,11 @@ pub fn warnings(event: &Event, taxonomy: &Taxonomy) -> Vec<EventWarning> {
         warnings.extend(name(event.name.as_str()));
         match event.name.as_str() {
             consent::CHANGED => warnings.extend(unpublished(&event.properties, "purpose", taxonomy.purposes.keys())),
-            subscription::CHANGED if event.properties.text("topic") == Some(baton_model::profile::ALL_TOPICS) => {}
+            subscription::CHANGED
+                if event
+                    .properties
+                    .text("topic")
+                    .is_some_and(|id| id == baton_model::profile::ALL_TOPICS || taxonomy.is_topic_on_channel(id)) => {}
             subscription::CHANGED => warnings.extend(unpublished(&event.properties, "topic", taxonomy.topics.keys())),
             device::REMOVED | device::DELETED => warnings.extend(no_token(event)),
             _ => {}

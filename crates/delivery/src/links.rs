@@ -17,13 +17,14 @@ use std::sync::Arc;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_control::system::SystemGroup;
+use baton_model::form_link::FormLink;
 use baton_model::format::Format;
 use baton_model::ids::SendId;
 use baton_model::suppression::{CanonicalAddress, KINDS};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_ports::callbacks::References;
 use baton_ports::preferences::UnsubscribeLinks;
-use baton_ports::public_paths::{LINKS, PROVIDERS, SURVEY, TEST};
+use baton_ports::public_paths::{LINKS, PROVIDERS, TEST, of_form};
 use baton_storage::records::LinkKey;
 use ring::hmac;
 
@@ -44,6 +45,9 @@ const ADDRESSED: &str = "addressed links";
 
 /// What the links that answer a survey are sealed as.
 const ANSWERS: &str = "survey answers";
+
+/// What the links that confirm a consent are sealed as.
+const CONFIRMATIONS: &str = "confirmations";
 
 /// Whom and what a link is about.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,9 +146,17 @@ impl Links {
         self.url.as_ref().map(|url| format!("{url}{LINKS}{TEST}"))
     }
 
-    /// The same for the answers of a survey.
-    pub fn answer_of_a_test(&self) -> Option<String> {
-        self.url.as_ref().map(|url| format!("{url}{SURVEY}{TEST}"))
+    /// The same for a form.
+    pub fn form_of_a_test(&self, form: FormLink) -> Option<String> {
+        self.url.as_ref().map(|url| format!("{url}{}{TEST}", of_form(form)))
+    }
+
+    /// The message that a confirmation link names, and where it went; `None` if this cluster did not make the link.
+    pub fn confirming(&self, link: &str) -> Option<(CustomerId, SendId, CanonicalAddress)> {
+        let contents = self.signer(CONFIRMATIONS)?.open(link)?;
+        let (send, texts) = contents.split_first_chunk()?;
+        let mut texts = str::from_utf8(texts).ok()?.splitn(3, '\0');
+        Some((texts.next()?.parse().ok()?, SendId(u128::from_be_bytes(*send)), address(texts)?))
     }
 
     /// The message and the answer that a survey's link names; `None` if this cluster did not make it.
@@ -163,9 +175,7 @@ impl Links {
         let (send, texts) = contents.split_first_chunk()?;
         let mut texts = str::from_utf8(texts).ok()?.splitn(4, '\0');
         let (customer, topic) = (texts.next()?.parse().ok()?, texts.next()?.parse().ok()?);
-        let kind = texts.next().and_then(|name| KINDS.into_iter().find(|kind| kind.name() == name));
-        let address = kind.zip(texts.next()).map(|(kind, text)| CanonicalAddress { kind, text: text.to_owned() });
-        Some(Named { customer, topic, send: Some(SendId(u128::from_be_bytes(*send))), address })
+        Some(Named { customer, topic, send: Some(SendId(u128::from_be_bytes(*send))), address: address(texts) })
     }
 
     /// The send that a reference names; `None` if this cluster did not make it.
@@ -214,10 +224,28 @@ impl UnsubscribeLinks for Links {
         Some(format!("{url}{LINKS}{link}"))
     }
 
-    fn answer_link(&self, customer: &CustomerId, send: SendId, answer: u8) -> Option<String> {
-        let contents = [send.0.to_be_bytes().as_slice(), &[answer], customer.as_str().as_bytes()].concat();
-        Some(format!("{}{SURVEY}{}", self.url.as_ref()?, self.signer(ANSWERS)?.seal(&contents)))
+    fn form_link(
+        &self,
+        customer: &CustomerId,
+        send: SendId,
+        form: FormLink,
+        address: Option<&CanonicalAddress>,
+    ) -> Option<String> {
+        let (kind, contents) = match form {
+            FormLink::Answer(answer) => (ANSWERS, [&[answer], customer.as_str().as_bytes()].concat()),
+            FormLink::Confirmation => {
+                (CONFIRMATIONS, [customer.as_str(), address?.kind.name(), &address?.text].join("\0").into_bytes())
+            }
+        };
+        let link = self.signer(kind)?.seal(&[send.0.to_be_bytes().as_slice(), &contents].concat());
+        Some(format!("{}{}{link}", self.url.as_ref()?, of_form(form)))
     }
+}
+
+/// Reads a type of channel and an address.
+fn address<'t>(mut texts: impl Iterator<Item = &'t str>) -> Option<CanonicalAddress> {
+    let name = texts.next()?;
+    Some(CanonicalAddress { kind: KINDS.into_iter().find(|kind| kind.name() == name)?, text: texts.next()?.to_owned() })
 }
 
 #[cfg(test)]

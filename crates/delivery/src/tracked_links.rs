@@ -4,7 +4,7 @@
 //! while no shard answers.
 
 use baton_ports::channel::{Delivery, Rendered};
-use baton_ports::public_paths::{SURVEY, TRACK};
+use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK};
 
 use crate::links::Links;
 
@@ -23,10 +23,12 @@ pub(crate) fn track(links: &Links, delivery: &mut Delivery) {
         format!("{url}{TRACK}{}", signer.seal(&[&send_id.0.to_be_bytes(), texts.as_bytes()].concat()))
     };
     let image = tracking.opens.then(|| link(""));
-    let is_answer = |page: &str| page.strip_prefix(url.as_str()).is_some_and(|path| path.starts_with(SURVEY));
+    let is_form = |page: &str| {
+        page.strip_prefix(url.as_str()).is_some_and(|path| path.starts_with(SURVEY) || path.starts_with(CONFIRM))
+    };
     *html = baton_templates::tracked(
         html,
-        |page| (tracking.clicks && !is_answer(page)).then(|| link(page)),
+        |page| (tracking.clicks && !is_form(page)).then(|| link(page)),
         image.as_deref(),
     );
 }

@@ -1,6 +1,9 @@
 //! What customers say who follow a link. It goes to the suppression list for the address that had the link, which needs no decision, and
 //! becomes events of the customer, as if a service had sent them, which apply on all their channels.
 
+mod choices;
+mod opt_in;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +14,7 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::{BY_LINK, BY_PAGE, SuppressionList, new_id};
 use baton_delivery::links::{Links, Named};
 use baton_journey::definitions::Definitions;
+use baton_model::brand::Brand;
 use baton_model::event::{Event, EventKind};
 use baton_model::profile::{ALL_TOPICS, Stated, Subscription, applicable};
 use baton_model::reason::ReasonCode;
@@ -21,10 +25,13 @@ use baton_model::text_id::TopicId;
 use baton_model::value::{Fields, Packed, Value};
 use baton_ports::clock::Clock;
 use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
-use baton_ports::preferences::{Choices, Preferences, PreferencesError, TopicChoice, Wish};
+use baton_ports::preferences::{Choices, OptIn, Preferences, PreferencesError, Wish};
+use baton_ports::surveys::Answered;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout_at};
+
+use self::choices::{choices, default_of, gets, recipient};
 
 /// How long a customer waits at most. It outlives an election, and mail providers wait for so long.
 const ANSWER_MAX: Duration = Duration::from_secs(8);
@@ -63,8 +70,7 @@ impl Preferences for CustomerPreferences {
         let read = async move {
             let named = self.named(&link)?;
             let known = self.customer(&named, Instant::now() + ANSWER_MAX).await?;
-            let choices =
-                choices(&named.topic, &self.in_effect(&named, &known).await?, self.definitions.newest().current());
+            let choices = self.shown(&named, &known, &self.in_effect(&named, &known).await?);
             Ok(Choices { why: self.why(&named).await, ..choices })
         };
         read.boxed()
@@ -80,11 +86,33 @@ impl Preferences for CustomerPreferences {
         };
         change.boxed()
     }
+
+    fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<OptIn>, PreferencesError>> {
+        async move { Ok(self.pending(&link).await?.map(|pending| pending.shown(self.definitions.newest().current()))) }
+            .boxed()
+    }
+
+    fn confirm(&self, link: String, statement: String) -> BoxFuture<'_, Result<Answered, PreferencesError>> {
+        self.record_consent(link, statement).boxed()
+    }
+
+    fn brand(&self) -> Arc<Brand> {
+        Arc::clone(&self.definitions.newest().current().brand)
+    }
 }
 
 impl CustomerPreferences {
     fn named(&self, link: &str) -> Result<Named, PreferencesError> {
         self.links.named(link).ok_or(PreferencesError::Link)
+    }
+
+    fn shown(&self, named: &Named, known: &KnownCustomer, in_effect: &Statements) -> Choices {
+        let mut shown = choices(&named.topic, in_effect, self.definitions.newest().current());
+        // Nodes from before the suppression list would ignore a choice of channels.
+        for topic in shown.topics.iter_mut().filter(|_| !self.list.exists()) {
+            topic.channels.clear();
+        }
+        Choices { recipient: recipient(named.address.as_ref(), &known.traits), ..shown }
     }
 
     /// Why the link's message was sent, as its journey says now. The page does without it if the message cannot be found.
@@ -137,16 +165,9 @@ impl CustomerPreferences {
                 entry.map(|entry| Stated { value: Subscription::Unsubscribed, at: entry.at, source: entry.by.clone() });
             Some((topic.clone(), of_address.or(own.cloned())?))
         };
-        Ok(self
-            .definitions
-            .newest()
-            .current()
-            .taxonomy
-            .topics
-            .keys()
-            .chain([&named.topic])
-            .filter_map(in_effect)
-            .collect())
+        let (library, mut statements) = (self.definitions.newest(), known.subscriptions.clone());
+        statements.extend(library.current().taxonomy.topics.keys().chain([&named.topic]).filter_map(in_effect));
+        Ok(statements)
     }
 
     /// States what is missing until nothing is.
@@ -155,7 +176,7 @@ impl CustomerPreferences {
         self.tell_list(named.address.clone(), named, wish, &[]).await?;
         let (mut rounds, mut salt) = (0, String::new());
         loop {
-            let (known, library) = (self.customer(named, end).await?, self.definitions.newest());
+            let known = self.customer(named, end).await?;
             let mut in_effect = self.in_effect(named, &known).await?;
             let missing = self.missing(named, wish, &known, &in_effect);
             if named.address.is_none() || matches!(wish, Wish::Choose(_)) {
@@ -188,7 +209,7 @@ impl CustomerPreferences {
                 in_effect.extend(
                     missing.into_iter().map(|(topic, value)| (topic, Stated { value, at, source: source.to_owned() })),
                 );
-                return Ok(choices(&named.topic, &in_effect, library.current()));
+                return Ok(self.shown(named, &known, &in_effect));
             }
             if !answers.contains(&EventAnswer::Duplicate) {
                 sleep(ASK_AGAIN_AFTER).await;
@@ -217,7 +238,7 @@ impl CustomerPreferences {
         let stated = match wish {
             Wish::Choose(chosen) if known.is_parked => {
                 let published =
-                    chosen.iter().filter(|(topic, _)| library.current().taxonomy.topics.contains_key(*topic));
+                    chosen.iter().filter(|(topic, wanted)| default_of(topic, **wanted, library.current()).is_some());
                 return published.map(|(topic, wanted)| (topic.clone(), subscription(*wanted))).collect();
             }
             Wish::Choose(_) => in_effect,
@@ -250,7 +271,11 @@ impl CustomerPreferences {
         let actions = match wish {
             Wish::OneClick | Wish::Unsubscribe => vec![action(&(named.topic.clone(), Subscription::Unsubscribed))],
             Wish::UnsubscribeFromAll => vec![Action::Suppress(Cause::Unsubscribe, Scope::Marketing)],
-            Wish::Choose(_) => differing.iter().map(action).collect(),
+            Wish::Choose(_) => {
+                let library = self.definitions.newest();
+                let topics = &library.current().taxonomy.topics;
+                differing.iter().filter(|(id, _)| topics.contains_key(id)).map(action).collect()
+            }
         };
         let by = source(wish);
         let statement = |action| Statement {
@@ -306,39 +331,12 @@ fn missing(
         }
         Wish::Choose(chosen) => {
             let differs = |(topic, wanted): (&TopicId, &bool)| {
-                let gets = topics.get(topic).map(|known| gets(topic, stated, Some(known.default)))?;
+                let gets = gets(topic, stated, Some(default_of(topic, *wanted, definitions)?));
                 (gets != *wanted).then(|| (topic.clone(), subscription(*wanted)))
             };
             chosen.iter().filter_map(differs).collect()
         }
     }
-}
-
-/// Whether the customer gets a topic: as stated, or by its default. One that is no longer published has none.
-fn gets(topic: &TopicId, stated: &Statements, default: Option<Subscription>) -> bool {
-    stated.get(topic).map(|known| known.value).or(default) == Some(Subscription::Subscribed)
-}
-
-fn choices(of_link: &TopicId, stated: &Statements, definitions: &Definitions) -> Choices {
-    let choice = |topic: &TopicId| {
-        let (texts, known) = (definitions.topic_texts.get(topic), definitions.taxonomy.topics.get(topic));
-        TopicChoice {
-            id: topic.clone(),
-            name: texts.and_then(|texts| texts.name.clone()).unwrap_or_else(|| readable(topic)),
-            description: texts.and_then(|texts| texts.description.clone()).unwrap_or_default(),
-            subscribed: gets(topic, stated, known.map(|known| known.default)),
-        }
-    };
-    let mut topics: Vec<TopicChoice> = definitions.taxonomy.topics.keys().map(choice).collect();
-    topics.sort_by_cached_key(|topic| topic.name.to_lowercase());
-    Choices { topic: choice(of_link), topics, why: None }
-}
-
-/// The name of a topic for which nobody wrote one: `cart_reminders` is `Cart reminders`.
-fn readable(topic: &TopicId) -> String {
-    let words = topic.as_str().replace(['_', '-'], " ");
-    let mut letters = words.trim().chars();
-    letters.next().map_or(words.clone(), |first| first.to_uppercase().chain(letters).collect())
 }
 
 /// The event that states it. Its id follows from what was stated before: the same wish that comes again meanwhile is a duplicate, and one
@@ -355,16 +353,20 @@ fn statement(
     let before = before.map_or_else(|| "first".to_owned(), |before| before.at.as_millisecond().to_string());
     let id = format!("{status} {topic} {before}{salt}");
     let properties = [("topic", topic.as_str()), ("status", status), ("source", source(wish))];
+    event(&id, "Subscription Changed", &properties)
+}
+
+fn event(id: &str, name: &str, properties: &[(&str, &str)]) -> Event {
     Event {
         message_id: id.parse().expect("it is shorter than ids may be, and made of such"),
         former_message_id: None,
         kind: EventKind::Track,
-        name: "Subscription Changed".parse().expect("it is a name"),
+        name: name.parse().expect("it is a name"),
         client_timestamp: None,
         timestamp: None,
         sent_at: None,
         historical: false,
-        properties: properties.into_iter().map(|(name, text)| (name.to_owned(), Value::from(text))).collect(),
+        properties: properties.iter().map(|&(name, text)| (name.to_owned(), Value::from(text))).collect(),
         context: Packed::default(),
         traits: Fields::new(),
     }

@@ -55,11 +55,13 @@ pub struct Definitions {
     pub taxonomy: Taxonomy,
     /// How customers read topics, where somebody wrote it.
     pub topic_texts: BTreeMap<TopicId, TopicTexts>,
+    /// The look of the recipient's pages.
+    pub brand: Arc<baton_model::brand::Brand>,
     /// Sources of events by id.
     pub event_sources: BTreeMap<SourceId, Arc<baton_source::Source>>,
     /// The journeys that were deleted up to this version.
     pub deletions: Arc<Deletions>,
-    /// When each scheduled journey was last changed, in customer time. Known only of published versions.
+    /// When each scheduled journey was last changed, in customer time. Edits of a broadcast that keep `at: now` do not count.
     pub scheduled_since: BTreeMap<JourneyId, jiff::Timestamp>,
     /// Which journeys and segments an input can affect.
     pub index: Index,
@@ -102,6 +104,7 @@ impl Definitions {
             fits: BTreeMap::new(),
             taxonomy: Taxonomy::default(),
             topic_texts: BTreeMap::new(),
+            brand: Arc::default(),
             event_sources: BTreeMap::new(),
             deletions: Arc::default(),
             scheduled_since: BTreeMap::new(),
@@ -141,6 +144,18 @@ impl Definitions {
         self.journeys.values().map(concerned).fold(Concerned::Nobody, Concerned::union)
     }
 
+    /// Sets [`Self::scheduled_since`] for a set that is not stored, as if it replaced `before` at the time `now`.
+    pub fn assume_published(&mut self, before: &Self, now: jiff::Timestamp) {
+        let is_immediate = |journey: &Journey| journey.entry.broadcast().is_some_and(|once| once.date.is_none());
+        for journey in &self.index.scheduled {
+            let is_kept = |known: &&Arc<Journey>| {
+                known.digest == journey.digest || (is_immediate(known) && is_immediate(journey))
+            };
+            let since = before.journeys.get(&journey.id).filter(is_kept).and(before.scheduled_since.get(&journey.id));
+            self.scheduled_since.insert(journey.id.clone(), since.copied().unwrap_or(now));
+        }
+    }
+
     /// When and where everybody interacts with messages, with the number of the fit.
     pub fn engagement(&self) -> Option<(u32, &Engagement)> {
         let fit = self.fits.get(engagement::ID)?;
@@ -168,6 +183,7 @@ impl Definitions {
             Kind::Score => drop(self.scores.remove(id)),
             Kind::Classifier => drop(self.classifiers.remove(id)),
             Kind::Recommender => drop(self.recommenders.remove(id)),
+            Kind::Brand => self.brand = Arc::default(),
             Kind::Fit => drop(self.fits.remove(id)),
         }
     }

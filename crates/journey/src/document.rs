@@ -10,6 +10,7 @@ use crate::text::Source;
 use crate::text::node::Node;
 
 pub mod binding;
+pub mod brand;
 pub mod catalog;
 pub mod channel;
 pub mod classifier;
@@ -27,6 +28,7 @@ pub mod template;
 mod text_place;
 pub mod topic;
 
+use brand::BrandDocument;
 use catalog::CatalogDocument;
 use channel::ChannelDocument;
 use classifier::ClassifierDocument;
@@ -65,6 +67,11 @@ impl Document {
         Some(format!("{}: the id of this {kind} is `{id}`, exactly as written ({advice})", self.source.name))
     }
 
+    /// Whether it is a broadcast that begins when it is published.
+    pub fn is_immediate(&self) -> bool {
+        matches!(&self.body, Body::Journey(journey) if journey.entry.is_immediate())
+    }
+
     /// What it has learned, if it is a fit.
     pub fn fit(&self) -> Option<&Fit> {
         if let Body::Fit(fit) = &self.body { Some(fit) } else { None }
@@ -100,13 +107,15 @@ pub enum Kind {
     Classifier,
     /// Recommendations of items.
     Recommender,
+    /// The look of the recipient's pages.
+    Brand,
     /// What Baton has learned.
     Fit,
 }
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Journey,
         Self::Segment,
         Self::Policy,
@@ -120,6 +129,7 @@ impl Kind {
         Self::Score,
         Self::Classifier,
         Self::Recommender,
+        Self::Brand,
         Self::Fit,
     ];
 
@@ -139,6 +149,7 @@ impl Kind {
             Self::Score => "Score",
             Self::Classifier => "Classifier",
             Self::Recommender => "Recommender",
+            Self::Brand => "Brand",
             Self::Fit => "Fit",
         }
     }
@@ -171,6 +182,7 @@ pub(crate) enum Body {
     Score(Box<ScoreDocument>),
     Classifier(Box<ClassifierDocument>),
     Recommender(Box<RecommenderDocument>),
+    Brand(Box<BrandDocument>),
     Fit(Box<Fit>),
 }
 

@@ -63,7 +63,7 @@ impl Forecast {
         let mut forecast = Self { days: None, channels: channels.cloned().collect(), offsets };
         match journey.entry.on {
             Trigger::Event(_) | Trigger::Started(_) => return None,
-            Trigger::Scheduled if journey.entry.own_date().is_some() => {}
+            Trigger::Scheduled if journey.entry.is_dated() => {}
             Trigger::Scheduled | Trigger::Segment { .. } => {
                 let end = saturating_add(horizon.now, horizon.length());
                 let entries = std::iter::successors(next(&earliest), next).take_while(|entry| *entry < end);

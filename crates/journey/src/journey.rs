@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use baton_model::budget::Budget;
+use baton_model::form_link::FormLink;
 use baton_model::send::Category;
 use baton_model::span::Span;
 use baton_model::text_id::{EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
@@ -14,6 +15,7 @@ use baton_rules::{Expression, Moment, Rule};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
+use crate::broadcast::Broadcast;
 use crate::digest::Digest;
 use crate::due_date::DueDate;
 use crate::experiment::Holdout;
@@ -76,15 +78,16 @@ impl Journey {
     /// Where an enrolment starts.
     pub const FIRST_STEP: StepIndex = StepIndex(0);
 
-    /// What the template of a step sees in `message` beside the facts of the send: `why`, and the survey's `question` and `answers`.
-    /// `link` gives the URL of an answer, if there is a public one.
-    pub fn message_fields(&self, step: &StepId, link: impl Fn(u8) -> Option<String>) -> Fields {
+    /// What the template of a step sees in `message` beside the facts of the send: `why`, `confirm_url`, and the survey's `question` and
+    /// `answers`. `link` gives the URL of a form, if there is a public one.
+    pub fn message_fields(&self, step: &StepId, link: impl Fn(FormLink) -> Option<String>) -> Fields {
         let mut fields: Fields = self.why.iter().map(|why| ("why".to_owned(), Value::from(why.as_str()))).collect();
-        if let Some((_, Step { kind: StepKind::Message(message), .. })) = self.find(step)
-            && let Some(ask) = &message.ask
-        {
+        let Some((_, Step { kind: StepKind::Message(message), .. })) = self.find(step) else { return fields };
+        let confirm_url = message.confirm.as_ref().and_then(|_| link(FormLink::Confirmation));
+        fields.extend(confirm_url.map(|url| ("confirm_url".to_owned(), Value::String(url))));
+        if let Some(ask) = &message.ask {
             let answer = |answer: u8| {
-                let url = link(answer).map(|url| ("url".to_owned(), Value::String(url)));
+                let url = link(FormLink::Answer(answer)).map(|url| ("url".to_owned(), Value::String(url)));
                 Value::Map([("value".to_owned(), Value::Int(answer.into()))].into_iter().chain(url).collect())
             };
             fields.insert("question".to_owned(), Value::from(ask.question.as_str()));
@@ -155,8 +158,18 @@ impl Entry {
     pub fn own_date(&self) -> Option<&DueDate> {
         match &self.schedule.as_ref()?.calendar {
             Calendar::Own(date) => Some(date),
-            Calendar::Common(_) => None,
+            Calendar::Common(_) | Calendar::Once(_) => None,
         }
+    }
+
+    /// Its time, if the journey is a broadcast.
+    pub fn broadcast(&self) -> Option<&Broadcast> {
+        if let Calendar::Once(broadcast) = &self.schedule.as_ref()?.calendar { Some(broadcast) } else { None }
+    }
+
+    /// Whether its schedule is a date, as opposed to a recurrence.
+    pub fn is_dated(&self) -> bool {
+        self.own_date().is_some() || self.broadcast().is_some()
     }
 }
 

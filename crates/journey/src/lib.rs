@@ -18,6 +18,7 @@
 
 mod annual_day;
 pub mod binding;
+pub mod broadcast;
 pub mod catalog;
 pub mod changes;
 pub mod classifier;

@@ -25,6 +25,7 @@ impl Journey {
             (Trigger::Event(name), _) => name.to_string(),
             (Trigger::Started(_), _) => "Started through the API".to_owned(),
             (Trigger::Scheduled, Some(Calendar::Own(_))) => "A customer-specific date".to_owned(),
+            (Trigger::Scheduled, Some(Calendar::Once(_))) => "A broadcast".to_owned(),
             (Trigger::Scheduled, _) => "A schedule".to_owned(),
             (Trigger::Segment { segment, entered }, _) => {
                 format!("{} {segment}", if *entered { "Enters" } else { "Leaves" })

@@ -21,6 +21,8 @@ use crate::journey::{Journey, Trigger};
 use crate::template::Template;
 use crate::text::path::Path;
 
+mod brand;
+mod broadcasts;
 mod catalogs;
 mod charter;
 mod compile_context;
@@ -50,6 +52,7 @@ mod windows;
 use compile_context::CompileContext;
 use names::AllNames;
 
+pub use broadcasts::late_broadcasts;
 pub use due_date::check_dates;
 pub use links::check_links;
 pub use migrations::check_migrations;
@@ -103,6 +106,9 @@ fn compile(
     let all = AllNames::of(&set, documents);
     taxonomy::compile(documents, &mut set.taxonomy, &mut faults);
     set.topic_texts.extend(topic_texts::compile(documents, &mut faults));
+    for brand in documents.iter().filter_map(|document| brand::compile(document, &mut faults)) {
+        set.brand = Arc::new(brand);
+    }
     set.catalogs.extend(catalogs::compile(documents, &mut faults));
     models::compile(documents, &mut set, &mut faults);
     let templates = template::compile(documents, &set, &mut faults);

@@ -15,6 +15,7 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use rrule::{Frequency, RRule, RRuleSet, Tz};
 
+use crate::broadcast::Broadcast;
 use crate::due_date::DueDate;
 
 /// The least time between two entries: everybody wakes for each.
@@ -56,6 +57,8 @@ pub enum Calendar {
     Common(Recurrence),
     /// A date that is known of the customer.
     Own(Box<DueDate>),
+    /// One fixed time.
+    Once(Box<Broadcast>),
 }
 
 /// Instants that come again and again, on a clock on the wall.

@@ -13,6 +13,7 @@ use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
 use crate::document::Kind;
+use crate::document::brand::BrandDocument;
 use crate::document::catalog::CatalogDocument;
 use crate::document::channel::ChannelDocument;
 use crate::document::classifier::ClassifierDocument;
@@ -66,6 +67,7 @@ fn define(kind: Kind, generator: &mut SchemaGenerator) -> Schema {
         Kind::Measure => generator.subschema_for::<MeasureDocument>(),
         Kind::Score => generator.subschema_for::<ScoreDocument>(),
         Kind::Classifier => generator.subschema_for::<ClassifierDocument>(),
+        Kind::Brand => generator.subschema_for::<BrandDocument>(),
         Kind::Recommender => generator.subschema_for::<RecommenderDocument>(),
         Kind::Fit => generator.subschema_for::<Fit>(),
     };

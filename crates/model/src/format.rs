@@ -122,6 +122,12 @@ impl Format {
     pub const PROPOSALS: Self = Self(8);
     /// From here on there are fits, splits that learn, and policies with a trial or a segment.
     pub const LEARNING: Self = Self(8);
+    /// From here on a broadcast can have `at: now` and `spread`, and every node can count the audience of a draft.
+    pub const BROADCASTS: Self = Self(8);
+    /// From here on every node lists the members of a segment with their traits.
+    pub const MEMBER_TRAITS: Self = Self(8);
+    /// From here on there are brands, hidden and translated topics, and double opt-in.
+    pub const RECIPIENT_PAGES: Self = Self(8);
 }
 
 impl fmt::Display for Format {

@@ -82,6 +82,20 @@ pub enum ChannelKind {
     Webhook,
 }
 
+impl Taxonomy {
+    /// The subject of subscription statements about a topic on one type of channel, such as `offers/sms`. There is none if that is too long
+    /// for an id, or is itself a topic.
+    pub fn topic_on(&self, topic: &TopicId, kind: ChannelKind) -> Option<TopicId> {
+        TopicId::new(&format!("{topic}/{}", kind.name())).ok().filter(|id| !self.topics.contains_key(id))
+    }
+
+    /// Whether an id is [such a subject](Self::topic_on) of a published topic and channel.
+    pub fn is_topic_on_channel(&self, id: &str) -> bool {
+        let Some((topic, kind)) = id.rsplit_once('/').filter(|_| !self.topics.contains_key(id)) else { return false };
+        self.topics.contains_key(topic) && self.channels.values().any(|channel| channel.kind.name() == kind)
+    }
+}
+
 impl ChannelKind {
     /// Its name in documents.
     pub fn name(self) -> &'static str {

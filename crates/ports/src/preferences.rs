@@ -1,12 +1,20 @@
 //! What customers themselves say about the topics that they get: links in their messages, and the page behind them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::brand::{Brand, TopicTranslation};
+use baton_model::form_link::FormLink;
 use baton_model::ids::SendId;
+use baton_model::language::Language;
 use baton_model::suppression::CanonicalAddress;
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{CustomerId, TopicId};
 use futures::future::BoxFuture;
+use jiff::Timestamp;
+
+use crate::surveys::Answered;
 
 /// Makes the links of messages.
 pub trait UnsubscribeLinks: Send + Sync {
@@ -20,8 +28,14 @@ pub trait UnsubscribeLinks: Send + Sync {
         address: Option<&CanonicalAddress>,
     ) -> Option<String>;
 
-    /// Where the customer gives that answer to the question of a send; `None` if no such page is configured.
-    fn answer_link(&self, customer: &CustomerId, send: SendId, answer: u8) -> Option<String>;
+    /// Where the customer submits a form about a send, which went to `address`; `None` if no such page is configured.
+    fn form_link(
+        &self,
+        customer: &CustomerId,
+        send: SendId,
+        form: FormLink,
+        address: Option<&CanonicalAddress>,
+    ) -> Option<String>;
 }
 
 /// Answers whoever follows a link. A link is the part of its address that names the customer and the topic, as it came.
@@ -31,6 +45,33 @@ pub trait Preferences: Send + Sync {
 
     /// Does what the customer wants, and says what they get from now on. Asked again, it changes nothing.
     fn change(&self, link: String, wish: Wish) -> BoxFuture<'_, Result<Choices, PreferencesError>>;
+
+    /// What a confirmation link asks for; `None` if it has expired. Records nothing.
+    fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<OptIn>, PreferencesError>>;
+
+    /// Records the consent of a confirmation link, with the `statement` that its page shows.
+    fn confirm(&self, link: String, statement: String) -> BoxFuture<'_, Result<Answered, PreferencesError>>;
+
+    /// How the pages look.
+    fn brand(&self) -> Arc<Brand>;
+}
+
+/// Who has followed a link.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Recipient {
+    /// Enough of the address that had the link for its owner to recognise it.
+    pub masked_address: Option<String>,
+    /// The language in the customer's traits.
+    pub language: Option<Language>,
+}
+
+/// A consent that waits for its confirmation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OptIn {
+    /// Whose.
+    pub recipient: Recipient,
+    /// The topic that they also subscribe to.
+    pub topic: Option<TopicChoice>,
 }
 
 /// What a customer wants.
@@ -42,7 +83,7 @@ pub enum Wish {
     Unsubscribe,
     /// No more of any topic.
     UnsubscribeFromAll,
-    /// These topics, or not. Others stay as they are.
+    /// These topics, or topics on a type of channel, or not. Others stay as they are.
     Choose(BTreeMap<TopicId, bool>),
 }
 
@@ -51,7 +92,9 @@ pub enum Wish {
 pub struct Choices {
     /// The topic of the message whose link was followed.
     pub topic: TopicChoice,
-    /// Every published topic, by name.
+    /// Whose link it is.
+    pub recipient: Recipient,
+    /// Every published topic that is not hidden, by name.
     pub topics: Vec<TopicChoice>,
     /// Why the customer got that message, if its journey says so.
     pub why: Option<String>,
@@ -67,6 +110,23 @@ pub struct TopicChoice {
     /// What it is; empty if nobody wrote it.
     pub description: String,
     /// Whether the customer gets it.
+    pub subscribed: bool,
+    /// When the customer subscribed, unless they get it by default.
+    pub since: Option<Timestamp>,
+    /// Its name and description in other languages.
+    pub languages: BTreeMap<Language, TopicTranslation>,
+    /// Its types of channel, if there is a choice.
+    pub channels: Vec<ChannelChoice>,
+}
+
+/// A topic on one type of channel.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChannelChoice {
+    /// The subject of statements about it.
+    pub id: TopicId,
+    /// The type of channel.
+    pub kind: ChannelKind,
+    /// Whether the customer gets the topic there while they are subscribed to it.
     pub subscribed: bool,
 }
 

@@ -13,7 +13,7 @@ pub trait Surveys: Send + Sync {
     fn answer(&self, link: String, comment: String) -> BoxFuture<'_, Result<Answered, PreferencesError>>;
 }
 
-/// What has become of an answer.
+/// What has become of an answer or a confirmation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answered {
     /// It is recorded.

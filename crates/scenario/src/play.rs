@@ -355,7 +355,7 @@ impl<'s> Stage<'s> {
 
     fn publish(&mut self) -> Result<()> {
         let version = DefinitionsVersion(self.shard.library.current().version.0 + 1);
-        let definitions =
+        let mut definitions =
             baton_journey::publish(&self.documents, version, HISTORY.parse()?).map_err(|errors| listed(&errors))?;
         if let Some(project) = self.scenario.project.as_ref().filter(|_| self.has_own_documents) {
             (project.check)(&self.documents).map_err(|errors| listed(&errors))?;
@@ -363,6 +363,7 @@ impl<'s> Stage<'s> {
         let before = self.shard.library.current();
         baton_journey::publish::check_migrations(&self.documents, &definitions, before)
             .map_err(|errors| listed(&errors))?;
+        definitions.assume_published(before, self.shard.now);
         self.shard.library.insert(Arc::new(definitions));
         Ok(())
     }

@@ -24,8 +24,8 @@ const LOOPS: [&str; 2] = ["forloop", "tablerowloop"];
 /// The fields of `message`: all that a sender tells of the send.
 const MESSAGE: [&str; 5] = ["id", "channel", "journey", "step", "time"];
 
-/// The further fields of `message`, if its journey has `why` or its step `ask`.
-const MESSAGE_EXTRAS: [&str; 3] = ["why", "question", "answers"];
+/// The further fields of `message`, if its journey has `why` or its step has `ask` or `confirm`.
+const MESSAGE_EXTRAS: [&str; 4] = ["why", "question", "answers", "confirm_url"];
 
 /// The fields of `event`; what its sender wrote stands below `properties` and `context`.
 const EVENT: [&str; 5] = ["name", "message_id", "timestamp", "properties", "context"];

@@ -39,6 +39,11 @@ pub const PAGE_SIZE_MAX: usize = 1_000;
 /// The most bytes of a text that a person writes about an action, such as why a customer is held. A longer one is refused.
 pub const NOTE_BYTES_MAX: usize = 1_024;
 
+/// The size of a message on the wire, for crates that do not depend on prost.
+pub fn encoded_bytes(message: &impl prost::Message) -> usize {
+    message.encoded_len()
+}
+
 /// The most entries of a list or map of a request that has no lower limit, such as the events of a simulation: as many as are kept of a
 /// customer. A request with more is refused before they are decoded.
 pub const LIST_ENTRIES_MAX: usize = 10_000;

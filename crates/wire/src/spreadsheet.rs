@@ -14,6 +14,16 @@ use crate::json;
 /// What makes a spreadsheet run a cell as a formula.
 pub const FORMULA_STARTS: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
+/// A cell that no spreadsheet runs as a formula. A phone number stays as it is, because it runs nothing and other tools need it so.
+pub fn as_text(cell: String) -> String {
+    let is_number = cell.strip_prefix('+').is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));
+    if cell.trim_start_matches([' ', '\n']).starts_with(FORMULA_STARTS) && !is_number {
+        format!("'{cell}")
+    } else {
+        cell
+    }
+}
+
 /// The CSV text of the rows, with a heading.
 pub fn csv<M: Message + Name + Default>(rows: &[M]) -> String {
     let fields: Vec<_> = json::dynamic(&M::default()).descriptor().fields().collect();
@@ -55,10 +65,7 @@ fn add(put: &mut impl FnMut(String, String), column: String, value: &Value) {
     match value {
         Value::Null => {}
         Value::Bool(_) | Value::Number(_) => put(column, value.to_string()),
-        Value::String(cell) if cell.trim_start_matches(' ').starts_with(FORMULA_STARTS) => {
-            put(column, format!("'{cell}"));
-        }
-        Value::String(cell) => put(column, cell.clone()),
+        Value::String(cell) => put(column, as_text(cell.clone())),
         Value::Object(fields) => fields.iter().for_each(|(name, value)| add(put, format!("{column}.{name}"), value)),
         Value::Array(items) if items.iter().all(Value::is_object) => {
             for item in items {

@@ -16,7 +16,7 @@ use baton_model::format::Format;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
-use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
+use baton_ports::events::{Acceptance, EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_telemetry::trace::Trace;
 use tokio::sync::oneshot;
@@ -247,6 +247,9 @@ fn event_answer(fate: Fate) -> EventAnswer {
     match fate {
         Fate::Applied(Answer::Ingest(answer), position) => match answer {
             IngestAnswer::Accepted => EventAnswer::Accepted(position.into()),
+            IngestAnswer::NotStarted(warning) => {
+                EventAnswer::Accepted(Acceptance { position, warnings: vec![warning] })
+            }
             IngestAnswer::Duplicate => EventAnswer::Duplicate,
             IngestAnswer::Rejected(rejection) => rejected(rejection),
         },

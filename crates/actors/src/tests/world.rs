@@ -13,6 +13,7 @@ use baton_journey::text::Source;
 use baton_model::budget::Charge;
 use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
+use baton_model::form_link::FormLink;
 use baton_model::format::Format;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, NodeId, SendId, ShardId};
 use baton_model::queue::Route;
@@ -456,7 +457,7 @@ impl UnsubscribeLinks for Plain {
         None
     }
 
-    fn answer_link(&self, _: &CustomerId, _: SendId, _: u8) -> Option<String> {
+    fn form_link(&self, _: &CustomerId, _: SendId, _: FormLink, _: Option<&CanonicalAddress>) -> Option<String> {
         None
     }
 }

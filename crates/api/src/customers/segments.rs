@@ -2,15 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use baton_model::format::Format;
 use baton_model::ids::ShardId;
-use baton_model::text_id::SegmentId;
+use baton_model::text_id::{CustomerId, SegmentId};
+use baton_model::value::Value;
 use baton_ports::errors::AskError;
+use baton_ports::record_store::Records;
 use baton_rpc::deadline::CALL_MAX;
 use baton_rpc::places::{self, Page, Place};
 use baton_rpc::request::{check_workspace, wrong};
 use baton_rpc::status::Failure;
 use baton_rpc::{method, page};
-use baton_storage::records::{members, segment_sizes};
+use baton_storage::records::{ReadError, members, profile_of, segment_sizes};
+use baton_wire::fields;
+use baton_wire::limits::encoded_bytes;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use tonic::Request;
@@ -19,6 +24,12 @@ use super::CustomerService;
 
 /// A member is one customer and nothing more.
 const ONLY: u8 = 0;
+
+/// The most traits that one request can name, because each is looked up for each member.
+const TRAITS_MAX: usize = 100;
+
+/// A page ends with the member who takes it over this size.
+const PAGE_BYTES_MAX: usize = 1 << 20;
 
 impl CustomerService {
     pub(super) async fn segments(
@@ -60,13 +71,20 @@ impl CustomerService {
         let request = request.into_inner();
         check_workspace(request.workspace)?;
         let segment = SegmentId::new(&request.segment).map_err(|error| wrong("segment", error))?;
+        if request.trait_names.len() > TRAITS_MAX {
+            return Err(wrong("trait_names", format!("name at most {TRAITS_MAX} traits")).into());
+        }
+        if !request.trait_names.is_empty() {
+            self.system.check_format(Format::MEMBER_TRAITS)?;
+        }
         let list = format!("members {segment}");
         let (after, limit) = (places::after(&list, &request.page_token)?, page::size(request.page_size)?);
-        let response = |page: Page<u8, _>| {
+        let response = |mut page: Page<u8, _>| {
+            page.truncate(fitting(page.items()));
             let (members, next_page_token) = page.with_token(&list);
             pb::ListMembersResponse { members, next_page_token }
         };
-        let here = async { Ok(response(self.members_here(&segment, after, limit).await?)) };
+        let here = async { Ok(response(self.members_here(&segment, &request.trait_names, after, limit).await?)) };
         let merge = |pages: Vec<pb::ListMembersResponse>| {
             let place = |member: &pb::Member| Some((ShardId(member.shard), member.customer_id.parse().ok()?, ONLY));
             let pages = pages.into_iter().map(|page| (page.members, page.next_page_token));
@@ -78,25 +96,54 @@ impl CustomerService {
     async fn members_here(
         &self,
         segment: &SegmentId,
+        traits: &[String],
         after: Option<Place<u8>>,
         limit: usize,
     ) -> Result<Page<u8, pb::Member>, AskError> {
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
-        let mut found = Vec::new();
+        let (mut found, mut bytes) = (Vec::new(), 0);
         for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
-            let wanted = limit + 1 - found.len();
-            if wanted == 0 {
-                break;
-            }
-            let (shard, segment) = (served.shard, segment.clone());
+            let (shard, segment, traits) = (served.shard, segment.clone(), traits.to_vec());
             let behind = after.clone().filter(|place| place.0 == shard).map(|(_, customer, _)| customer);
-            for customer in served.read(move |records| members(records, &segment, behind.as_ref(), wanted)).await? {
-                let member = pb::Member { customer_id: customer.to_string(), shard: shard.0 };
-                found.push(((shard, customer, ONLY), member));
+            // It reads one member more than fits, which shows that another page follows.
+            let read = move |records: &dyn Records| {
+                for customer in members(records, &segment, behind.as_ref(), limit + 1 - found.len())? {
+                    let is_full = found.len() == limit || bytes > PAGE_BYTES_MAX;
+                    let member = member(records, shard, &customer, &traits)?;
+                    bytes += encoded_bytes(&member);
+                    found.push(((shard, customer, ONLY), member));
+                    if is_full {
+                        return Ok((found, bytes, true));
+                    }
+                }
+                Ok((found, bytes, false))
+            };
+            let is_full;
+            (found, bytes, is_full) = served.read(read).await?;
+            if is_full {
+                break;
             }
         }
         Ok(Page::first(found, limit))
     }
+}
+
+fn member(records: &dyn Records, shard: ShardId, id: &CustomerId, traits: &[String]) -> Result<pb::Member, ReadError> {
+    let member = pb::Member { customer_id: id.to_string(), shard: shard.0, ..Default::default() };
+    if traits.is_empty() {
+        return Ok(member);
+    }
+    let all = Value::Map(profile_of(records, id)?.traits);
+    let find =
+        |name: &String| Some((name.clone(), all.at([name.as_str()]).or_else(|| all.at(name.split('.')))?.clone()));
+    let chosen = traits.iter().filter_map(find).collect();
+    Ok(pb::Member { traits: Some(fields::to_pb(&chosen)), traits_json: fields::exact_text(&chosen), ..member })
+}
+
+/// How many of the first members fit into a page.
+fn fitting<'m>(members: impl Iterator<Item = &'m pb::Member>) -> usize {
+    let before = members.scan(0, |bytes, member| Some(std::mem::replace(bytes, *bytes + encoded_bytes(member))));
+    before.take_while(|bytes| *bytes <= PAGE_BYTES_MAX).count()
 }
 
 /// The sums over all nodes.

@@ -1,9 +1,11 @@
 //! A template as it would go out to a customer, rendered by the node that leads the customer's shard. Nothing is sent or stored.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_control::definitions::template_source;
 use baton_customer::{Customer, SampleOf};
+use baton_delivery::links::Links;
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
 use baton_journey::step::StepKind;
@@ -11,6 +13,7 @@ use baton_model::event::Event;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::SendId;
 use baton_model::language::Language;
+use baton_model::sms;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, StepId, TemplateId};
 use baton_model::value::{Fields, Value};
@@ -36,6 +39,9 @@ use crate::{blocking, held_template};
 
 /// The message id of an event that is only thought of.
 const NO_MESSAGE_ID: &str = "preview";
+
+/// Enough to find stray characters. A text with more is written in another alphabet.
+const NON_GSM_SHOWN_MAX: usize = 20;
 
 /// A template, and to whom it would go.
 struct TemplateRequest {
@@ -88,8 +94,7 @@ impl DefinitionService {
         };
         let look = Look {
             world: World { library: Arc::clone(&library), ..self.customers.world() },
-            link: self.links.of_a_test(),
-            answer_link: self.links.answer_of_a_test(),
+            links: self.links.clone(),
         };
         let mut draft = blocking(move || look.at(customer, request)).await??;
         let RenderRequest { template, variables, .. } = &mut draft.request;
@@ -102,10 +107,7 @@ impl DefinitionService {
 /// What a preview is made with.
 struct Look {
     world: World,
-    /// Where nobody unsubscribes.
-    link: Option<String>,
-    /// The same for the answers of a survey.
-    answer_link: Option<String>,
+    links: Links,
 }
 
 /// A preview before it is written.
@@ -126,7 +128,9 @@ impl Draft {
         let Preview { language, from, reply_to, subject, text, html, held, holes } = message;
         let (journey, step) = step.map(|(journey, step)| (journey.to_string(), step.to_string())).unwrap_or_default();
         let hole = |Hole { part, variable, reason }| pb::Hole { part, variable, reason };
+        let kind = channel.as_ref().and_then(|id| definitions.taxonomy.channels.get(id)).map(|channel| channel.kind);
         Ok(pb::TemplatePreview {
+            sms: text.as_deref().filter(|_| kind == Some(ChannelKind::Sms)).map(sms_size),
             holes: holes.into_iter().map(hole).collect(),
             from: from.unwrap_or_default(),
             reply_to: reply_to.unwrap_or_default(),
@@ -169,7 +173,7 @@ impl Look {
         if let Some((journey, step)) =
             sample.step.as_ref().and_then(|(id, step)| Some((current.journeys.get(id)?, step)))
         {
-            message.extend(journey.message_fields(step, |_| self.answer_link.clone()));
+            message.extend(journey.message_fields(step, |form| self.links.form_of_a_test(form)));
         }
         let event = sample.event.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
         let request = RenderRequest {
@@ -178,7 +182,10 @@ impl Look {
             form: if is_mail { Form::Email { from: None } } else { Form::Note },
             to,
             language: language.or_else(|| Language::of(profile)),
-            unsubscribe: self.link.clone().filter(|_| sample.step.as_ref().is_none_or(|step| has_topic(current, step))),
+            unsubscribe: self
+                .links
+                .of_a_test()
+                .filter(|_| sample.step.as_ref().is_none_or(|step| has_topic(current, step))),
             variables: Variables {
                 customer: std::iter::once(("id".to_owned(), id)).chain(profile.traits.clone()).collect(),
                 event: sample.event,
@@ -203,6 +210,15 @@ impl Look {
         };
         let known: Vec<&str> = channels.keys().map(ChannelId::as_str).collect();
         channels.get(asked).map(Some).ok_or_else(|| unknown("channel", asked.as_str(), &known))
+    }
+}
+
+fn sms_size(text: &str) -> pb::SmsSize {
+    let others: BTreeSet<char> = text.chars().filter(|character| !sms::is_gsm(*character)).collect();
+    pb::SmsSize {
+        encoding: if others.is_empty() { "GSM-7" } else { "UCS-2" }.to_owned(),
+        parts: sms::parts(text),
+        non_gsm_characters: others.into_iter().take(NON_GSM_SHOWN_MAX).collect(),
     }
 }
 

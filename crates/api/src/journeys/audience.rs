@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use baton_customer::{Environment, Prospect};
+use baton_customer::{Command, Environment, Prospect};
 use baton_journey::step::StepKind;
+use baton_model::format::Format;
 use baton_model::ids::ShardId;
 use baton_model::text_id::{CustomerId, JourneyId, StepId};
 use baton_ports::errors::AskError;
@@ -17,6 +18,7 @@ use baton_stats::Sum;
 use baton_storage::records::each_customer;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
+use baton_worker::customers::World;
 use tonic::{Request, Response, Status};
 
 use super::JourneyService;
@@ -69,8 +71,12 @@ impl JourneyService {
         let list = format!("audience {}\0{}", request.get_ref().journey, request.get_ref().step);
         let (asked, found) = parse(request.get_ref(), &list, shard_count).map_err(Failure::from)?;
         let shard = asked.shard;
-        let here = |_| async move {
-            let AudiencePage { sent, held, not_sent, kept_out, after } = self.audience_in_shard(asked).await?;
+        if !request.get_ref().files.is_empty() {
+            self.system.check_format(Format::BROADCASTS).map_err(Failure::from)?;
+        }
+        let here = |pb::GetAudienceRequest { files, .. }| async move {
+            let world = if files.is_empty() { self.customers.world() } else { self.world_with(&files).await? };
+            let AudiencePage { sent, held, not_sent, kept_out, after } = self.audience_in_shard(asked, world).await?;
             let restored = |(name, count, customer_ids)| pb::Count { name, count, customer_ids, to: String::new() };
             let mut all = found.map(|counts| counts.into_iter().map(restored).collect::<Vec<_>>());
             for (counts, more) in all.iter_mut().zip([sent, held, not_sent, kept_out]) {
@@ -86,10 +92,10 @@ impl JourneyService {
         self.forwarder.ask_leader(shard, request, here, method!(JourneyServiceClient::get_audience)).await
     }
 
-    async fn audience_in_shard(&self, request: AudienceRequest) -> Result<AudiencePage, AskError> {
+    async fn audience_in_shard(&self, request: AudienceRequest, world: World) -> Result<AudiencePage, AskError> {
         let AudienceRequest { journey, step, shard, after } = request;
         let served = self.customers.served(shard)?;
-        let (world, clock) = (self.customers.world(), Arc::clone(&self.clock));
+        let clock = Arc::clone(&self.clock);
         let Some(journey) = world.library.current().journeys.get(&journey).cloned() else {
             return Err(no_journey(&world.library, &journey));
         };
@@ -109,6 +115,10 @@ impl JourneyService {
             each_customer(records, after.as_ref(), |mut customer| {
                 if after.as_ref() == Some(customer.id()) || customer.is_alias() {
                     return ControlFlow::Continue(());
+                }
+                // New documents can change the customer's segments and schedules. This decision is not stored.
+                if customer.sections().head.version != environment.library.current().version {
+                    customer.apply(Command::Adopt, &environment);
                 }
                 let (prospects, reason) = match customer.prospect(&journey, &step, &environment) {
                     Prospect::Sent => (&mut page.sent, String::new()),

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use jiff::tz::{self, TimeZone};
 
 /// Whether its validity or its schedule is over. Both are read in each customer's time zone, so they are over once they are in every zone.
-pub(super) fn has_ended(journey: &Journey, now: Timestamp) -> bool {
+pub(super) fn has_ended(journey: &Journey, published: Timestamp, now: Timestamp) -> bool {
     let is_over = |zone: TimeZone| {
         let next = match journey.entry.schedule.as_ref().map(|schedule| &schedule.calendar) {
             Some(Calendar::Common(recurrence)) => recurrence.next_unserved(zone.to_datetime(now), now, &zone),
@@ -15,6 +15,9 @@ pub(super) fn has_ended(journey: &Journey, now: Timestamp) -> bool {
                 Binding::Literal(date) => due.next_unserved(date, zone.to_datetime(now), now, &zone),
                 Binding::Expression(_) => Some(now),
             },
+            Some(Calendar::Once(broadcast)) => {
+                broadcast.period(published, &zone).filter(|(_, last)| *last > now).map(|(first, _)| first.max(now))
+            }
             None => Some(now),
         };
         next.is_none_or(|next| journey.valid.until.is_some_and(|until| until.instant(&zone) <= next))

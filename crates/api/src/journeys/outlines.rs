@@ -104,7 +104,11 @@ fn outline(
     let state = match newest.journeys.get(&journey.id) {
         None => "deleted",
         Some(_) if switch.is_some() => "held",
-        Some(published) if has_ended(published, now) => "ended",
+        Some(published)
+            if has_ended(published, newest.scheduled_since.get(&journey.id).copied().unwrap_or(now), now) =>
+        {
+            "ended"
+        }
         Some(_) => "running",
     };
     pb::Journey {

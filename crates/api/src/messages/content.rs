@@ -128,7 +128,9 @@ impl MessageService {
             let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.of_a_test());
             let request = RenderRequest {
                 unsubscribe,
-                ..rendering(customer, kind, permitted, &self.definitions.newest(), |_| self.links.answer_of_a_test())
+                ..rendering(customer, kind, permitted, &self.definitions.newest(), |form| {
+                    self.links.form_of_a_test(form)
+                })
             };
             let rendered = self.definitions.templates().render(&request);
             rendered.map_err(|error| AskError::Invalid { field: FIELD, message: error.to_string() })?

@@ -34,6 +34,8 @@ pub struct SentMessage {
     pub step: StepId,
     /// Its channel.
     pub channel: ChannelId,
+    /// When it went out.
+    pub at: jiff::Timestamp,
 }
 
 impl OwnCalls {
@@ -89,10 +91,11 @@ impl OwnCalls {
             Err(status) if status.code() == Code::NotFound => Vec::new(),
             Err(status) => return Err(status.into()),
         };
-        Ok(messages.into_iter().filter_map(as_sent).collect())
+        let sent = messages.into_iter().filter(|one| matches!(one.state.as_str(), "accepted" | "unknown"));
+        Ok(sent.filter_map(|one| as_sent(&one)).collect())
     }
 
-    /// One message, if it has gone out and is still kept.
+    /// The message of a link, if it is still kept. Its recipient can have it before its outcome is recorded.
     pub async fn sent_message(&self, customer: &CustomerId, send: SendId) -> Result<Option<SentMessage>, OwnCallError> {
         let mut request = pb::ListMessagesRequest { customer_id: customer.to_string(), ..Default::default() };
         loop {
@@ -101,7 +104,7 @@ impl OwnCalls {
                 Err(status) if status.code() == Code::NotFound => return Ok(None),
                 Err(status) => return Err(status.into()),
             };
-            let found = page.messages.into_iter().filter_map(as_sent).find(|one| one.id == send);
+            let found = page.messages.iter().filter_map(as_sent).find(|one| one.id == send);
             if found.is_some() || page.next_page_token.is_empty() {
                 return Ok(found);
             }
@@ -153,13 +156,13 @@ pub(super) fn bounded<T>(message: T) -> Request<T> {
     request
 }
 
-fn as_sent(message: pb::Message) -> Option<SentMessage> {
-    let message = Some(message).filter(|one| matches!(one.state.as_str(), "accepted" | "unknown"))?;
+fn as_sent(message: &pb::Message) -> Option<SentMessage> {
     Some(SentMessage {
         id: message.id.parse().ok()?,
         version: DefinitionsVersion(message.definitions_version),
         journey: message.journey.parse().ok()?,
         step: message.step.parse().ok()?,
         channel: message.channel.parse().ok()?,
+        at: instant::from_pb(message.state_time.or(message.decide_time)?).ok()?,
     })
 }

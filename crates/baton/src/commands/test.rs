@@ -14,6 +14,7 @@ use baton_model::plural::counted;
 use baton_model::text_id::CustomerId;
 use baton_ports::channel::{RenderRequest, Rendered};
 use baton_ports::errors::DocumentFault;
+use baton_ports::public_paths::of_form;
 use baton_scenario::{Content, Project, Scenario, play};
 use baton_templates::TemplateSet;
 use serde_json::json;
@@ -114,8 +115,9 @@ fn render(customer: &CustomerId, permitted: Permitted, library: &Library) -> Res
     let templates = TemplateSet::for_template(&permitted.template, &|id| template_source(documents, id));
     let kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
     let unsubscribe = permitted.topic.as_ref().map(|_| format!("{PUBLIC_URL}/unsubscribe/test"));
-    let request =
-        baton_actors::rendering(customer, kind, permitted, library, |_| Some(format!("{PUBLIC_URL}/survey/test")));
+    let request = baton_actors::rendering(customer, kind, permitted, library, |form| {
+        Some(format!("{PUBLIC_URL}{}test", of_form(form)))
+    });
     Ok(match templates.render(&RenderRequest { unsubscribe, ..request }).map_err(|error| error.to_string())? {
         Rendered::Email(email) => Content {
             subject: email.subject,

@@ -19,6 +19,7 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
         journey: journey.to_owned(),
         step: step.to_owned(),
         page_token: page.owned("from"),
+        files: Vec::new(),
     };
     let audience = loop {
         let audience = visitor.api.journeys().get_audience(request.clone()).await?.into_inner();

@@ -138,7 +138,9 @@ fn derive(records: &dyn Records, version: DefinitionsVersion, base: &Version) ->
         let (changed, at) = match base.since.get(id) {
             Some(changed) if is_shared => (*changed, base.definitions.scheduled_since.get(id).copied()),
             _ => {
-                journey_versions(records, id, version, 1)?.first().map_or((version, None), |(of, at)| (*of, Some(*at)))
+                let (changed, at) = journey_versions(records, id, version, 1)?.first().copied().unzip();
+                let begun = journey.entry.broadcast().map(|_| immediate_since(records, id, version)).transpose()?;
+                (changed.unwrap_or(version), begun.flatten().or(at))
             }
         };
         since.insert(id.clone(), changed);
@@ -213,6 +215,23 @@ fn journey_versions(
         later = digest;
     }
     Ok(versions)
+}
+
+/// Since when a journey has had `at: now` without interruption.
+fn immediate_since(
+    records: &dyn Records,
+    journey: &JourneyId,
+    newest: DefinitionsVersion,
+) -> Result<Option<Timestamp>, Unusable> {
+    let mut since = None;
+    for row in revisions(records, Kind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
+        let row = row?;
+        if !parsed(std::slice::from_ref(&row))?.iter().any(Document::is_immediate) {
+            break;
+        }
+        since = Some(row.published_at);
+    }
+    Ok(since)
 }
 
 /// The documents of those rows that are no deletions.

@@ -7,7 +7,9 @@ use baton_config::check::DAYS_MAX;
 use baton_journey::document::{Document, Kind, overlay};
 use baton_journey::error::DocumentError;
 use baton_journey::parse::parse_all;
-use baton_journey::publish::{check_dates, check_format, check_links, check_migrations, likely_mistakes};
+use baton_journey::publish::{
+    check_dates, check_format, check_links, check_migrations, late_broadcasts, likely_mistakes,
+};
 use baton_journey::text::Source;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::{DefinitionsError, DocumentFault};
@@ -59,7 +61,9 @@ impl DefinitionStore {
         let whole = overlay(without(base, &deleted), changes);
         let history = self.history().await.map_err(|error| unavailable(&error))?;
         let (compiled, whole) = in_turn(&turn, move || (Self::compile(&whole, next, history), whole)).await?;
-        let compiled = compiled.map_err(|faults| refusal(faults, &deleted))?;
+        let mut compiled = compiled.map_err(|faults| refusal(faults, &deleted))?;
+        let now = self.clock.now();
+        Arc::make_mut(&mut compiled.definitions).assume_published(before, now);
         if !compiled.templates.errors().is_empty() {
             let known = TemplateSet::compile(template_sources(before));
             let faults = template_faults(compiled.templates.errors(), known.errors(), &whole, &changed);
@@ -76,6 +80,8 @@ impl DefinitionStore {
             .extend(compiled.definitions.event_sources.values().filter_map(|source| self.credentials.warning(source)));
         warnings.extend(changed.iter().filter_map(Document::id_warning).chain(ignored));
         warnings.extend(likely_mistakes(&changed, &compiled.definitions).iter().map(ToString::to_string));
+        warnings
+            .extend(late_broadcasts(&changed, (before, &compiled.definitions), now).iter().map(ToString::to_string));
         warnings.extend(deleted.iter().filter_map(|name| lifted_stops(name, before)));
         warnings.extend(self.item_warnings(&deleted).await?);
         Ok(Checked { compiled, next, changed, deleted, unchanged, warnings })

@@ -28,10 +28,10 @@ impl DefinitionStore {
         });
         let steps =
             definitions.journeys.values().flat_map(|journey| journey.steps.iter().map(|step| (&journey.id, step)));
-        let asks = |step: &Step| matches!(&step.kind, StepKind::Message(message) if message.ask.is_some());
+        let asks = |step: &Step| matches!(&step.kind, StepKind::Message(message) if message.ask.is_some() || message.confirm.is_some());
         let unlinked = steps.filter(|(_, step)| !self.has_links && asks(step)).map(|(journey, step)| {
             format!(
-                "the survey of `{journey}/{}` has no answer links until `public.url` is configured on the nodes",
+                "`{journey}/{}` has no links to answer or confirm until `public.url` is configured on the nodes",
                 step.id
             )
         });

@@ -5,7 +5,7 @@ mod send;
 
 use crate::{Answer, Connection, Failure};
 
-pub(super) use send::pair;
+pub(super) use send::{object, pair};
 
 /// Send events.
 #[derive(Debug, clap::Subcommand)]

@@ -3,7 +3,7 @@
 use crate::{Exit, Failure};
 
 /// As documents write them.
-const KINDS: [&str; 14] = [
+const KINDS: [&str; 15] = [
     "Journey",
     "Segment",
     "Policy",
@@ -17,6 +17,7 @@ const KINDS: [&str; 14] = [
     "Score",
     "Classifier",
     "Recommender",
+    "Brand",
     "Fit",
 ];
 

@@ -6,13 +6,16 @@ mod opt_out;
 mod report;
 mod resend;
 mod retry;
+mod send;
 mod show;
 
 use crate::{Answer, Connection, Failure};
 
-/// Inspect, retry and resend messages.
+/// Send, inspect, retry and resend messages.
 #[derive(Debug, clap::Subcommand)]
 pub enum MessageVerb {
+    /// Send a transactional message from a template
+    Send(send::SendMessage),
     /// List messages and their delivery attempts, newest first
     List(list::ListMessages),
     /// Show the content of a message as the customer received it
@@ -32,6 +35,7 @@ pub enum MessageVerb {
 impl MessageVerb {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         match self {
+            Self::Send(verb) => verb.run(connection).await,
             Self::List(verb) => verb.run(connection).await,
             Self::Show(verb) => verb.run(connection).await,
             Self::Report(verb) => verb.run(connection).await,

@@ -1,5 +1,7 @@
 //! `baton segment`
 
+mod export;
+
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use baton_wire::spreadsheet::csv;
@@ -15,6 +17,8 @@ pub enum SegmentVerb {
     List,
     /// List the customers in a segment
     Members(Members),
+    /// Write the members of a segment and their traits to a CSV or JSON Lines file
+    Export(export::ExportSegment),
     /// Show the size of a segment on each day
     History(History),
 }
@@ -46,14 +50,19 @@ impl SegmentVerb {
         match self {
             Self::List => segments(connection).await,
             Self::Members(verb) => verb.run(connection).await,
+            Self::Export(verb) => verb.run(connection).await,
             Self::History(verb) => verb.run(connection).await,
         }
     }
 }
 
-async fn segments(connection: &Connection) -> Result<Answer, Failure> {
+async fn sizes(connection: &Connection) -> Result<pb::ListSegmentsResponse, Failure> {
     let call = async |node: baton_client::Node, request| node.customers().list_segments(request).await;
-    let found = connection.client().ask(pb::ListSegmentsRequest::default(), call).await?;
+    Ok(connection.client().ask(pb::ListSegmentsRequest::default(), call).await?)
+}
+
+async fn segments(connection: &Connection) -> Result<Answer, Failure> {
+    let found = sizes(connection).await?;
     let row = |segment: &pb::SegmentSize| {
         let more = if segment.building { " (still building)" } else { "" };
         [segment.id.clone(), format!("{}{more}", segment.members)]

@@ -7,13 +7,14 @@ mod placing;
 use std::sync::Arc;
 
 use baton_journey::journey::{JOURNEY_STARTED, STARTED_JOURNEY, Trigger};
-use baton_model::decision::Cause;
-use baton_model::event::Event;
+use baton_model::decision::{Cause, DecisionRecord, Verdict};
+use baton_model::event::{Event, EventWarning};
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::identity::is_from_visitor;
 use baton_model::inbox;
 use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::text_id::JourneyId;
 
 use crate::merge;
 use crate::phases::{entries, fire, measures, pass};
@@ -30,8 +31,9 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
         return Err(GivenUp::Repeat);
     }
     let placed = place(&event, turn.at, turn.environment.settings).map_err(GivenUp::Rejected)?;
-    check_started(turn, &event)?;
+    let started = check_started(turn, &event)?;
     fire::due(turn);
+    let earlier_records = turn.output.records.len();
     learn(turn, &mut event, placed)?;
     let merge = merge::claim::asked_by(turn, &event);
     turn.is_claiming = matches!(merge, Some((_, None)));
@@ -46,7 +48,8 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
     if let Some(merge) = merge {
         merge::claim::by_event(turn, merge, !placed.historical);
     }
-    Ok(Answer::Ingest(IngestAnswer::Accepted))
+    let warning = started.and_then(|journey| not_started(&journey, &turn.output.records[earlier_records..], placed));
+    Ok(Answer::Ingest(warning.map_or(IngestAnswer::Accepted, IngestAnswer::NotStarted)))
 }
 
 /// Fails if the event would be a duplicate or be rejected. The caller gives the turn up.
@@ -79,15 +82,15 @@ pub(super) fn is_repeat(turn: &Turn<'_>, event: &Event) -> bool {
     turn.log.is_repeat(event, turn.at, turn.environment.settings)
 }
 
-/// Refuses an event that is to start a journey which nobody can start.
-fn check_started(turn: &Turn<'_>, event: &Event) -> Result<(), GivenUp> {
+/// The journey that the event is to start, if any. Refuses the event if that journey has no API entry.
+fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, GivenUp> {
     if event.name.as_str() != JOURNEY_STARTED {
-        return Ok(());
+        return Ok(None);
     }
     let journey = entries::started(&event.name, &event.properties);
     let known = journey.as_ref().is_some_and(|id| !turn.current.entered_by(&Trigger::Started(id.clone())).is_empty());
     if known {
-        return Ok(());
+        return Ok(journey);
     }
     let detail = match journey {
         Some(id) => format!("there is no published journey `{id}` with `entry: {{api: true}}`"),
@@ -95,6 +98,24 @@ fn check_started(turn: &Turn<'_>, event: &Event) -> Result<(), GivenUp> {
     };
     let field = format!("properties.{STARTED_JOURNEY}");
     Err(GivenUp::Rejected(Rejection { reason: ReasonCode::InvalidEvent, field, detail }))
+}
+
+/// The warning about a start that did not lead to an entry. It omits the details of the reason, because nodes count equal warnings.
+fn not_started(journey: &JourneyId, records: &[DecisionRecord], placed: Placed) -> Option<EventWarning> {
+    let refusal = records.iter().find_map(|record| match &record.verdict {
+        Verdict::Entered(enrolled) if enrolled.journey == *journey => Some(None),
+        Verdict::EntryRefused { journey: refused, reason } if refused == journey => Some(Some(reason)),
+        _ => None,
+    });
+    let why = match refusal.flatten() {
+        _ if placed.historical => "historical: the event is marked as historical, or is too old to trigger journeys",
+        Some(reason) if reason.code == ReasonCode::AlreadyLive => {
+            "already_live: the customer is still enrolled; use `entry.key` to give each start its own enrolment"
+        }
+        reason => reason?.name(),
+    };
+    let message = format!("the customer did not enter `{journey}`: {why}");
+    Some(EventWarning::new("not_started", &format!("properties.{STARTED_JOURNEY}"), message))
 }
 
 /// Takes the message out of the inbox that the event dismisses, if it does.

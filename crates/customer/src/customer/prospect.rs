@@ -41,8 +41,15 @@ impl Customer {
     /// For a message step of a journey of the newest documents; of several channels the best counts. All events must be in memory.
     pub fn prospect(&mut self, journey: &Journey, step: &Step, environment: &Environment<'_>) -> Prospect {
         let mut turn = self.turn_for_now(environment);
+        let is_broadcast = journey.entry.broadcast().is_some();
+        if is_broadcast && turn.state.enrolments.runs.has(&journey.id) {
+            return Prospect::KeptOut("already_entered".to_owned());
+        }
         if let Some(code) = entries::standing_refusal(&mut turn, journey) {
             return Prospect::KeptOut(code.as_str().to_owned());
+        }
+        if is_broadcast && invitations::upcoming(&mut turn, journey).is_none() {
+            return Prospect::KeptOut("time_passed".to_owned());
         }
         // No enrolment has this run.
         let enrolment = EnrolmentId::derive(turn.id, &journey.id, None, Run(u32::MAX));

@@ -171,7 +171,8 @@ fn forget_oldest_run(enrolments: &mut Enrolments) {
     let live = enrolments.live.values().map(|live| (&live.journey, live.key.as_ref().map(CorrelationKey::as_str)));
     let live: Vec<_> = live.collect();
     let ended = enrolments.runs.iter().filter(|(journey, key, _)| !live.contains(&(*journey, *key)));
-    let oldest = ended.min_by_key(|(.., runs)| runs.last_entry);
+    // Thousands of receipts must not make Baton forget a broadcast or a welcome.
+    let oldest = ended.min_by_key(|(_, key, runs)| (key.is_none(), runs.last_entry));
     if let Some((journey, key, runs)) =
         oldest.map(|(journey, key, runs)| (journey.clone(), key.map(str::to_owned), runs))
     {

@@ -15,9 +15,10 @@ use baton_journey::due_date::DueDate;
 use baton_journey::journey::{Journey, Trigger};
 use baton_journey::schedule::Calendar;
 use baton_model::format::Format;
-use baton_model::text_id::JourneyId;
-use jiff::Timestamp;
+use baton_model::text_id::{JourneyId, SegmentId};
+use baton_model::time::saturating_add;
 use jiff::civil::DateTime;
+use jiff::{SignedDuration, Timestamp};
 
 use super::entries;
 use super::pass::touched::Touched;
@@ -27,6 +28,10 @@ use crate::steps::emit;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
+
+/// A customer who adopts a broadcast more than this after its time does not enter. Customers outside its audience may adopt it only years
+/// later, when they match an edited segment.
+const BROADCAST_LATE_MAX: SignedDuration = SignedDuration::from_hours(24);
 
 /// When journeys let the customer in, and up to where each calendar has.
 #[derive(Debug, Default)]
@@ -88,13 +93,63 @@ pub(crate) fn adopt(turn: &mut Turn<'_>, before: Option<&Arc<Definitions>>) {
             }
             (Some(_), _) => invitations.once(journey, noted),
             (None, _) if journey.entry.schedule.is_some() => {
-                let at = turn.at;
-                invitations.anew(turn, journey, noted, at);
+                let from = counts_from(turn, journey, before);
+                invitations.anew(turn, journey, noted, from);
+                // A shorter spread can move a customer's time into the past, which must not drop them.
+                if noted.is_some() && has_same_start(turn, journey, before) {
+                    let due = next(turn, journey, DateTime::MIN, Timestamp::MIN);
+                    invitations.once(
+                        journey,
+                        due.map(|due| due.max(turn.at)).filter(|_| !invitations.due.contains_key(&journey.id)),
+                    );
+                }
             }
             (None, _) => {}
         }
     }
     invitations.keep(turn);
+}
+
+/// From when a schedule counts for a customer who adopts it. Shards take a while to visit their customers, so a new or changed broadcast
+/// counts from its publish.
+fn counts_from(turn: &Turn<'_>, journey: &Journey, before: Option<&Arc<Definitions>>) -> Timestamp {
+    let is_news = |before: &Arc<Definitions>| {
+        let is_same = before.journeys.get(&journey.id).is_some_and(|known| known.digest == journey.digest);
+        !is_same || before.scheduled_since.get(&journey.id) != turn.current.scheduled_since.get(&journey.id)
+    };
+    if journey.entry.broadcast().is_none() || !before.is_some_and(is_news) || has_joined_by_edit(turn, journey) {
+        return turn.at;
+    }
+    just_before(published(turn, journey)).clamp(saturating_add(turn.at, -BROADCAST_LATE_MAX), turn.at)
+}
+
+/// Whether the customer is in the audience only because its segments were edited after the journey was published.
+fn has_joined_by_edit(turn: &Turn<'_>, journey: &Journey) -> bool {
+    let library = turn.environment.library;
+    let was_meant = |id: &SegmentId| {
+        let digest = |set: &Arc<Definitions>| set.segments.iter().find(|it| it.id == *id).map(|it| it.digest);
+        let at_publish = || library.version(library.since(&journey.id, turn.current.version)).and_then(digest);
+        turn.state
+            .segments
+            .members
+            .get(id)
+            .is_some_and(|since| *since < turn.at || at_publish() == digest(&turn.current))
+    };
+    let required = journey.entry.schedule.as_ref().and_then(|schedule| schedule.candidates.segments.as_ref());
+    required.is_some_and(|segments| !segments.iter().any(was_meant))
+}
+
+/// Whether a broadcast begins when it did under the documents `before`.
+fn has_same_start(turn: &Turn<'_>, journey: &Journey, before: Option<&Arc<Definitions>>) -> bool {
+    let start = |set: &Arc<Definitions>| {
+        let broadcast = set.journeys.get(&journey.id)?.entry.broadcast()?;
+        Some(broadcast.period(*set.scheduled_since.get(&journey.id)?, &turn.zone_for(journey))?.0)
+    };
+    before.and_then(start).is_some_and(|earlier| start(&turn.current) == Some(earlier))
+}
+
+fn published(turn: &Turn<'_>, journey: &Journey) -> Timestamp {
+    turn.current.scheduled_since.get(&journey.id).copied().unwrap_or(turn.at)
 }
 
 /// Reads schedules off the customer's new clock. What that shows as past already, and nobody has served, is due at once.
@@ -160,7 +215,7 @@ pub(crate) fn upcoming(turn: &mut Turn<'_>, journey: &Journey) -> Option<Timesta
 /// The next time of the calendar, if the customer is a candidate.
 fn next_as_candidate(turn: &mut Turn<'_>, journey: &Journey, served: DateTime, after: Timestamp) -> Option<Timestamp> {
     // The test that fails more cheaply comes first: most single dates have passed, and a recurrence is expensive to compute.
-    if journey.entry.own_date().is_some() {
+    if journey.entry.is_dated() {
         next(turn, journey, served, after).filter(|_| is_candidate(turn, journey))
     } else {
         is_candidate(turn, journey).then(|| next(turn, journey, served, after)).flatten()
@@ -248,6 +303,11 @@ fn next(turn: &mut Turn<'_>, journey: &Journey, served: DateTime, after: Timesta
     let zone = turn.zone_for(journey);
     match &journey.entry.schedule.as_ref()?.calendar {
         Calendar::Common(recurrence) => recurrence.next_unserved(served, after, &zone),
+        Calendar::Once(_) if turn.state.enrolments.runs.has(&journey.id) => None,
+        Calendar::Once(broadcast) => {
+            let (first, last) = broadcast.period(published(turn, journey), &zone)?;
+            Some(random::spread(first, last, turn.id, &journey.id)).filter(|due| *due > after)
+        }
         Calendar::Own(date) => {
             let view = View { journey: Some(journey), ..View::default() };
             let value = turn.bound_value(&date.date, view)?;

@@ -4,10 +4,12 @@ use baton_model::decision::Check;
 use baton_model::profile::{Consent, Subscription};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Category;
+use baton_model::text_id::{ChannelId, TopicId};
 
 use super::{Refusal, Subject, passed, refused};
 use crate::devices::has_lost_device;
 use crate::message::OnRefusal;
+use crate::world::World;
 
 /// Refuses an erased customer, a channel on the suppression list, a removed device, a purpose without consent, a topic without subscription.
 /// A transactional message asks the first three only, a service message no purpose.
@@ -30,6 +32,17 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
         }
     }
     None
+}
+
+/// Whether the customer has unsubscribed from a topic on this type of channel alone.
+pub(super) fn has_left_channel(
+    World { profile, taxonomy, .. }: &World<'_>,
+    topic: &TopicId,
+    channel: &ChannelId,
+) -> bool {
+    let subject = || taxonomy.topic_on(topic, taxonomy.channels.get(channel)?.kind);
+    let mut statements = profile.subscriptions.iter();
+    statements.any(|(id, stated)| stated.value == Subscription::Unsubscribed && subject().as_ref() == Some(id))
 }
 
 /// A check's name, its reason if it refuses, and what it saw.
@@ -73,6 +86,10 @@ fn subscription(subject: &Subject<'_>) -> Option<Answer> {
         let all = stated.filter(|_| subject.send.kind.category == Category::Marketing);
         return all.map(|_| ("subscription", ReasonCode::Unsubscribed, Err("unsubscribed from all topics".to_owned())));
     };
+    let channel = &subject.send.kind.channel;
+    if has_left_channel(subject.world, topic, channel) {
+        return Some(("subscription", ReasonCode::Unsubscribed, Err(format!("`{topic}` unsubscribed on `{channel}`"))));
+    }
     let default = subject.world.taxonomy.topics.get(topic).map(|topic| topic.default);
     let answer = match (stated.map(|stated| stated.value), default) {
         (Some(Subscription::Subscribed), _) => Ok(format!("`{topic}` subscribed")),

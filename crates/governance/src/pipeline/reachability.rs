@@ -2,10 +2,11 @@
 
 use baton_model::decision::Check;
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::send::Category;
 use baton_model::text_id::{ChannelId, TopicId};
 use baton_model::value::Value;
 
-use super::{Refusal, Subject, affinity, passed, refused};
+use super::{Refusal, Subject, affinity, passed, permission, refused};
 use crate::ledger::Ledger;
 use crate::message::{Message, Strategy};
 use crate::policy::{Policy, applicable, channel_role};
@@ -44,6 +45,10 @@ pub(crate) fn reachable<'m>(message: &'m Message<'_>, ledger: &Ledger, world: &W
             let chance = affinity::chances(ledger, world);
             channels.sort_by(|one, other| chance(other).total_cmp(&chance(one)));
         }
+    }
+    // A channel that the customer has left comes last, where it gives the reason for not sending.
+    if let Some(topic) = message.topic.filter(|_| message.category != Category::Transactional) {
+        channels.sort_by_key(|channel| permission::has_left_channel(world, topic, channel));
     }
     channels
 }

@@ -5,7 +5,20 @@ use std::collections::BTreeMap;
 use baton_model::text_id::TopicId;
 use baton_ports::preferences::Wish;
 
-use super::page::{ALL, SHOWN, THIS, TICKED, TOPIC, WISH};
+/// The field that says what a button asks for.
+pub(super) const WISH: &str = "wish";
+/// What it says: no more of the link's topic.
+pub(super) const THIS: &str = "this";
+/// No more of any topic.
+pub(super) const ALL: &str = "all";
+/// What is ticked.
+pub(super) const TICKED: &str = "ticked";
+/// The field of a topic that is ticked.
+pub(super) const TOPIC: &str = "topic";
+/// The field of every topic that was shown without a tick: one that was published since has no tick and is not refused.
+pub(super) const SHOWN: &str = "shown";
+/// The field of every topic that was shown with a tick. Leaving the tick says nothing, so an old tab cannot undo a later opt-out.
+pub(super) const SHOWN_TICKED: &str = "shown_ticked";
 
 /// The name and the value with which a mail provider unsubscribes (RFC 8058).
 const ONE_CLICK: (&str, &str) = ("List-Unsubscribe", "One-Click");
@@ -28,7 +41,9 @@ pub(super) fn wish(content_type: &str, body: &[u8]) -> Option<Wish> {
         [TICKED] => {
             let ticked = values(TOPIC);
             let choice = |topic: &&str| Some((TopicId::new(topic).ok()?, ticked.contains(topic)));
-            Some(Wish::Choose(values(SHOWN).iter().filter_map(choice).collect::<BTreeMap<_, _>>()))
+            let mut unticked = values(SHOWN_TICKED);
+            unticked.retain(|topic| !ticked.contains(topic));
+            Some(Wish::Choose(values(SHOWN).iter().chain(&unticked).filter_map(choice).collect::<BTreeMap<_, _>>()))
         }
         _ => None,
     }
@@ -104,6 +119,7 @@ mod tests {
                 "shown=news&shown=a+%26+b&topic=a+%26+b&topic=unseen&wish=ticked".to_owned(),
                 Some(Wish::Choose(chosen.into())),
             ),
+            (urlencoded, "shown_ticked=news&topic=news&wish=ticked".to_owned(), Some(Wish::Choose([].into()))),
             (urlencoded, "wish=this&wish=all".to_owned(), None),
             (urlencoded, String::new(), None),
         ];

@@ -1,147 +1,156 @@
-//! The pages that customers see: HTML and CSS, no scripts. Every text that somebody wrote is escaped.
+//! The frame of every page that recipients see, in the company's look and the recipient's language. There are no scripts.
 
-use std::fmt::{self, Display};
+use std::convert::Infallible;
+use std::sync::Arc;
 
-use baton_ports::preferences::{Choices, TopicChoice, Wish};
+use axum::extract::FromRequestParts;
+use axum::http::StatusCode;
+use axum::http::header::{ACCEPT_LANGUAGE, CONTENT_SECURITY_POLICY, RETRY_AFTER};
+use axum::http::request::Parts;
+use axum::response::{Html, IntoResponse, Response};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use baton_model::brand::{Brand, LANGUAGES, Text};
+use baton_model::language::Language;
+use baton_ports::preferences::{PreferencesError, Recipient, TopicChoice};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use sha2::{Digest, Sha256};
 
-/// The style of all pages. The policy of contents names it by its hash.
-pub(super) const STYLE: &str = include_str!("page.css");
+use super::{BUSY_FOR, POLICY, Pages, colours};
 
-/// The field that says what a button asks for.
-pub(super) const WISH: &str = "wish";
-/// What it says: no more of the link's topic.
-pub(super) const THIS: &str = "this";
-/// No more of any topic.
-pub(super) const ALL: &str = "all";
-/// What is ticked.
-pub(super) const TICKED: &str = "ticked";
-/// The field of a topic that is ticked.
-pub(super) const TOPIC: &str = "topic";
-/// The field of every topic that was shown: one that was published since has no tick and is not refused.
-pub(super) const SHOWN: &str = "shown";
+/// The languages of a browser that are considered. It lists them in order of preference.
+const ACCEPTED_MAX: usize = 16;
 
-/// A text as HTML shows it, also within an attribute.
-struct Escaped<'a>(&'a str);
+/// A page that is being written.
+pub(super) struct Page {
+    pub(super) brand: Arc<Brand>,
+    language: Language,
+    /// The URL names the language.
+    is_chosen: bool,
+    masked_address: Option<String>,
+}
 
-impl Display for Escaped<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for character in self.0.chars() {
-            match character {
-                '&' => f.write_str("&amp;")?,
-                '<' => f.write_str("&lt;")?,
-                '>' => f.write_str("&gt;")?,
-                '"' => f.write_str("&quot;")?,
-                '\'' => f.write_str("&#39;")?,
-                other => write!(f, "{other}")?,
+impl FromRequestParts<Arc<Pages>> for Page {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(request: &mut Parts, pages: &Arc<Pages>) -> Result<Self, Infallible> {
+        let brand = pages.preferences.brand();
+        let spoken = |tag: &str| Language::stated(tag).filter(|language| brand.speaks(language));
+        let mut query = request.uri.query().unwrap_or_default().split('&');
+        let chosen = query.find_map(|pair| spoken(pair.strip_prefix("lang=")?));
+        let accepted = request.headers.get(ACCEPT_LANGUAGE).and_then(|list| list.to_str().ok()).unwrap_or_default();
+        let accepted = accepted.split(',').take(ACCEPTED_MAX).find_map(spoken);
+        let is_chosen = chosen.is_some();
+        let language = chosen.or(accepted).or(brand.language.clone()).or(spoken(LANGUAGES[0]));
+        Ok(Self { language: language.expect("English is built in"), brand, is_chosen, masked_address: None })
+    }
+}
+
+impl Page {
+    /// The page for a known recipient, whose language comes before their browser's.
+    pub(super) fn of(self, recipient: &Recipient) -> Self {
+        let Recipient { masked_address, language } = recipient.clone();
+        let language = language.filter(|language| !self.is_chosen && self.brand.speaks(language));
+        Self { language: language.unwrap_or(self.language), masked_address, ..self }
+    }
+
+    pub(super) fn text(&self, text: Text) -> &str {
+        self.brand.text(text, &self.language)
+    }
+
+    /// A text with its value.
+    pub(super) fn filled(&self, text: Text, value: &str) -> String {
+        self.text(text).replace("{}", value)
+    }
+
+    /// The name and the description of a topic.
+    pub(super) fn topic<'t>(&self, topic: &'t TopicChoice) -> (&'t str, &'t str) {
+        let language = self.language.nearest(|language| topic.languages.contains_key(language));
+        match language.map(|language| &topic.languages[&language]) {
+            Some(translated) => (&translated.name, translated.description.as_deref().unwrap_or_default()),
+            None => (&topic.name, &topic.description),
+        }
+    }
+
+    /// A page that asks for something.
+    pub(super) fn show(&self, heading: &str, body: &Markup) -> Response {
+        self.frame(false, heading, body)
+    }
+
+    /// A page that says that something was done.
+    pub(super) fn done(&self, heading: &str, body: &Markup) -> Response {
+        self.frame(true, heading, body)
+    }
+
+    pub(super) fn thanks(&self, text: Text) -> Response {
+        self.done(self.text(Text::Thanks), &html! { p { (self.text(text)) } })
+    }
+
+    pub(super) fn notice(&self, status: StatusCode, heading: Text, text: Text) -> Response {
+        (status, self.show(self.text(heading), &html! { p { (self.text(text)) } })).into_response()
+    }
+
+    pub(super) fn of_a_test(&self) -> Response {
+        self.notice(StatusCode::OK, Text::TestHeading, Text::TestExplained)
+    }
+
+    pub(super) fn refused(&self, error: &PreferencesError) -> Response {
+        match error {
+            PreferencesError::Link => self.notice(StatusCode::NOT_FOUND, Text::Broken, Text::OpenAgain),
+            PreferencesError::Unavailable { reason, after } => {
+                tracing::warn!(reason, "could not serve a recipient's page; the customer was asked to try again");
+                ([(RETRY_AFTER, after.as_secs().max(1))], self.busy()).into_response()
             }
         }
-        Ok(())
     }
-}
 
-/// What the customer gets. `done` is what they have just asked for.
-pub(super) fn preferences(choices: &Choices, done: Option<&Wish>) -> String {
-    let Choices { topic, topics, why } = choices;
-    let why = why
-        .as_ref()
-        .map_or_else(String::new, |why| format!("<p>Why you received this message: {}</p>\n", Escaped(why)));
-    let name = Escaped(&topic.name);
-    let note = match done {
-        None => String::new(),
-        Some(Wish::OneClick | Wish::Unsubscribe) => format!("You have been unsubscribed from “{name}”."),
-        Some(Wish::UnsubscribeFromAll) => "You have been unsubscribed from all of these topics.".to_owned(),
-        Some(Wish::Choose(_)) => "Your preferences have been saved.".to_owned(),
-    };
-    let note = if note.is_empty() { note } else { format!("<p class=\"note\" role=\"status\">{note}</p>\n") };
-    let this = if topic.subscribed {
-        format!(
-            "<form method=\"post\">\n<button class=\"first\" name=\"{WISH}\" value=\"{THIS}\">Unsubscribe from “{name}”</button>\n</form>\n"
-        )
-    } else if done.is_none() {
-        format!("<p>You are not subscribed to “{name}”.</p>\n")
-    } else {
-        String::new()
-    };
-    // With one topic, its own button says it all.
-    let topics = if topics.len() > 1 || !topic.subscribed { form(topics) } else { String::new() };
-    let body = format!(
-        "{note}<h1>Your subscriptions</h1>\n{why}{this}{topics}\
-         <p class=\"soft\">You will still receive essential messages, such as receipts.</p>"
-    );
-    page("Your subscriptions", &body)
-}
-
-/// All topics, each with a box to tick.
-fn form(topics: &[TopicChoice]) -> String {
-    if topics.is_empty() {
-        return String::new();
+    /// Email providers try again when they get this status.
+    pub(super) fn busy(&self) -> Response {
+        let notice = self.notice(StatusCode::SERVICE_UNAVAILABLE, Text::Busy, Text::SafeToRepeat);
+        ([(RETRY_AFTER, BUSY_FOR.as_secs())], notice).into_response()
     }
-    let rows: String = topics.iter().map(row).collect();
-    let all = if topics.iter().any(|topic| topic.subscribed) {
-        format!("<button name=\"{WISH}\" value=\"{ALL}\">Unsubscribe from all</button>\n")
-    } else {
-        String::new()
-    };
-    format!(
-        "<form method=\"post\" autocomplete=\"off\">\n<h2 id=\"topics\">Choose by topic</h2>\n<fieldset aria-labelledby=\"topics\">\n{rows}</fieldset>\n\
-         <button name=\"{WISH}\" value=\"{TICKED}\">Save preferences</button>\n{all}</form>\n"
-    )
-}
 
-fn row(topic: &TopicChoice) -> String {
-    let TopicChoice { id, name, description, subscribed } = topic;
-    let (id, name) = (Escaped(id.as_str()), Escaped(name));
-    let ticked = if *subscribed { " checked" } else { "" };
-    let description =
-        if description.is_empty() { String::new() } else { format!("<small>{}</small>", Escaped(description)) };
-    format!(
-        "<input type=\"hidden\" name=\"{SHOWN}\" value=\"{id}\">\n\
-         <label><input type=\"checkbox\" name=\"{TOPIC}\" value=\"{id}\"{ticked}><span>{name}{description}</span></label>\n"
-    )
-}
+    fn frame(&self, is_done: bool, heading: &str, body: &Markup) -> Response {
+        let brand = &self.brand;
+        let style = colours::style(brand) + include_str!("page.css");
+        let page = html! {
+            (DOCTYPE)
+            html lang=(self.language) {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    title { (heading) @if let Some(name) = &brand.name { " · " (name) } }
+                    style { (PreEscaped(&style)) }
+                }
+                body {
+                    @if let Some(name) = &brand.name {
+                        header { @if let Some(logo) = &brand.logo { img src=(logo) alt=""; } (name) }
+                    }
+                    main dir="auto" {
+                        h1.done[is_done] { (heading) }
+                        @if let Some(address) = &self.masked_address { p.soft { (self.filled(Text::ForAddress, address)) } }
+                        (body)
+                    }
+                    (self.footer())
+                }
+            }
+        };
+        let hash = BASE64_STANDARD.encode(Sha256::digest(&style));
+        let policy = format!("{POLICY}; style-src 'sha256-{hash}'; img-src https: data:");
+        ([(CONTENT_SECURITY_POLICY, policy)], Html(page.into_string())).into_response()
+    }
 
-/// For who follows a link that is none.
-pub(super) fn broken_link() -> String {
-    page(
-        "This link does not work",
-        "<h1>This link does not work</h1>\n\
-         <p>The link may be incomplete or may have been altered. Please open it again from the message, \
-         or copy the whole link into your browser.</p>\n\
-         <p class=\"soft\">If that does not help, reply to the message and ask to be unsubscribed.</p>",
-    )
-}
-
-/// For who tries a template.
-pub(super) fn of_a_test() -> String {
-    page(
-        "Link from a test message",
-        "<h1>This link is from a test message</h1>\n\
-         <p>In a real message, it opens the page where customers manage their subscriptions.</p>",
-    )
-}
-
-/// For who follows it at a bad time.
-pub(super) fn try_again() -> String {
-    page(
-        "Please try again",
-        "<h1>Please try again in a minute</h1>\n\
-         <p>This page is temporarily unavailable. It is safe to submit the same choice again.</p>",
-    )
-}
-
-/// For who sends something that no page here does.
-pub(super) fn not_understood() -> String {
-    page(
-        "We could not process your request",
-        "<h1>We could not process your request</h1>\n\
-         <p>Please open the link in the message again and make your choice on that page.</p>",
-    )
-}
-
-pub(super) fn page(title: &str, body: &str) -> String {
-    format!(
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<title>{title}</title>\n<style>{STYLE}</style>\n</head>\n\
-         <body>\n<main>\n{body}\n</main>\n</body>\n</html>\n"
-    )
+    fn footer(&self) -> Markup {
+        let brand = &self.brand;
+        let name = |language: &Language| brand.text(Text::Language, language);
+        let mut others: Vec<_> = brand.language.iter().cloned().chain(Language::new(LANGUAGES[0])).collect();
+        others.retain(|other| self.language.nearest(|it| it == other).is_none());
+        others.dedup_by_key(|other| name(other));
+        html! {
+            footer {
+                @if let Some(address) = &brand.address { p { (address) } }
+                @for (label, url) in &brand.links { a href=(url) { (self.text(*label)) } }
+                @for other in &others { a href={ "?lang=" (other) } lang=(other) { (name(other)) } }
+            }
+        }
+    }
 }

@@ -3,17 +3,21 @@
 use std::net::SocketAddr;
 use std::sync::Mutex;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::access::Key;
+use baton_model::brand::Brand;
 use baton_model::text_id::TopicId;
 use baton_ports::callbacks::{Callback, Callbacks, Receipt};
 use baton_ports::events::EventAnswer;
 use baton_ports::inbox::{InboxCalls, InboxChange, InboxError};
 use baton_ports::intake::{Intake, Posted, Unreadable};
-use baton_ports::preferences::{Choices, TopicChoice};
+use baton_ports::preferences::{Choices, OptIn, Recipient, TopicChoice, Wish};
+use baton_ports::surveys::Answered;
 use baton_ports::tracker::{Followed, Tracker};
 use baton_ports::webhooks::{Proof, WebhookError, WebhookReceipt, WebhookRequest, Webhooks};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use sha2::{Digest, Sha256};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -38,11 +42,14 @@ impl Told {
             name: name.to_owned(),
             description: "<script>alert(1)</script>".to_owned(),
             subscribed,
+            since: None,
+            languages: [].into(),
+            channels: Vec::new(),
         };
         let wished = !self.wishes.lock().unwrap().is_empty();
         let topics = vec![topic("a\"b", "Tea & <b>cake</b>", !wished), topic("news", "News", false)];
         if link == "good" {
-            Ok(Choices { topic: topics[0].clone(), topics, why: None })
+            Ok(Choices { topic: topics[0].clone(), topics, recipient: Recipient::default(), why: None })
         } else {
             Err(PreferencesError::Link)
         }
@@ -58,6 +65,18 @@ impl Preferences for Told {
         self.answer(&link).is_ok().then(|| self.wishes.lock().unwrap().push(wish));
         async move { self.answer(&link) }.boxed()
     }
+
+    fn opt_in(&self, _: String) -> BoxFuture<'_, Result<Option<OptIn>, PreferencesError>> {
+        unreachable!("there is no double opt-in here")
+    }
+
+    fn confirm(&self, _: String, _: String) -> BoxFuture<'_, Result<Answered, PreferencesError>> {
+        unreachable!("there is no double opt-in here")
+    }
+
+    fn brand(&self) -> Arc<Brand> {
+        Arc::default()
+    }
 }
 
 impl Surveys for Told {
@@ -65,7 +84,7 @@ impl Surveys for Told {
         unreachable!("there is no survey here")
     }
 
-    fn answer(&self, _: String, _: String) -> BoxFuture<'_, Result<baton_ports::surveys::Answered, PreferencesError>> {
+    fn answer(&self, _: String, _: String) -> BoxFuture<'_, Result<Answered, PreferencesError>> {
         unreachable!("there is no survey here")
     }
 }
@@ -160,7 +179,7 @@ async fn looking_changes_nothing_and_asking_does() {
     assert!(head.starts_with("http/1.1 200") && head.contains("content-type: text/plain"), "{head}");
     assert_eq!(text, "Unsubscribed from Tea & <b>cake</b>.\n");
     let (_, page) = ask(at, "/unsubscribe/good", Some("shown=news&topic=news&wish=ticked")).await;
-    assert!(page.contains("role=\"status\">Your preferences have been saved."), "{page}");
+    assert!(page.contains("Your preferences have been saved</h1>"), "{page}");
     let chosen = Wish::Choose([(TopicId::new("news").unwrap(), true)].into());
     assert_eq!(*told.wishes.lock().unwrap(), [Wish::OneClick, chosen]);
 }

@@ -152,6 +152,13 @@ pub struct EntryDocument {
     pub key: Option<String>,
 }
 
+impl EntryDocument {
+    /// Whether it is a broadcast that begins when it is published.
+    pub fn is_immediate(&self) -> bool {
+        self.schedule.as_ref().is_some_and(|schedule| schedule.at.as_deref() == Some(crate::broadcast::NOW))
+    }
+}
+
 /// The times at which customers enter, in each customer's own time zone. Set exactly one of `cron`, `rrule` and `at`.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -167,9 +174,13 @@ pub struct ScheduleDocument {
     #[serde(default)]
     #[schemars(extend("default" = RULE_FROM.to_string()))]
     pub from: Option<LocalDateTime>,
-    /// A fixed date or timestamp, or a CEL expression that returns one, such as `customer.traits.birthday`.
+    /// A CEL expression that returns a date, such as `customer.traits.birthday`. For a broadcast, a fixed date or
+    /// timestamp, or `now`.
     #[serde(default)]
     pub at: Option<String>,
+    /// The period after `at` over which the entries of a broadcast are spread. By default they all enter at once.
+    #[serde(default)]
+    pub spread: Option<Span>,
     /// Repeats the date. Requires `at`. By default a customer enters once for each date.
     #[serde(default)]
     pub every: Option<Every>,

@@ -1,5 +1,8 @@
 //! `kind: Topic`.
 
+use std::collections::BTreeMap;
+
+use baton_model::brand::TopicTranslation;
 use baton_model::profile::Subscription;
 use baton_model::text_id::{ChannelId, TopicId};
 
@@ -18,7 +21,8 @@ pub struct TopicDocument {
     pub id: TopicId,
     /// The subscription of a customer who has not made a choice.
     pub default: DefaultSubscription,
-    /// The channels that the topic's messages can use. By default they can use any.
+    /// The channels that the topic's messages can use. By default they can use any. If they are of several types,
+    /// customers can choose among those on the preferences page.
     #[serde(default)]
     pub channels: Vec<ChannelId>,
     /// The name that customers see on the preferences page.
@@ -29,6 +33,13 @@ pub struct TopicDocument {
     #[serde(default)]
     #[schemars(length(min = 1, max = DESCRIPTION_MAX))]
     pub description: Option<String>,
+    /// Translations of the name and description by language code, such as `de` or `fr-CA`.
+    #[serde(default)]
+    pub languages: BTreeMap<String, TopicTranslation>,
+    /// If `true`, the preferences page does not list the topic, so customers cannot subscribe to it there. They can still
+    /// unsubscribe from its messages.
+    #[serde(default)]
+    pub hidden: bool,
 }
 
 /// Whether a topic is opt-out or opt-in.

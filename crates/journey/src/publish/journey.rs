@@ -12,7 +12,7 @@ use crate::document::journey::{
     COMPARED_MAX, EXITS_MAX, ExitRuleDocument, JourneyDocument, MAX_DEFER_DEFAULT, Meaning, POLICIES_MAX,
     PRIORITY_DEFAULT, PRIORITY_MAX, STEPS_MAX,
 };
-use crate::journey::{ExitRule, ExitTrigger, Journey, Limits, Reentry, Validity};
+use crate::journey::{Entry, ExitRule, ExitTrigger, Journey, Limits, Reentry, ReentryPolicy, Validity};
 use crate::publish::compile_context::{CompileContext, Faulted};
 use crate::publish::pattern::{self, Pattern};
 use crate::publish::{goal, graph, step};
@@ -50,6 +50,7 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         return None;
     }
     let max_defer = body.max_defer.or_else(|| MAX_DEFER_DEFAULT.parse().ok())?;
+    let entry = entry?;
     Some(Journey {
         id: body.id.clone(),
         owner: body.owner.clone(),
@@ -57,10 +58,10 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         topic: body.topic.clone(),
         purpose: body.purpose.clone(),
         priority: body.priority.unwrap_or(PRIORITY_DEFAULT).try_into().ok()?,
-        entry: entry?,
+        reentry: reentry(body, &entry),
+        entry,
         audience: audience.ok()?,
         holdout,
-        reentry: reentry(body),
         exits: exits.into_iter().collect::<Option<_>>()?,
         goal: goal.ok()?,
         compare: body.compare.clone(),
@@ -163,10 +164,10 @@ pub(crate) fn timezone(name: Option<&str>, path: &Path, cx: &mut CompileContext<
     zone
 }
 
-fn reentry(body: &JourneyDocument) -> Reentry {
+fn reentry(body: &JourneyDocument, entry: &Entry) -> Reentry {
     let reentry = &body.reentry;
     Reentry {
-        policy: reentry.policy,
+        policy: if entry.broadcast().is_some() { ReentryPolicy::Never } else { reentry.policy },
         min_interval: reentry.min_interval,
         max_concurrent: reentry.max_concurrent,
         on_duplicate_key: reentry.on_duplicate_key,

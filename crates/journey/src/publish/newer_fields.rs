@@ -12,15 +12,17 @@ use crate::text::node::Node;
 use crate::text::path::Path;
 
 /// Fields of a journey, or of one of its steps, each with the format that brought it.
-const JOURNEY_FIELDS: [(&str, Format); 14] = [
+const JOURNEY_FIELDS: [(&str, Format); 16] = [
     ("budget", Format::BUDGETS),
     ("compare", Format::ANALYTICS),
+    ("entry.schedule.spread", Format::BROADCASTS),
     ("goal.message", Format::TRIALS),
     ("goal.outcome", Format::TRIALS),
     ("goal.status", Format::TRIALS),
     ("holdout.experiment", Format::TRIALS),
     ("holdout.seed", Format::TRIALS),
     ("message.ask", Format::SURVEYS),
+    ("message.confirm", Format::RECIPIENT_PAGES),
     ("message.cost", Format::ANALYTICS),
     ("message.devices", Format::DEVICES),
     ("split.guardrails", Format::LEARNING),
@@ -33,7 +35,7 @@ const JOURNEY_FIELDS: [(&str, Format); 14] = [
 pub fn check_format(documents: &[Document], format: Format) -> Result<(), Vec<DocumentError>> {
     let mut faults = Faults::default();
     for document in documents {
-        let in_body = newest_word(&document.body).filter(|(_, since)| format < *since);
+        let in_body = newest_word(document).filter(|(_, since)| format < *since);
         let in_body = in_body.or_else(|| journey_field(document, format));
         if let Some((path, since)) = in_body.or_else(|| nested_word(&document.tree, &Path::root(), format)) {
             let message = format!(
@@ -47,7 +49,7 @@ pub fn check_format(documents: &[Document], format: Format) -> Result<(), Vec<Do
 }
 
 /// Where a document has a word that came after the first format, and with which.
-fn newest_word(body: &Body) -> Option<(Path, Format)> {
+fn newest_word(Document { body, tree, .. }: &Document) -> Option<(Path, Format)> {
     match body {
         Body::Policy(policy) if policy.customers.is_some() => Some((Path::root().field("for"), Format::LEARNING)),
         Body::Policy(policy) if policy.trial.is_some() => Some((Path::root().field("trial"), Format::LEARNING)),
@@ -58,9 +60,16 @@ fn newest_word(body: &Body) -> Option<(Path, Format)> {
             let (place, field) = policy.newest_field()?;
             Some((Path::root().field("checks").item(place).join(field), Format::CHANNELS_TOGETHER))
         }
+        Body::Brand(_) => Some((Path::root().field("kind"), Format::RECIPIENT_PAGES)),
         Body::Topic(topic) => {
+            if let Some(field) = ["languages", "hidden"].into_iter().find(|field| tree.get(field).is_some()) {
+                return Some((Path::root().field(field), Format::RECIPIENT_PAGES));
+            }
             let field = topic.name.as_ref().map(|_| "name").or(topic.description.as_ref().map(|_| "description"))?;
             Some((Path::root().field(field), Format::TOPIC_TEXTS))
+        }
+        Body::Journey(journey) if journey.entry.is_immediate() => {
+            Some((Path::root().join("entry.schedule.at"), Format::BROADCASTS))
         }
         Body::Template(template) => template.newest_field(),
         Body::Channel(channel) if channel.cost.is_some() => Some((Path::root().field("cost"), Format::ANALYTICS)),
@@ -131,6 +140,7 @@ mod tests {
         check(&spacing, 4, Some("checks[1].spacing.together"));
         let topic = |field: &str| format!("{{kind: Topic, id: a, default: subscribed{field}}}");
         check(&topic(""), 1, None);
+        check(&topic(", hidden: false"), 7, Some("hidden"));
         check(&topic(", name: Offers"), 4, Some("name"));
         check(&topic(", description: Each Friday"), 4, Some("description"));
         check(&topic(", name: Offers"), 5, None);
@@ -153,6 +163,8 @@ mod tests {
         check(&journey.replace("steps", "goal: {status: clicked}, steps"), 7, Some("goal.status"));
         check("{kind: Channel, id: a, type: sms, cost: 0.07}", 7, Some("cost"));
         check(&policy("{min_gap: {gap: 4h}}").replace("checks", "for: {segment: vip}, checks"), 7, Some("for"));
+        check(&journey.replace("event: A", "schedule: {at: now}"), 7, Some("entry.schedule.at"));
+        check(&journey.replace("event: A", "schedule: {at: 2026-01-31, spread: 1h}"), 7, Some("entry.schedule.spread"));
         check("{kind: Score, id: a, signals: []}", 7, Some("kind"));
         check("{kind: Segment, id: a, rule: {message: {times: {at_most: 1}}}}", 7, Some("rule.message.times"));
         check("{kind: Measure, id: a, event: A}", 7, Some("kind"));

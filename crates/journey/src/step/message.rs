@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use baton_governance::Devices;
 pub use baton_governance::Strategy;
+use baton_model::confirmation::Confirmation;
 use baton_model::money::Money;
 use baton_model::span::Span;
 use baton_model::survey::Question;
@@ -40,6 +41,8 @@ pub struct Message {
     pub cost: Money,
     /// The survey question that it asks.
     pub ask: Option<Question>,
+    /// The consent that it asks the customer to confirm.
+    pub confirm: Option<Confirmation>,
     /// When the enrolment goes on.
     pub advance: Advance,
     /// When a cap, spacing, quiet hours or a message of higher priority refuses.

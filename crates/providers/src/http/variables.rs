@@ -17,9 +17,6 @@ use crate::smtp::is_same;
 /// The characters of one of `ref_parts`: what Postmark takes as a value, and nobody is known to take less.
 const PART_CHARS: usize = 80;
 
-/// What an SMS can have in seven bits (3GPP TS 23.038 §6.2.1), beside ASCII that can be seen.
-const GSM_BEYOND_ASCII: &str = "£¥èéùìòÇØøÅåΔΦΓΛΩΠΨΣΘΞÆæßÉ¤¡ÄÖÑÜ§¿äöñüà€ \n\r";
-
 const NO_COUNTRY_CODE: &str = "the phone number has no country code, which this provider needs: store the number with `+`, \
     or set the trait `address.country` or `delivery.default_country`";
 
@@ -125,9 +122,7 @@ impl Variables {
             );
             self.value("data", Value::Map(data));
         }
-        let is_gsm = body
-            .chars()
-            .all(|letter| (letter.is_ascii_graphic() && letter != '`') || GSM_BEYOND_ASCII.contains(letter));
+        let is_gsm = body.chars().all(baton_model::sms::is_gsm);
         self.text("body_escaped", escaped(&body));
         self.value("is_gsm", is_gsm.into()).text("to", to).text("title", title).text("body", body);
         Ok(())

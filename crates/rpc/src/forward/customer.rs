@@ -60,7 +60,7 @@ about_customer!(
     PauseCustomerRequest, ResumeCustomerRequest, ListMessagesRequest, ReportOutcomeRequest, RetryMessageRequest,
     DropMessageRequest, ResendMessageRequest, GetMessageContentRequest, EndJourneyRequest, DecideApprovalRequest,
     SimulateRequest, PreviewTemplateRequest, ExportCustomerRequest, EraseCustomerRequest, AllowCustomerRequest,
-    ListErasuresRequest, MergeCustomersRequest, RecommendRequest
+    ListErasuresRequest, MergeCustomersRequest, RecommendRequest, SendMessageRequest
 );
 
 impl Forwarder {

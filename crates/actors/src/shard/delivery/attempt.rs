@@ -235,10 +235,10 @@ impl Job {
                 permitted.topic.as_ref().and_then(|topic| ports.links.link(customer, topic, send_id, address));
             permitted.address = destination.and_then(|known| known.corrected.clone()).unwrap_or(permitted.address);
             let library = Arc::clone(&ports.library.read().unwrap_or_else(PoisonError::into_inner));
-            let answer_link = |answer| ports.links.answer_link(customer, send_id, answer);
+            let form_link = |form| ports.links.form_link(customer, send_id, form, address);
             ports
                 .renderer
-                .render(&RenderRequest { unsubscribe, ..rendering(customer, *kind, permitted, &library, answer_link) })
+                .render(&RenderRequest { unsubscribe, ..rendering(customer, *kind, permitted, &library, form_link) })
         };
         let message = match rendered {
             Ok(Rendered::Note(note)) if *kind == Some(ChannelKind::Inbox) => {

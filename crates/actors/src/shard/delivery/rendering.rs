@@ -2,18 +2,19 @@
 
 use baton_customer::Permitted;
 use baton_journey::library::Library;
+use baton_model::form_link::FormLink;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
 use baton_ports::channel::{Form, RenderRequest, Variables};
 
-/// What the message of a permit is rendered from, on a channel of that type. `answer_link` gives the link for an answer to its survey.
+/// What the message of a permit is rendered from, on a channel of that type. `form_link` gives the URLs of its forms.
 pub fn rendering(
     customer: &CustomerId,
     kind: Option<ChannelKind>,
     permitted: Permitted,
     library: &Library,
-    answer_link: impl Fn(u8) -> Option<String>,
+    form_link: impl Fn(FormLink) -> Option<String>,
 ) -> RenderRequest {
     let text = |text: &str| Value::from(text);
     let mut message: Fields = [
@@ -29,7 +30,7 @@ pub fn rendering(
     if let Ok(Some(documents)) = library.load(permitted.version)
         && let Some(journey) = documents.journeys.get(&permitted.journey)
     {
-        message.extend(journey.message_fields(&permitted.step, answer_link));
+        message.extend(journey.message_fields(&permitted.step, form_link));
     }
     let mut customer_fields = permitted.customer;
     customer_fields.entry("id".to_owned()).or_insert_with(|| text(customer.as_str()));

@@ -77,7 +77,7 @@ impl SendEvent {
 }
 
 /// The fields as an object of an event, if there are any.
-fn object(fields: impl IntoIterator<Item = (String, Value)>) -> (Option<Struct>, String) {
+pub(in crate::verbs) fn object(fields: impl IntoIterator<Item = (String, Value)>) -> (Option<Struct>, String) {
     let fields: Map<String, Value> = fields.into_iter().collect();
     if fields.is_empty() {
         return Default::default();

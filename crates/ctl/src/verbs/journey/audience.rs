@@ -1,8 +1,11 @@
 //! `baton journey audience`
 
+use std::path::PathBuf;
+
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
+use crate::verbs::documents::Sources;
 use crate::{Answer, Connection, Failure, table};
 
 /// Show who would receive a message.
@@ -12,11 +15,16 @@ pub struct Audience {
     journey: String,
     /// ID of a message step in the journey
     step: String,
+    /// File or directory of documents to count with, as if they were published now
+    #[arg(short, long = "file", value_name = "PATH")]
+    files: Vec<PathBuf>,
 }
 
 impl Audience {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let mut request = pb::GetAudienceRequest { journey: self.journey, step: self.step, ..Default::default() };
+        let Self { journey, step, files } = self;
+        let files = if files.is_empty() { Vec::new() } else { Sources { files }.read()? };
+        let mut request = pb::GetAudienceRequest { journey, step, files, ..Default::default() };
         loop {
             let call = async |node: baton_client::Node, request| node.journeys().get_audience(request).await;
             let audience = connection.client().ask(request.clone(), call).await?;

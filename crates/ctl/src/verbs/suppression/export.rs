@@ -1,15 +1,15 @@
 //! `baton suppression export`
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use baton_model::plural::counted;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
-use baton_wire::spreadsheet::FORMULA_STARTS;
+use baton_wire::spreadsheet::as_text;
 use serde_json::json;
 
 use super::{By, EntryFilter};
-use crate::{Answer, Connection, Failure};
+use crate::{Answer, Connection, Failure, private_file};
 
 /// Write entries to a file.
 #[derive(Debug, clap::Args)]
@@ -26,9 +26,7 @@ impl Export {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let Self { file, filter, by: By { by } } = self;
         let failed = |error: std::io::Error| Failure::file(&file, &error);
-        let partial =
-            tempfile::NamedTempFile::new_in(file.parent().filter(|it| *it != Path::new("")).unwrap_or(Path::new(".")));
-        let mut writer = csv::Writer::from_writer(partial.map_err(failed)?);
+        let mut writer = csv::Writer::from_writer(private_file::beside(&file).map_err(failed)?);
         writer
             .write_record(["address", "type", "cause", "scope", "time", "id", "by", "detail"])
             .map_err(|error| failed(error.into()))?;
@@ -63,10 +61,4 @@ impl Export {
         let text = format!("{} written to {}{}", counted(count, "entry"), file.display(), omitted.unwrap_or_default());
         Ok(Answer::new(json!({"entries": count}), text))
     }
-}
-
-/// A cell that no spreadsheet runs. A phone number runs nothing, and other providers need it as it is.
-fn as_text(cell: String) -> String {
-    let is_number = cell.strip_prefix('+').is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));
-    if cell.starts_with(FORMULA_STARTS) && !is_number { format!("'{cell}") } else { cell }
 }

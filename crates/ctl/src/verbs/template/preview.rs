@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
@@ -59,6 +60,11 @@ fn text(preview: &pb::TemplatePreview, html_file: Option<String>) -> String {
     }
     if let Some(held) = held {
         line("template", format!("{} (provider template)", held_template(held)));
+    }
+    if let Some(pb::SmsSize { encoding, parts, non_gsm_characters: others }) = &preview.sms {
+        // Escapes show invisible characters, such as a no-break space.
+        let why = if others.is_empty() { String::new() } else { format!(", because of {others:?}") };
+        line("size", format!("{} in {encoding}{why}", counted(*parts, "part")));
     }
     lines.push(format!("\n{}", text.trim_end()));
     match html_file {

@@ -110,7 +110,13 @@ fn of_schedule(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check> {
     let rules = rules.into_iter().filter_map(|(name, rule)| Some((name, rule.filter(|rule| !rule.reads().event)?)));
     let mut checks: Vec<_> = rules.map(|(name, rule)| turn.check_rule(name, rule, view)).collect();
     let detail = invitations::upcoming(turn, journey).map_or_else(
-        || "the schedule has no upcoming time".to_owned(),
+        || match journey.entry.broadcast() {
+            Some(_) => {
+                "the broadcast's time had passed before it was published, or before the customer joined its audience"
+                    .to_owned()
+            }
+            None => "the schedule has no upcoming time".to_owned(),
+        },
         |next| format!("the next scheduled entry is at {next}"),
     );
     checks.push(check(ENTRY, false, detail));

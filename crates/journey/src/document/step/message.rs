@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use baton_governance::Devices;
+use baton_model::confirmation::Confirmation;
 use baton_model::money::Money;
 use baton_model::span::Span;
 use baton_model::survey::Question;
@@ -69,6 +70,9 @@ pub struct MessageDocument {
     /// A survey question that the message asks.
     #[serde(default)]
     pub ask: Option<Question>,
+    /// A consent that the message asks the customer to confirm (double opt-in).
+    #[serde(default)]
+    pub confirm: Option<Confirmation>,
     /// When the enrolment continues at the next step.
     #[serde(default)]
     #[schemars(extend("default" = AdvanceDocument::default()))]

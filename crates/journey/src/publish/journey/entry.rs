@@ -6,6 +6,7 @@ use baton_model::text_id::SegmentId;
 use baton_rules::{Reads, Rule, RuleDocument, RulePlace};
 
 use super::check_positive;
+use crate::broadcast::{Broadcast, NOW};
 use crate::document::journey::{EntryDocument, JourneyDocument, RULE_FROM, ScheduleDocument};
 use crate::document::step::wait_for::SegmentChange;
 use crate::journey::{Entry, Existing, Trigger};
@@ -29,7 +30,15 @@ pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
             let path = path.field("schedule");
             let audience = cx.rule_if(document.audience.as_ref(), RulePlace::ENTRY, &path.field("audience"));
             let calendar = compile_calendar(document, &path, cx)?;
-            let candidates = candidates([&document.audience, &body.audience, &entry.filter], cx);
+            if document.spread.is_some() && !matches!(calendar, Calendar::Once(_)) {
+                let message = "only a broadcast, whose `at` is a fixed date or `now`, can have `spread`: for other \
+                               schedules, make a random `delay` the first step";
+                cx.fault(&path.field("spread"), message);
+            }
+            check_positive(document.spread, &path.field("spread"), cx);
+            let mut candidates = candidates([&document.audience, &body.audience, &entry.filter], cx);
+            // In another time zone, a broadcast that had passed can still be ahead.
+            candidates.reads.zone |= matches!(calendar, Calendar::Once(_));
             schedule = Some(Schedule { calendar, audience: audience.ok()?, candidates });
             Some(Trigger::Scheduled)
         }
@@ -104,7 +113,7 @@ fn required_segments(rule: &RuleDocument) -> Option<BTreeSet<SegmentId>> {
 }
 
 fn compile_calendar(document: &ScheduleDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Calendar> {
-    let ScheduleDocument { cron, rrule, from, at, every, offset, local_time, audience: _ } = document;
+    let ScheduleDocument { cron, rrule, from, at, every, offset, local_time, spread, audience: _ } = document;
     if let Some(at) = at {
         if cron.is_some() || rrule.is_some() || from.is_some() {
             cx.fault(
@@ -113,10 +122,19 @@ fn compile_calendar(document: &ScheduleDocument, path: &Path, cx: &mut CompileCo
                  `cron` or `rrule` for a recurring schedule",
             );
         }
+        if at == NOW {
+            if every.is_some() || offset.is_some() || local_time.is_some() {
+                cx.fault(path, "`at: now` cannot be combined with `every`, `offset` or `local_time`: use a fixed date");
+            }
+            return Some(Calendar::Once(Box::new(Broadcast { date: None, spread: *spread })));
+        }
         let date = DateDocument { at, every: *every, offset: *offset, local_time: *local_time };
         let date = due_date::compile(&date, RulePlace::SEGMENT, path, cx)?;
         if let Some(message) = due_date::fault(&date) {
             cx.fault(&path.field("at"), message);
+        }
+        if date.reads().is_none() && !date.yearly {
+            return Some(Calendar::Once(Box::new(Broadcast { date: Some(date), spread: *spread })));
         }
         return Some(Calendar::Own(Box::new(date)));
     }

@@ -1,10 +1,11 @@
 //! `message`.
 
+use baton_model::confirmation::{Confirmation, proven_trait};
 use baton_model::send::Category;
 use baton_model::span::Span;
 use baton_model::survey::Question;
 use baton_model::taxonomy::{Channel, ChannelKind};
-use baton_model::text_id::{ChannelId, TemplateId, TopicId};
+use baton_model::text_id::{ChannelId, PurposeId, TemplateId, TopicId};
 use baton_rules::RulePlace;
 
 use crate::document::step::message::{
@@ -25,6 +26,9 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
         cx.check_word(&path.field("role"), role);
     }
     check_template(document, &channels, path, cx);
+    if let Some(confirm) = &document.confirm {
+        check_confirmation(confirm, &channels, &path.field("confirm"), cx);
+    }
     let topic = topic(document, &channels, path, cx);
     let vars = cx.bindings(&document.vars, &path.field("vars"));
     let guard = cx.rule_if(document.guard.as_ref(), RulePlace::STEP, &path.field("guard"));
@@ -60,6 +64,7 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
         providers: document.providers.clone(),
         cost: document.cost.unwrap_or_default(),
         ask: document.ask.as_ref().map(|ask| question(ask, &path.field("ask"), cx)),
+        confirm: document.confirm.clone(),
         advance: advance(document, path, cx),
         on_capped,
         on_suppressed,
@@ -77,6 +82,34 @@ fn question(ask: &Question, path: &Path, cx: &mut CompileContext<'_>) -> Questio
         cx.fault(&path.field("scale"), message);
     }
     ask.clone()
+}
+
+fn check_confirmation(
+    confirm: &Confirmation,
+    channels: &[(Path, ChannelId)],
+    path: &Path,
+    cx: &mut CompileContext<'_>,
+) {
+    let (taxonomy, Confirmation { purpose, topic }) = (cx.shared.names.taxonomy, confirm);
+    if !taxonomy.purposes.contains_key(purpose) {
+        cx.absent(&path.field("purpose"), "purpose", purpose.as_str(), taxonomy.purposes.keys().map(PurposeId::as_str));
+    }
+    if let Some(topic) = topic.as_ref().filter(|topic| !taxonomy.topics.contains_key(*topic)) {
+        cx.absent(&path.field("topic"), "topic", topic.as_str(), taxonomy.topics.keys().map(TopicId::as_str));
+    }
+    if channels
+        .iter()
+        .filter_map(|(_, id)| taxonomy.channels.get(id))
+        .any(|channel| proven_trait(channel.kind).is_none())
+    {
+        cx.fault(path, "a confirmation proves an address: use a channel of type `email`, `sms` or `whatsapp`");
+    }
+    if cx.journey.category != Category::Transactional {
+        cx.fault(
+            path,
+            "the message must reach customers who have not consented or subscribed: use `category: transactional`",
+        );
+    }
 }
 
 /// The channels that the message names, each with its path.

@@ -24,7 +24,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["tonic-health", "tonic-reflection"],                     &["baton-rpc"]),
     row(&["axum"],                                                 &["baton-console", "baton-http"]),
     row(&["multer", "tower-http"],                                 &["baton-http"]),
-    row(&["maud"],                                                 &["baton-console"]),
+    row(&["maud"],                                                 &["baton-console", "baton-http"]),
     // The sinks of providers receive what the webhook and the mail relay send.
     row(&["mailin"],                                               &["baton-providers"]),
     row(&["hyper"],                                                &["baton-providers", "tests"]),

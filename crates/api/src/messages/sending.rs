@@ -1,0 +1,204 @@
+//! One call that sends a transactional message. It starts the template's journey with an ordinary event, and then reads the result.
+//!
+//! The idempotency key is part of that event's message id, and is the enrolment's correlation key.
+
+use std::sync::Arc;
+
+use baton_customer::Sections;
+use baton_journey::definitions::Definitions;
+use baton_journey::journey::{JOURNEY_STARTED, Journey, STARTED_JOURNEY, Trigger};
+use baton_journey::step::StepKind;
+use baton_model::decision::{Cause, Verdict};
+use baton_model::event::Event;
+use baton_model::ids::EnrolmentId;
+use baton_model::reason::ReasonCode;
+use baton_model::send::{Category, Send};
+use baton_model::text_id::{CorrelationKey, CustomerId, MessageId, TemplateId};
+use baton_model::value::Value;
+use baton_ports::errors::AskError;
+use baton_ports::events::{EventAnswer, Events, IngestEvent, WhenParked};
+use baton_ports::record_store::Records;
+use baton_rpc::request::{RequestError, wrong};
+use baton_rpc::status::Failure;
+use baton_storage::records::{ReadError, decision_records, load_customer_at_rest};
+use baton_wire::event::CustomerEvent;
+use baton_wire::message;
+use baton_wire::pb::v1 as pb;
+
+use super::MessageService;
+use crate::missing::unknown;
+
+/// The field of the request, and the property of the event.
+const KEY: &str = "idempotency_key";
+
+/// The `entry.key` of a journey that allows the call.
+const ENTRY_KEY: &str = "event.properties.idempotency_key";
+
+/// With the longest template id, a key of this length still fits into a message id.
+const KEY_BYTES_MAX: usize = 100;
+
+/// One start of a journey.
+struct Start {
+    customer: CustomerId,
+    journey: Arc<Journey>,
+    key: CorrelationKey,
+    event: MessageId,
+}
+
+impl MessageService {
+    pub(super) async fn send_here(
+        &self,
+        request: pb::SendMessageRequest,
+        customer: CustomerId,
+    ) -> Result<pb::SendMessageResponse, Failure> {
+        let journey = journey_of(self.definitions.newest().current(), &request.template)?;
+        let (key, event) = parse(request, &journey)?;
+        let start = Start { customer: customer.clone(), journey, key, event: event.message_id.clone() };
+        let events = vec![IngestEvent { customer: customer.clone(), event }];
+        let duplicate = match self.events.ingest(events, WhenParked::Retry).await.pop() {
+            Some(EventAnswer::Accepted(_)) => false,
+            Some(EventAnswer::Duplicate) => true,
+            answer => return Err(self.not_accepted(answer, &customer).into()),
+        };
+        let result = self.customers.read(&customer, move |records| start.result(records)).await?;
+        Ok(pb::SendMessageResponse { duplicate, ..result })
+    }
+
+    fn not_accepted(&self, answer: Option<EventAnswer>, customer: &CustomerId) -> AskError {
+        let invalid = |field, message: &str| AskError::Invalid { field, message: message.to_owned() };
+        match answer {
+            Some(EventAnswer::Retry { reason, after }) => {
+                let shard = self.customers.shard_of(customer);
+                AskError::Unavailable { shard, reason: reason.as_str().to_owned(), after }
+            }
+            Some(EventAnswer::Rejected { reason, field }) => match reason.code {
+                // Somebody else may be using that browser, and their traits must not replace the customer's.
+                ReasonCode::Merged if customer.is_visitor() => {
+                    invalid("customer_id", "the visitor has signed in: use the customer's own id")
+                }
+                ReasonCode::Merged => reason.detail.parse().map_or(AskError::Merging, |into| AskError::Merged { into }),
+                ReasonCode::Internal => AskError::internal(reason),
+                // The shard does not have this node's newest documents yet.
+                _ if field.as_deref() == Some("properties.journey") => {
+                    AskError::unavailable(self.customers.shard_of(customer), "a publish is in progress")
+                }
+                _ => invalid(field_of(&field.unwrap_or_default()), &reason.to_string()),
+            },
+            _ => AskError::Unknown,
+        }
+    }
+}
+
+impl Start {
+    /// What has become of it.
+    fn result(&self, records: &dyn Records) -> Result<pb::SendMessageResponse, ReadError> {
+        let without_message = |state: &str, reason: &str| {
+            Ok(pb::SendMessageResponse { state: state.to_owned(), reason: reason.to_owned(), ..Default::default() })
+        };
+        let Some(customer) = load_customer_at_rest(records, &self.customer)? else {
+            return without_message("pending", "");
+        };
+        let Sections { enrolments, identity, ledger, .. } = customer.sections();
+        let with_message = |send: &Send| {
+            let pb::Message { id, state, reason, .. } = message::to_pb(&self.customer, send);
+            pb::SendMessageResponse { message_id: id, state, reason, duplicate: false }
+        };
+        let (journey, key) = (&self.journey.id, Some(&self.key));
+        let ids = identity.aliases.iter().map(|alias| &alias.secondary).chain([&self.customer]);
+        let runs = enrolments.runs.get(journey, key);
+        let own: Vec<_> = ids.filter_map(|id| Some(EnrolmentId::derive(id, journey, key, runs?.last))).collect();
+        let sends = own.iter().flat_map(|enrolment| ledger.sends().of_enrolment(*enrolment));
+        let sends = sends.filter(|send| !ledger.is_requested(send.id));
+        if let Some(send) = sends.min_by_key(|send| (send.decided_at, !send.may_arrive(), send.id)) {
+            return Ok(with_message(&send));
+        }
+        // The decision records also know refusals, journeys that were renamed, and messages that have left the ledger.
+        let (cause, mut exit) = (Cause::Event(self.event.clone()), None);
+        for record in decision_records(records, &self.customer) {
+            let record = record?;
+            let is_caused = own.is_empty() && record.cause == cause;
+            if !is_caused && record.verdict.enrolled().is_none_or(|enrolled| !own.contains(&enrolled.enrolment)) {
+                continue;
+            }
+            match record.verdict {
+                Verdict::Send { send, .. } => {
+                    let forgotten =
+                        pb::SendMessageResponse { message_id: send.to_string(), ..without_message("unknown", "")? };
+                    return Ok(ledger.get(send).as_ref().map_or(forgotten, with_message));
+                }
+                Verdict::EntryRefused { reason, .. }
+                | Verdict::NoSend { reason, .. }
+                | Verdict::BoundReached { reason } => {
+                    return without_message("not_sent", reason.name());
+                }
+                Verdict::Exited { reason, .. } => exit = Some(reason),
+                Verdict::Entered(_) => break,
+                _ => {}
+            }
+        }
+        exit.map_or_else(|| without_message("pending", ""), |reason| without_message("not_sent", &reason))
+    }
+}
+
+/// The one journey that allows the call for a template.
+fn journey_of(definitions: &Definitions, template: &str) -> Result<Arc<Journey>, AskError> {
+    let invalid = |message| AskError::Invalid { field: "template", message };
+    let template = TemplateId::new(template).map_err(|error| invalid(error.to_string()))?;
+    if !definitions.templates.contains_key(&template) {
+        let known: Vec<_> = definitions.templates.keys().map(TemplateId::as_str).collect();
+        return Err(unknown("template", template.as_str(), &known));
+    }
+    let mut allowing = definitions.journeys.values().filter(|journey| {
+        let first = journey.step(Journey::FIRST_STEP).map(|step| &step.kind);
+        journey.category == Category::Transactional
+            && matches!(journey.entry.on, Trigger::Started(_))
+            && journey.entry.key.as_ref().is_some_and(|key| key.source().trim() == ENTRY_KEY)
+            && matches!(first, Some(StepKind::Message(message)) if message.template == template)
+    });
+    match (allowing.next(), allowing.next()) {
+        (Some(journey), None) => Ok(Arc::clone(journey)),
+        (Some(one), Some(other)) => Err(invalid(format!(
+            "the journeys `{}` and `{}` both send `{template}`: give each its own template",
+            one.id, other.id
+        ))),
+        (None, _) => Err(invalid(format!(
+            "no journey allows sending `{template}` directly: publish one such as {{kind: Journey, id: send-{template}, \
+             category: transactional, entry: {{api: true, key: {ENTRY_KEY}}}, steps: [{{id: send, message: {{channel: \
+             email, template: {template}}}}}]}}"
+        ))),
+    }
+}
+
+/// The idempotency key, and the event that starts the journey.
+fn parse(request: pb::SendMessageRequest, journey: &Journey) -> Result<(CorrelationKey, Event), RequestError> {
+    let key = request.idempotency_key.trim();
+    if key.is_empty() || key.len() > KEY_BYTES_MAX {
+        return Err(wrong(KEY, format!("expected 1 to {KEY_BYTES_MAX} bytes, such as an order number")));
+    }
+    let key = CorrelationKey::new(key).map_err(|error| wrong(KEY, error))?;
+    let event = pb::Event {
+        customer_id: request.customer_id,
+        message_id: format!("send:{}:{}", request.template, key.as_str()),
+        r#type: pb::EventType::Track.into(),
+        name: JOURNEY_STARTED.to_owned(),
+        properties: request.properties,
+        properties_json: request.properties_json,
+        traits: request.traits,
+        traits_json: request.traits_json,
+        ..Default::default()
+    };
+    let mut event = CustomerEvent::try_from(event).map_err(|error| wrong(field_of(&error.field), error))?.event;
+    let mut properties = event.properties.to_fields();
+    for (name, value) in [(STARTED_JOURNEY, journey.id.as_str()), (KEY, key.as_str())] {
+        if properties.insert(name.to_owned(), Value::from(value)).is_some() {
+            return Err(wrong("properties", format!("the name `{name}` is reserved: choose another")));
+        }
+    }
+    event.properties = properties.into();
+    Ok((key, event))
+}
+
+/// The field of the request that contains a field of its event.
+fn field_of(path: &str) -> &'static str {
+    ["properties", "traits"].into_iter().find(|field| path.starts_with(field)).unwrap_or("customer_id")
+}

@@ -1,0 +1,106 @@
+//! `baton segment export`
+
+use std::collections::BTreeSet;
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use baton_model::plural::counted;
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use baton_wire::spreadsheet::as_text;
+use serde_json::{Value, json};
+
+use crate::verbs::paging::PAGE_SIZE;
+use crate::{Answer, Connection, Exit, Failure, private_file};
+
+/// Write the members of a segment to a file.
+#[derive(Debug, clap::Args)]
+pub struct ExportSegment {
+    /// ID of the segment
+    segment: String,
+    /// File to write, ending in `.csv` or `.jsonl`; it is readable only by you, and appears only when it is complete
+    file: PathBuf,
+    /// Traits to include, such as `email,address.city`
+    #[arg(short, long = "trait", alias = "traits", value_name = "NAME", value_delimiter = ',')]
+    traits: Vec<String>,
+}
+
+impl ExportSegment {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let Self { segment, file, traits } = self;
+        let is_csv = match file.extension().unwrap_or_default().to_string_lossy().to_lowercase().as_str() {
+            "csv" => true,
+            "jsonl" | "ndjson" => false,
+            _ => return Err(Failure::usage("the file name does not show a format", "end it in .csv or .jsonl")),
+        };
+        check_complete(connection, &segment).await?;
+        let traits: Vec<_> = traits.iter().map(|name| name.trim().to_owned()).collect();
+        let failed = |error: io::Error| Failure::file(&file, &error);
+        let mut partial = private_file::beside(&file).map_err(failed)?;
+        if is_csv {
+            let heading = ["customer_id"].into_iter().chain(traits.iter().map(String::as_str)).map(Value::from);
+            write_csv(&mut partial, [heading.collect()]).map_err(failed)?;
+        }
+        let (mut count, mut absent) = (0, traits.iter().collect::<BTreeSet<_>>());
+        let mut request =
+            pb::ListMembersRequest { segment, trait_names: traits.clone(), page_size: PAGE_SIZE, ..Default::default() };
+        loop {
+            let call = async |node: baton_client::Node, request| node.customers().list_members(request).await;
+            let page = connection.client().ask(request.clone(), call).await?;
+            let members: Vec<_> = page.members.iter().map(to_json).collect();
+            count += members.len();
+            absent.retain(|name| members.iter().all(|member| member["traits"][name].is_null()));
+            let row = |member: &Value| {
+                let cells = traits.iter().map(|name| &member["traits"][name]);
+                [&member["customer_id"]].into_iter().chain(cells).cloned().collect()
+            };
+            if is_csv {
+                write_csv(&mut partial, members.iter().map(row)).map_err(failed)?;
+            } else {
+                let lines: String = members.iter().map(|member| member.to_string() + "\n").collect();
+                partial.write_all(lines.as_bytes()).map_err(failed)?;
+            }
+            request.page_token = page.next_page_token;
+            if request.page_token.is_empty() {
+                break;
+            }
+        }
+        partial.persist(&file).map_err(|error| failed(error.error))?;
+        let mut lines = vec![format!("{} written to {}", counted(count, "member"), file.display())];
+        lines.extend(absent.iter().map(|name| format!("warning: no member has the trait `{name}`")));
+        Ok(Answer::new(json!({"members": count, "absent_traits": absent}), lines.join("\n")))
+    }
+}
+
+/// Refuses a segment whose export would silently lack members.
+async fn check_complete(connection: &Connection, segment: &str) -> Result<(), Failure> {
+    let (exit, problem, advice) = match super::sizes(connection).await?.segments.iter().find(|it| it.id == segment) {
+        None => (Exit::NotFound, "does not exist", "`baton segment list` shows the segments"),
+        Some(size) if size.building => (
+            Exit::Unavailable,
+            "is still building after a publish",
+            "try again when `baton segment list` no longer says so",
+        ),
+        Some(_) => return Ok(()),
+    };
+    Err(Failure::new(exit, format!("segment `{segment}` {problem}"), advice))
+}
+
+fn to_json(member: &pb::Member) -> Value {
+    let traits = json::from_pb(member).get_mut("traits").map(Value::take).filter(Value::is_object);
+    json!({"customer_id": member.customer_id, "traits": traits.unwrap_or_else(|| json!({}))})
+}
+
+fn write_csv(file: impl Write, rows: impl IntoIterator<Item = Vec<Value>>) -> io::Result<()> {
+    let cell = |value| match value {
+        Value::Null => String::new(),
+        Value::String(text) => as_text(text),
+        other => other.to_string(),
+    };
+    // Quotes keep a cell whole in spreadsheets that also split lines at semicolons or tabs.
+    let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(file);
+    for row in rows {
+        writer.write_record(row.into_iter().map(cell))?;
+    }
+    writer.flush()
+}

@@ -1,0 +1,104 @@
+//! Double opt-in. A confirmation becomes a `Consent Changed` event whose properties are the proof, and whose id names the message.
+
+use baton_api::own_calls::{KnownCustomer, SentMessage};
+use baton_journey::definitions::Definitions;
+use baton_model::confirmation::{Confirmation, EVENT_ID, proven_trait};
+use baton_model::suppression::CanonicalAddress;
+use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
+use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::preferences::{OptIn, PreferencesError};
+use baton_ports::surveys::Answered;
+use jiff::SignedDuration;
+
+use super::choices::{choice, recipient};
+use super::{CALL_MAX, CustomerPreferences, Statements, event, unavailable};
+use crate::persist::{persist, retry};
+
+/// How long a link works after its message was sent.
+const LIFETIME: SignedDuration = SignedDuration::from_hours(7 * 24);
+
+/// What a link that still works stands for.
+pub(super) struct Pending {
+    customer: CustomerId,
+    traits: Fields,
+    subscriptions: Statements,
+    address: CanonicalAddress,
+    message: SentMessage,
+    asked: Confirmation,
+}
+
+impl Pending {
+    pub(super) fn shown(&self, definitions: &Definitions) -> OptIn {
+        let topic = self.asked.topic.as_ref().map(|topic| choice(topic, &self.subscriptions, definitions));
+        OptIn { recipient: recipient(Some(&self.address), &self.traits), topic }
+    }
+}
+
+impl CustomerPreferences {
+    /// `None` if the message is too old, or the customer no longer has its address: the link proves nothing about another one.
+    pub(super) async fn pending(&self, link: &str) -> Result<Option<Pending>, PreferencesError> {
+        let (customer, send, address) = self.links.confirming(link).ok_or(PreferencesError::Link)?;
+        let known = retry(|| self.calls.customer(&customer, CALL_MAX)).await.map_err(unavailable)?;
+        if known.is_parked {
+            return Err(unavailable("the customer is parked, so their address may be out of date"));
+        }
+        // An event under a visitor's id could not undo an earlier opt-out.
+        let KnownCustomer { id: Some(customer), traits, subscriptions, .. } = known else { return Ok(None) };
+        let current = proven_trait(address.kind).and_then(|name| traits.get(name)).and_then(|value| {
+            let written = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            Some(self.list.destination(address.kind, &written, &traits)?.address)
+        });
+        let message = retry(|| self.calls.sent_message(&customer, send)).await.map_err(unavailable)?;
+        let message = message.filter(|message| self.clock.now().duration_since(message.at) <= LIFETIME);
+        let Some(message) = message.filter(|_| current.as_ref() == Some(&address)) else { return Ok(None) };
+        let SentMessage { version, journey, step, .. } = message.clone();
+        let asked = self.definitions.blocking(move |library, _| {
+            Ok(library.message_step(version, &journey, &step).and_then(|step| step.confirm.clone()))
+        });
+        Ok(asked.await.map_err(unavailable)?.map(|asked| Pending {
+            customer,
+            traits,
+            subscriptions,
+            address,
+            message,
+            asked,
+        }))
+    }
+
+    pub(super) async fn record_consent(&self, link: String, statement: String) -> Result<Answered, PreferencesError> {
+        let Some(Pending { customer, subscriptions, address, message, asked, .. }) = self.pending(&link).await? else {
+            return Ok(Answered::TooLate);
+        };
+        let (id, sent_at) = (message.id.to_string(), message.at.to_string());
+        // The profile keeps the source after the event has expired.
+        let source = format!("double opt-in by {}, message {id} sent {sent_at}", address.kind.name());
+        let on_channel = asked
+            .topic
+            .as_ref()
+            .and_then(|topic| self.definitions.newest().current().taxonomy.topic_on(topic, address.kind));
+        let on_channel =
+            on_channel.filter(|subject| subscriptions.get(subject).is_some_and(|stated| stated.at < message.at));
+        let subscription = asked.topic.iter().chain(&on_channel).map(|topic| {
+            let properties = [("topic", topic.as_str()), ("status", "subscribed"), ("source", &source)];
+            event(&format!("{EVENT_ID}{id} {topic}"), "Subscription Changed", &properties)
+        });
+        let proof = [
+            ("purpose", asked.purpose.as_str()),
+            ("status", "granted"),
+            ("source", &source),
+            ("address", &address.text),
+            ("message_id", &id),
+            ("statement", &statement),
+        ];
+        // The consent comes last, so that a journey which it starts finds the subscription.
+        let events = subscription.chain([event(&format!("{EVENT_ID}{id}"), "Consent Changed", &proof)]);
+        let events: Vec<_> = events.map(|event| IngestEvent { customer: customer.clone(), event }).collect();
+        match persist(&self.calls, &events.iter().collect::<Vec<_>>()).await.pop() {
+            Some(EventAnswer::Accepted(_)) => Ok(Answered::Recorded),
+            Some(EventAnswer::Duplicate) => Ok(Answered::Before),
+            Some(EventAnswer::Rejected { .. }) => Ok(Answered::TooLate),
+            _ => Err(unavailable("a confirmation has not been accepted yet")),
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! `kind: Brand`.
+
+use std::collections::BTreeMap;
+
+/// The name, look and wording of the pages that recipients see.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Brand")]
+pub struct BrandDocument {
+    /// Must be `default`, because a cluster has one brand.
+    pub id: String,
+    /// The company's name.
+    pub name: String,
+    /// The `https:` or `data:` URL of an image that is shown beside the name.
+    #[serde(default)]
+    pub logo: Option<String>,
+    /// The colour of the name and of buttons, such as `"#2c5a41"`.
+    #[serde(default)]
+    pub colour: Option<String>,
+    /// The colour of the page in light mode.
+    #[serde(default)]
+    pub background: Option<String>,
+    /// The company's postal address, for the footer.
+    #[serde(default)]
+    pub address: Option<String>,
+    /// The `https:` URL of the company's legal notice.
+    #[serde(default)]
+    pub imprint_url: Option<String>,
+    /// The `https:` URL of the company's privacy policy.
+    #[serde(default)]
+    pub privacy_url: Option<String>,
+    /// The language for recipients whose own language has no texts. Defaults to `en`.
+    #[serde(default)]
+    pub language: Option<String>,
+    /// Texts that replace the built-in ones or add a language, by language code and name.
+    #[serde(default)]
+    pub texts: BTreeMap<String, BTreeMap<String, String>>,
+}

@@ -1,0 +1,88 @@
+//! The brand of the recipient's pages.
+
+use std::collections::BTreeMap;
+
+use baton_model::brand::{Brand, Rgb, Text};
+use baton_model::language::Language;
+
+use crate::document::topic::{DESCRIPTION_MAX, NAME_MAX};
+use crate::document::{Body, Document};
+use crate::error::{Faults, Reporter};
+use crate::nearest::{nearest, one_of};
+use crate::publish::reporter;
+use crate::publish::topic_texts::{check_shown, language};
+use crate::text::path::Path;
+
+/// The id of the only brand.
+const ID: &str = "default";
+
+/// The longest URL. A logo in a `data:` URL is part of every page.
+const URL_BYTES_MAX: usize = 64 * 1024;
+
+/// The brand, if the document is one.
+pub(crate) fn compile(document: &Document, faults: &mut Faults) -> Option<Brand> {
+    let Body::Brand(body) = &document.body else { return None };
+    let (reporter, field) = (&mut reporter(document, faults), |name| Path::root().field(name));
+    if body.id != ID {
+        reporter.add(&field("id"), format!("a cluster has only one brand: write `id: {ID}`"));
+    }
+    check_shown(Some(&body.name), (&Path::root(), "name"), NAME_MAX, reporter);
+    check_shown(body.address.as_ref(), (&Path::root(), "address"), DESCRIPTION_MAX, reporter);
+    for (name, url) in [("logo", &body.logo), ("imprint_url", &body.imprint_url), ("privacy_url", &body.privacy_url)] {
+        let is_allowed = |url: &str| url.starts_with("https://") || (name == "logo" && url.starts_with("data:image/"));
+        if url.as_ref().is_some_and(|url| !is_allowed(url) || url.len() > URL_BYTES_MAX) {
+            reporter.add(
+                &field(name),
+                format!("expected a URL that begins with `https://`, of at most {URL_BYTES_MAX} bytes"),
+            );
+        }
+    }
+    let [colour, background] = [("colour", &body.colour), ("background", &body.background)].map(|(name, written)| {
+        let colour = written.as_deref().and_then(rgb);
+        // Without quotes, YAML reads the colour as a comment.
+        if colour.is_none() && document.tree.get(name).is_some() {
+            reporter.add(&field(name), "expected a colour with six digits in quotes, such as `\"#2c5a41\"`");
+        }
+        colour
+    });
+    let links = [(Text::Imprint, &body.imprint_url), (Text::Privacy, &body.privacy_url)];
+    let brand = Brand {
+        name: Some(body.name.clone()),
+        logo: body.logo.clone(),
+        colour,
+        background,
+        address: body.address.clone(),
+        links: links.into_iter().filter_map(|(label, url)| Some((label, url.clone()?))).collect(),
+        language: body.language.as_ref().and_then(|tag| language(tag, &field("language"), reporter)),
+        texts: body.texts.iter().filter_map(|(tag, written)| texts(tag, written, reporter)).collect(),
+    };
+    if brand.language.as_ref().is_some_and(|language| !brand.speaks(language)) {
+        reporter.add(&field("language"), "there are no texts in this language: add them under `texts`");
+    }
+    Some(brand)
+}
+
+fn texts(
+    tag: &str,
+    written: &BTreeMap<String, String>,
+    reporter: &mut Reporter<'_>,
+) -> Option<(Language, BTreeMap<String, String>)> {
+    let path = Path::root().field("texts").field(tag);
+    let names: Vec<_> = Text::ALL.iter().map(|text| text.name()).collect();
+    for (name, text) in written {
+        if names.contains(&name.as_str()) {
+            check_shown(Some(text), (&path, name), DESCRIPTION_MAX, reporter);
+        } else {
+            let expected = nearest(name, &names).map_or_else(|| one_of(&names), |meant| format!("`{meant}`"));
+            reporter.add(&path.field(name), format!("unknown text `{name}`: expected {expected}"));
+        }
+    }
+    Some((language(tag, &path, reporter)?, written.clone()))
+}
+
+fn rgb(text: &str) -> Option<Rgb> {
+    let digits =
+        text.strip_prefix('#').filter(|it| it.len() == 6 && it.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
+    let [_, colour @ ..] = u32::from_str_radix(digits, 16).ok()?.to_be_bytes();
+    Some(colour)
+}

@@ -1,0 +1,62 @@
+//! Warnings about broadcasts that some of their audience will not get.
+
+use jiff::Timestamp;
+use jiff::tz::{Offset, TimeZone};
+
+use crate::broadcast::Broadcast;
+use crate::definitions::Definitions;
+use crate::document::{Document, Kind};
+use crate::error::{DocumentError, Faults};
+use crate::publish::reporter;
+use crate::text::path::Path;
+
+/// The offsets of the world's time zones, in quarters of an hour.
+const QUARTERS: std::ops::RangeInclusive<i32> = -12 * 4..=14 * 4;
+
+/// The warnings about the `changed` documents, if `next` replaces `before` at the time `now`.
+pub fn late_broadcasts(
+    changed: &[Document],
+    (before, next): (&Definitions, &Definitions),
+    now: Timestamp,
+) -> Vec<DocumentError> {
+    let (mut warnings, path) = (Faults::default(), Path::root().join("entry.schedule.at"));
+    for document in changed.iter().filter(|document| document.kind == Kind::Journey) {
+        let Some(journey) = next.journeys.get(document.id.as_str()) else { continue };
+        let Some(broadcast) = journey.entry.broadcast() else { continue };
+        let mut reporter = reporter(document, &mut warnings);
+        let earlier = before.journeys.get(&journey.id).and_then(|earlier| earlier.entry.broadcast());
+        let is_ahead = earlier.is_some_and(|earlier| earlier.date.is_some() && passed(earlier, now).is_none());
+        if before.knows(&journey.id) && !is_ahead {
+            let message = "customers who have entered this journey before will not enter again: to send them another \
+                           broadcast, give it a new id";
+            reporter.add(&path, message);
+        }
+        if broadcast.date.is_none() {
+            let message = match next.scheduled_since.get(&journey.id).filter(|since| **since < now) {
+                None => "publishing starts this broadcast immediately".to_owned(),
+                Some(since) => format!(
+                    "this broadcast began at {since:.0}, so new members of its audience can miss it: to reach them, choose \
+                     a future time"
+                ),
+            };
+            reporter.add(&path, message);
+        } else if let Some(zones) = passed(broadcast, now) {
+            let message = format!(
+                "this time has already passed {zones}, so customers there can miss the broadcast: choose a later time \
+                 or `now`, or count them with `baton journey audience`"
+            );
+            reporter.add(&path, message);
+        }
+    }
+    warnings.finish(()).err().unwrap_or_default()
+}
+
+/// Describes the time zones in which a broadcast has begun, if there are any.
+fn passed(broadcast: &Broadcast, now: Timestamp) -> Option<String> {
+    let has_begun =
+        |offset: &Offset| broadcast.period(now, &TimeZone::fixed(*offset)).is_some_and(|(first, _)| first < now);
+    let offsets = || QUARTERS.filter_map(|quarters| Offset::from_seconds(quarters * 15 * 60).ok());
+    let westernmost = offsets().find(has_begun)?;
+    let is_everywhere = offsets().next() == Some(westernmost);
+    Some(if is_everywhere { "in every time zone".to_owned() } else { format!("from UTC{westernmost} eastwards") })
+}

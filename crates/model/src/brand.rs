@@ -1,0 +1,70 @@
+//! How the pages that recipients see look and read.
+
+mod texts;
+
+use std::collections::BTreeMap;
+
+use crate::language::Language;
+pub use texts::{LANGUAGES, Text};
+
+/// A colour's red, green and blue.
+pub type Rgb = [u8; 3];
+
+/// A company's name, look and wording. The default has only the built-in texts.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Brand {
+    /// The company's name.
+    pub name: Option<String>,
+    /// The URL of its logo.
+    pub logo: Option<String>,
+    /// The colour of its name and of buttons.
+    pub colour: Option<Rgb>,
+    /// The colour of the page in light mode.
+    pub background: Option<Rgb>,
+    /// A line of the footer.
+    pub address: Option<String>,
+    /// The labels and URLs of the footer's links.
+    pub links: Vec<(Text, String)>,
+    /// The language for recipients who want none of the available ones.
+    pub language: Option<Language>,
+    /// Its own texts, by language and name.
+    pub texts: BTreeMap<Language, BTreeMap<String, String>>,
+}
+
+/// The name and description of a topic in one language.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TopicTranslation {
+    /// The name that customers see.
+    pub name: String,
+    /// The description that customers see below the name.
+    #[serde(default)]
+    pub description: Option<String>,
+}
+
+impl Brand {
+    /// Whether there are texts in a language, or in one that it is a variant of.
+    pub fn speaks(&self, language: &Language) -> bool {
+        language.nearest(|it| self.texts.contains_key(it) || built_in(it).is_some()).is_some()
+    }
+
+    /// A text in a language: the brand's own, or the built-in one, or else the English one.
+    pub fn text(&self, text: Text, language: &Language) -> &str {
+        let find = |language: &Language| {
+            let own = self.texts.get(language).and_then(|texts| texts.get(text.name()));
+            own.map(String::as_str).or_else(|| Some(text.built_in()[built_in(language)?]))
+        };
+        language
+            .nearest(|it| find(it).is_some())
+            .or_else(|| Language::new(LANGUAGES[0]))
+            .as_ref()
+            .and_then(find)
+            .unwrap_or(text.built_in()[0])
+    }
+}
+
+/// The position of a language among the built-in ones.
+fn built_in(language: &Language) -> Option<usize> {
+    let tag = language.to_string();
+    LANGUAGES.iter().position(|known| *known == tag)
+}

@@ -1,0 +1,10 @@
+//! The links of a message that lead to a form on the public listener.
+
+/// What the form behind a link records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FormLink {
+    /// This answer to the message's survey.
+    Answer(u8),
+    /// The consent that the message asks to confirm.
+    Confirmation,
+}

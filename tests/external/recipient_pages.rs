@@ -1,0 +1,42 @@
+//! The recipient's pages in Chromium, with the documents of their guide. `recipient_pages/walk.mjs` uses them at phone width.
+
+use baton_local_cluster::{Config, LocalCluster};
+use serde_json::json;
+use tests::binary::baton;
+use tests::caller::Caller;
+use tests::curl::public_address;
+use tests::page;
+
+use crate::Skipped;
+use crate::console::{install, walk};
+
+const WELCOME: &str = "
+kind: Journey
+id: welcome
+category: marketing
+topic: weekly
+purpose: marketing
+entry: {event: Consent Changed}
+steps: [{id: send, message: {channel: email, template: welcome, ask: {question: effort, scale: [1, 2]}}}]
+---
+{kind: Template, id: welcome, subject: Welcome, text: '{{ unsubscribe_url }} {{ message.answers[0].url }}'}
+";
+
+pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
+    let folder = tempfile::tempdir().unwrap();
+    install(folder.path()).await?;
+    let mut config = Config::new(baton(), 1);
+    let settings = format!(
+        "telemetry.json = true\npublic = {{listen = '127.0.0.1:0', url = 'https://news.shop.example'}}\n\
+         delivery.providers.file = {{type = 'file', path = '{}/messages.jsonl'}}\ndelivery.channels.email.providers = ['file']",
+        folder.path().display()
+    );
+    (config.shard_count, config.every_node.settings) = (1, settings.parse().unwrap());
+    let cluster = LocalCluster::start(config).await.unwrap();
+    let (operator, guide) = (Caller::to(cluster.node(1).endpoint()), page::read("docs/guides/recipient-pages.md"));
+    let documents = page::blocks(&guide).into_iter().filter(|(language, _)| *language == "yaml").map(|(_, text)| text);
+    operator.applies(&documents.chain([WELCOME]).collect::<Vec<_>>().join("\n---\n")).await;
+    let origin = format!("http://{}", public_address(cluster.node(1).log()));
+    let stage = json!({"baton": baton(), "endpoint": operator.endpoint, "origin": origin});
+    Ok(walk(folder.path(), include_str!("recipient_pages/walk.mjs"), &stage).await)
+}
