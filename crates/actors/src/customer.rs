@@ -121,10 +121,12 @@ impl ActiveCustomer {
         self.in_flight.get()
     }
 
-    /// Gives the customer's rows to the warm standby.
+    /// Gives the customer's rows to the warm standby. It runs in the shard's actor, which a panic must not stop.
     pub(crate) fn hand_off(&self, standby: &WarmStandby) {
         let rows = match &*self.state.borrow() {
-            State::Ready(customer) if !customer.is_erased() => Some(CustomerRows::of(customer)),
+            State::Ready(customer) if !customer.is_erased() => {
+                catch_unwind(AssertUnwindSafe(|| CustomerRows::of(customer))).ok()
+            }
             _ => None,
         };
         standby.take_hand_off(&self.id, self.context.epoch, rows);
