@@ -95,13 +95,13 @@ fn a_file_that_does_not_parse_is_a_finding() {
 
 #[test]
 fn an_exception_excuses_its_finding_and_is_reported_when_it_excuses_none() {
-    let found = Finding { check: "file_length", ..Finding::new("src/long.rs", 401, "401 lines", "split") };
-    let row = |path| Exception { check: "file_length", path, mentions: "lines", reason: "a test" };
+    let found = Finding { check: "unfinished", ..Finding::new("src/stub.rs", 7, "a stub", "finish it") };
+    let row = |path| Exception { check: "unfinished", path, mentions: "stub", reason: "a test" };
 
-    assert_eq!(exceptions::apply(&[row("src/long.rs")], vec![found.clone()]), []);
+    assert_eq!(exceptions::apply(&[row("src/stub.rs")], vec![found.clone()]), []);
 
     let kept = exceptions::apply(&[row("src/other.rs")], vec![found.clone()]);
     assert_eq!(kept[0], found);
-    assert_eq!(kept[1].what, "the exception from file_length for `src/other.rs` excuses nothing");
+    assert_eq!(kept[1].what, "the exception from unfinished for `src/other.rs` excuses nothing");
     assert_eq!(kept.len(), 2);
 }
