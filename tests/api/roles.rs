@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_local_cluster::Node;
-use baton_model::access::{METHODS, Method, Need, Role};
+use baton_model::access::{Method, Need, Role};
+use baton_wire::methods::{self, METHODS};
 use prost_reflect::DescriptorPool;
 use serde_json::Value;
 use tests::caller::Caller;
@@ -116,7 +117,7 @@ async fn everybody_may_do_what_the_table_says() {
         callers.push((admin.with_key(&format!("create as-{0} --role {0}", roles[0])).await, Ok(roles)));
     }
     for (caller, roles) in callers {
-        let expected = |path: &str| match (Method::of(path).need, &roles) {
+        let expected = |path: &str| match (methods::by_path(path).need, &roles) {
             (Need::Nothing, _) | (Need::AnyKey, Ok(_)) | (Need::WriteKey, Err("ROLE_REQUIRED")) => None,
             (_, Err(refusal)) => Some(*refusal),
             (need, Ok(roles)) => need.roles().iter().all(|role| !roles.contains(role)).then_some("ROLE_REQUIRED"),

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use axum::http::HeaderMap;
 use axum::http::header::{AUTHORIZATION, COOKIE, HOST};
 use axum::http::uri::Authority;
-use baton_model::access::{Method, Person, Principal, Refusal, Transport};
+use baton_model::access::{Person, Principal, Refusal, Transport};
 use baton_net::Origin;
 use baton_ports::gatekeeper::Visit;
+use baton_wire::methods;
 use jiff::SignedDuration;
 use sha2::{Digest, Sha256};
 
@@ -64,7 +65,8 @@ impl Caller {
         person: Option<Arc<Person>>,
     ) -> Result<Visitor, Refusal> {
         let Origin { transport, address: from, .. } = *self.origin;
-        let visit = Visit { method: Method::of(PAGES), transport, from, key: key.clone(), person: person.clone() };
+        let visit =
+            Visit { method: methods::by_path(PAGES), transport, from, key: key.clone(), person: person.clone() };
         let principal = self.node.gatekeeper().admit(&visit)?;
         if principal == Principal::Anonymous && (!self.names_an_address() || self.node.single_sign_on().is_some()) {
             return Err(Refusal::NoKey);
@@ -137,7 +139,7 @@ impl Caller {
 impl Visitor {
     /// Whether the API would let them call that method. It decides again when they do.
     pub(crate) fn may(&self, method: &str) -> bool {
-        self.principal.may(Method::of(method).need)
+        self.principal.may(methods::by_path(method).need)
     }
 
     /// What a form carries to show that it comes from a page that was made for them.

@@ -9,9 +9,10 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::serve::IncomingStream;
-use baton_model::access::{Method, Refusal, Transport};
+use baton_model::access::{Refusal, Transport};
 use baton_net::{Certificates, Origin};
 use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper, Visit};
+use baton_wire::methods;
 
 use crate::connections::BoundedListener;
 
@@ -42,7 +43,7 @@ pub(crate) async fn guard(
 ) -> Response {
     let key = request.headers().get(AUTHORIZATION).and_then(|value| Visit::key_in(value.as_bytes()));
     let visit = Visit {
-        method: Method::of(request.uri().path()),
+        method: methods::by_path(request.uri().path()),
         transport: origin.transport,
         from: origin.address,
         key,

@@ -19,13 +19,14 @@ use axum::http::header::{ORIGIN, RETRY_AFTER};
 use axum::http::{HeaderMap, HeaderValue, Method as Verb, StatusCode};
 use axum::response::Response;
 use axum::routing::{get, post};
-use baton_model::access::{Key, Method, Principal, Refusal};
+use baton_model::access::{Key, Principal, Refusal};
 use baton_net::Origin;
 use baton_ports::events::IngestEvent;
 use baton_ports::gatekeeper::{Gatekeeper, Visit};
 use baton_ports::intake::{Identity, Intake, Posted, Unreadable};
 use baton_telemetry::trace::Span;
 use baton_wire::event::{CustomerEvent, EventError};
+use baton_wire::methods;
 use baton_wire::segment::{self, Call, Endpoint};
 use ring::rand::{SystemRandom, generate};
 use serde_json::json;
@@ -115,7 +116,7 @@ impl SegmentApi {
         secret: Option<String>,
     ) -> Result<Arc<Key>, Refusal> {
         let visit = Visit {
-            method: Method::of(route),
+            method: methods::by_path(route),
             transport: origin.transport,
             from: origin.address,
             key: secret,

@@ -20,13 +20,14 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
-use baton_model::access::{Method, Principal, Refusal};
+use baton_model::access::{Principal, Refusal};
 use baton_model::source::SourceCounts;
 use baton_net::Origin;
 use baton_ports::gatekeeper::{Gatekeeper, Visit};
 use baton_ports::webhooks::{Proof, WebhookReceipt, WebhookRequest, Webhooks};
 use baton_telemetry::trace::Span;
 use baton_wire::limits::PAYLOAD_BYTES_MAX;
+use baton_wire::methods;
 use serde_json::json;
 
 use crate::answer::{self, Refused};
@@ -94,8 +95,13 @@ impl WebhookApi {
         let mut query = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
         let in_query = || query.find(|(name, _)| name == "access_token").map(|(_, key)| key.into_owned());
         let key = write_key::in_headers(&head.headers).or_else(in_query);
-        let visit =
-            Visit { method: Method::of(ROUTE), transport: origin.transport, from: origin.address, key, person: None };
+        let visit = Visit {
+            method: methods::by_path(ROUTE),
+            transport: origin.transport,
+            from: origin.address,
+            key,
+            person: None,
+        };
         let principal = self.gatekeeper.admit(&visit)?;
         match &principal {
             // Senders of CloudEvents name themselves there, without a scheme.

@@ -6,14 +6,11 @@
 mod admission;
 mod browser;
 mod keyring;
-mod methods;
+mod method;
 mod role;
 
 pub use admission::{Attempt, Person, Principal, Refusal, Transport};
 pub use browser::{Browser, NoOrigin, SigningSecret, WebOrigin};
 pub use keyring::{KEY_PREFIX, Key, KeyError, KeyHash, Keyring};
-pub use methods::{METHODS, Method, Need};
+pub use method::{Method, Need};
 pub use role::{Role, UnknownRole};
-
-#[cfg(test)]
-mod tests;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::access::Method;
 use baton_ports::readiness::Readiness;
+use baton_wire::methods;
 use tokio::sync::watch;
 use tonic_health::ServingStatus;
 use tonic_health::pb::health_server::HealthServer;
@@ -44,7 +44,7 @@ impl Health {
     }
 
     async fn tell(&self, status: ServingStatus) {
-        for name in Method::services().into_iter().chain([""]) {
+        for name in methods::services().into_iter().chain([""]) {
             self.reporter.set_service_status(name, status).await;
         }
     }

@@ -14,8 +14,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use baton_model::access::Method;
 use baton_net::Incoming;
+use baton_wire::methods;
 use baton_wire::pb::FILE_DESCRIPTOR_SET;
 use futures::future::BoxFuture;
 use tonic::service::RoutesBuilder;
@@ -111,7 +111,7 @@ fn add_reflection(routes: &mut RoutesBuilder) -> Result<(), ServerError> {
         let builder = tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
-        let names = Method::services().into_iter().chain([HEALTH_SERVICE, own]);
+        let names = methods::services().into_iter().chain([HEALTH_SERVICE, own]);
         names.fold(builder, tonic_reflection::server::Builder::with_service_name)
     };
     routes.add_service(reflection(REFLECTION_SERVICE).build_v1().map_err(ServerError::Reflection)?);

@@ -25,6 +25,7 @@ pub mod instant;
 pub mod json;
 pub mod limits;
 pub mod message;
+pub mod methods;
 pub mod pb;
 pub mod profile;
 pub mod proposal;

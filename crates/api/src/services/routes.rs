@@ -1,8 +1,8 @@
 //! Adds the services to a port.
 
-use baton_model::access::Method;
 use baton_rpc::events::EventService;
 use baton_rpc::server::routes::{Port, PortRoutes};
+use baton_wire::methods;
 use baton_wire::pb::admin::v1::access_service_server::{self, AccessServiceServer};
 use baton_wire::pb::admin::v1::backup_service_server::{self, BackupServiceServer};
 use baton_wire::pb::admin::v1::cluster_service_server::{self, ClusterServiceServer};
@@ -38,7 +38,7 @@ impl Api {
                 routes.add(server.max_encoding_message_size(response_max));
             }};
         }
-        for name in Method::services() {
+        for name in methods::services() {
             match name {
                 event_service_server::SERVICE_NAME => {
                     add!(EventServiceServer, EventService::new(self.router(port), routes.observer(), routes.ending()));

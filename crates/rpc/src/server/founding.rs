@@ -6,10 +6,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use baton_model::access::Method;
 use baton_model::ids::ClusterId;
 use baton_net::Incoming;
 use baton_ports::errors::{ClusterError, MembershipError};
+use baton_wire::methods;
 use baton_wire::pb::admin::v1 as pb;
 use futures::future::BoxFuture;
 use tonic::body::Body;
@@ -96,7 +96,7 @@ impl FoundingServer {
             let mut routes = Routes::builder();
             add_reflection(&mut routes)?;
             let service = InitOnly { found: self.found };
-            let routes = Method::services().into_iter().fold(routes.routes().into_axum_router(), |routes, name| {
+            let routes = methods::services().into_iter().fold(routes.routes().into_axum_router(), |routes, name| {
                 routes.route_service(&format!("/{name}/{{*method}}"), service.clone())
             });
             let server = tonic::transport::Server::builder();

@@ -4,10 +4,11 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use baton_model::access::{Method, Need, Principal, Refusal, Role, Transport};
+use baton_model::access::{Need, Principal, Refusal, Role, Transport};
 use baton_net::{Incoming, Origin};
 use baton_ports::gatekeeper::{FAILURE_DELAY, Visit};
 use baton_wire::credential::Credential;
+use baton_wire::methods;
 use futures::future::{BoxFuture, ready};
 use futures::{FutureExt, StreamExt};
 use tokio::sync::Semaphore;
@@ -126,7 +127,7 @@ fn admit(
     if origin.is_surplus {
         return Err(Refusal::Connections);
     }
-    let (gatekeeper, method) = (Arc::clone(&entrance.gatekeeper), Method::of(request.uri().path()));
+    let (gatekeeper, method) = (Arc::clone(&entrance.gatekeeper), methods::by_path(request.uri().path()));
     let key = request.headers().get(AUTHORIZATION).and_then(|value| Visit::key_in(value.as_bytes()));
     let visit = Visit {
         method,

@@ -4,8 +4,8 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use baton_model::access::Method;
 use baton_telemetry::trace::Span;
+use baton_wire::methods;
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 use tonic::body::Body;
@@ -67,7 +67,7 @@ fn span(request: &http::Request<Body>, port: Port) -> Span {
         return Span::default();
     }
     // The name comes from the table, because the path of an unknown method is the caller's text.
-    Span::server(Method::of(request.uri().path()).path.trim_start_matches('/'), request.headers())
+    Span::server(methods::by_path(request.uri().path()).path.trim_start_matches('/'), request.headers())
 }
 
 /// `/baton.v1.EventService/Ingest` without its package.

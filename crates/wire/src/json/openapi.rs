@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::access::{Method, Role};
+use baton_model::access::Role;
 use prost_reflect::{FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, MethodDescriptor};
 use serde_json::{Map, Value, json};
 
 use super::JsonMethod;
+use crate::methods;
 
 /// The body of every error.
 const STATUS: &str = "google.rpc.Status";
@@ -61,7 +62,7 @@ impl JsonMethod {
 fn path(method: &MethodDescriptor, schemas: &mut Schemas) -> (String, Value) {
     let service = method.parent_service();
     let path = format!("/{}/{}", service.full_name(), method.name());
-    let needs = match Method::of(&path).need.roles() {
+    let needs = match methods::by_path(&path).need.roles() {
         [] => "Any API key can call this method.".to_owned(),
         roles => format!("Requires the {} role.", Role::join(roles, " or ")),
     };
@@ -146,14 +147,13 @@ fn comment(file: &FileDescriptor, path: &[i32]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use baton_model::access::METHODS;
 
     use super::*;
 
     #[test]
     fn every_unary_method_is_described_and_every_reference_leads_somewhere() {
         let document = openapi();
-        let unary = METHODS.iter().filter(|method| method.path.starts_with("/baton.") && !method.is_stream);
+        let unary = methods::METHODS.iter().filter(|method| method.path.starts_with("/baton.") && !method.is_stream);
         let mut expected: Vec<&str> = unary.map(|method| method.path).collect();
         expected.sort_unstable();
         assert_eq!(document["paths"].as_object().unwrap().keys().collect::<Vec<_>>(), expected);

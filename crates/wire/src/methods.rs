@@ -1,37 +1,9 @@
-//! The one table of what each gRPC method and HTTP route needs. `tests/api/roles.rs` holds it against the protos and a real node,
-//! and generates the role table of `docs/operations/security.md` from it.
+//! The role table: what each gRPC method and HTTP route requires of its caller. `tests/api/roles.rs` checks it against
+//! the protos and a real node, and generates the table in `docs/operations/security.md` from it.
 
 use std::collections::BTreeSet;
 
-use super::Role;
-
-/// What a caller has to show.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Need {
-    /// Nothing, not even TLS: probes, and links, webhooks and inboxes, which have a proof of their own.
-    Nothing,
-    /// A key, whatever its roles; but no browser key.
-    AnyKey,
-    /// A key that includes one of these roles.
-    OneOf(&'static [Role]),
-    /// An admin's key even while the cluster is open: or a stranger would make one that outlasts its closing.
-    AdminAlways,
-    /// A key that includes `ingest`, or a browser key, even while the cluster is open: the whole world reaches the port.
-    WriteKey,
-    /// The same, but no browser key.
-    SecretWriteKey,
-}
-
-/// A row of the table.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Method {
-    /// Of a gRPC method, or an HTTP route.
-    pub path: &'static str,
-    /// What it needs.
-    pub need: Need,
-    /// It may stay open for long.
-    pub is_stream: bool,
-}
+use baton_model::access::{Method, Need, Role};
 
 const INGEST: Need = Need::OneOf(&[Role::Ingest]);
 const READ: Need = Need::OneOf(&[Role::Read]);
@@ -189,37 +161,18 @@ pub const METHODS: &[Method] = &[
     unary("/providers/{provider}", Need::Nothing),
 ];
 
-/// What the table does not have is for admins alone.
+/// Only admins may call a method that is missing from the table.
 const UNLISTED: Method = unary("an unknown method", ADMIN);
 
-impl Method {
-    /// The full names of the gRPC services, such as `baton.v1.EventService`. Health, reflection and a node without a cluster use them.
-    pub fn services() -> BTreeSet<&'static str> {
-        let first_parts = METHODS.iter().filter_map(|method| method.path.split('/').nth(1));
-        first_parts.filter(|name| name.starts_with("baton.")).collect()
-    }
-
-    /// The row of a path.
-    pub fn of(path: &str) -> &'static Self {
-        METHODS.iter().find(|method| method.path == path).unwrap_or(&UNLISTED)
-    }
+/// The full names of the gRPC services, such as `baton.v1.EventService`.
+pub fn services() -> BTreeSet<&'static str> {
+    let first_parts = METHODS.iter().filter_map(|method| method.path.split('/').nth(1));
+    first_parts.filter(|name| name.starts_with("baton.")).collect()
 }
 
-impl Need {
-    /// The roles of which one is needed; none if any key will do.
-    pub fn roles(self) -> &'static [Role] {
-        match self {
-            Self::Nothing | Self::AnyKey => &[],
-            Self::OneOf(roles) => roles,
-            Self::AdminAlways => &[Role::Admin],
-            Self::WriteKey | Self::SecretWriteKey => &[Role::Ingest],
-        }
-    }
-
-    /// Whether it takes more than sending events and reading.
-    pub fn is_privileged(self) -> bool {
-        self.roles().iter().any(|role| !matches!(role, Role::Ingest | Role::Read | Role::Proposer))
-    }
+/// The row of a path. An unknown path requires the role `admin`.
+pub fn by_path(path: &str) -> &'static Method {
+    METHODS.iter().find(|method| method.path == path).unwrap_or(&UNLISTED)
 }
 
 const fn unary(path: &'static str, need: Need) -> Method {
@@ -229,3 +182,6 @@ const fn unary(path: &'static str, need: Need) -> Method {
 const fn stream(path: &'static str, need: Need) -> Method {
     Method { path, need, is_stream: true }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,12 +1,13 @@
-//! Keys over time, and at nodes that are out of touch.
+//! Which keys may call the methods of the table: in an open cluster, during a rotation, and at an isolated node.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::access::{Attempt, Browser, Key, KeyError, KeyHash, Keyring, Refusal, SigningSecret, Transport};
+use baton_model::text_id::KeyName;
 use jiff::{SignedDuration, Timestamp};
 
 use super::*;
-use crate::text_id::KeyName;
 
 const APPLY: &str = "/baton.v1.DefinitionService/Apply";
 
@@ -52,7 +53,7 @@ fn keyring_of_a_site() -> Keyring {
 }
 
 fn attempt(path: &str, secret: Option<u8>) -> Attempt {
-    let (need, key) = (Method::of(path).need, secret.map(|secret| KeyHash(vec![secret])));
+    let (need, key) = (by_path(path).need, secret.map(|secret| KeyHash(vec![secret])));
     Attempt { need, transport: Transport::Tls, key, now: at(1), is_closed: false, keyring_age: Duration::ZERO }
 }
 
