@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use baton_model::source::Stamp;
-use baton_ports::broker::{Broker, BrokerError, Partition, Reading};
+use baton_ports::broker::{Broker, BrokerError, Connection, Partition, Reading};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use rdkafka::ClientConfig;
@@ -17,7 +17,7 @@ use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, KafkaResult};
 use tokio::task::spawn_blocking;
 
-use crate::connection::{ANSWER_MAX, Connection};
+use crate::ANSWER_MAX;
 use client::Client;
 
 /// One cluster.

@@ -3,18 +3,23 @@
 //! [`kafka()`] and [`nats()`] turn a [`Connection`] into an implementation of the [`Broker`] port, which connects on
 //! first use. Kafka support uses librdkafka and requires the `kafka` feature.
 //!
-//! Of Baton's crates, this one may depend only on `baton-model` and `baton-ports`.
+//! Of Baton's crates, this one may depend only on `baton-model` and `baton-ports`. Only `baton-node` depends on it, so
+//! enabling the feature rebuilds little.
 
-mod connection;
 #[cfg(feature = "kafka")]
 mod kafka;
 mod nats;
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use baton_ports::broker::{Broker, BrokerError};
+use baton_ports::broker::{Broker, BrokerError, Connection};
 
-pub use connection::{Connection, Login, Mechanism, Tls};
+/// How long a broker may take to respond.
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+
+/// How long a fetch waits for a first record.
+const FETCH_WAIT: Duration = Duration::from_millis(200);
 
 /// A Kafka cluster; an error if this program was built without it.
 pub fn kafka(connection: &Connection) -> Result<Arc<dyn Broker>, BrokerError> {

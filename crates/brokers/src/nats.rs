@@ -21,12 +21,12 @@ use async_nats::jetstream::{self, ErrorCode};
 use async_nats::{Client, ConnectOptions};
 use baton_model::source::Stamp;
 use baton_model::text_id::SourceId;
-use baton_ports::broker::{Broker, BrokerError, FETCH_RECORDS_MAX, Partition, Reading};
+use baton_ports::broker::{Broker, BrokerError, Connection, FETCH_RECORDS_MAX, Login, Partition, Reading};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::sync::{Mutex, OnceCell};
 
-use crate::connection::{ANSWER_MAX, Connection, Login};
+use crate::ANSWER_MAX;
 use consumers::Consumers;
 use partition::NatsPartition;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use baton_brokers::{Connection, Login, Mechanism, Tls};
+use baton_ports::broker::{Connection, Login, Mechanism, Tls};
 use baton_providers::Secret;
 use baton_source::BrokerKind;
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::sync::Arc;
 
 use baton_config::{Config, SigningConfig};
-use baton_ports::broker::Broker;
+use baton_ports::broker::{Broker, BrokerError, Connection};
 use baton_source::{BrokerKind, Origin, Signature, Source, Topic};
 
 /// A connection to a broker cannot be used.
@@ -27,8 +27,11 @@ pub struct SourceCredentials {
 }
 
 impl SourceCredentials {
-    /// As configured. Nothing connects yet.
-    pub fn of(config: &Config) -> Result<Arc<Self>, ConnectionError> {
+    /// Reads them from the configuration. `client` creates the client of a broker, which does not connect yet.
+    pub fn of(
+        config: &Config,
+        client: fn(BrokerKind, Connection) -> Result<Arc<dyn Broker>, BrokerError>,
+    ) -> Result<Arc<Self>, ConnectionError> {
         let mut brokers = BTreeMap::new();
         for (name, configured) in &config.sources.connections {
             let unusable = |reason| ConnectionError { name: name.clone(), reason };
@@ -36,12 +39,7 @@ impl SourceCredentials {
                 File::open(file)
                     .map_err(|error| unusable(format!("`{key}`: cannot open {}: {error}", file.display())))?;
             }
-            let broker = match configured.r#type {
-                BrokerKind::Kafka => {
-                    baton_brokers::kafka(&configured.connection()).map_err(|error| unusable(error.0))?
-                }
-                BrokerKind::Nats => baton_brokers::nats(configured.connection()),
-            };
+            let broker = client(configured.r#type, configured.connection()).map_err(|error| unusable(error.0))?;
             brokers.insert(name.clone(), (configured.r#type, broker));
         }
         Ok(Arc::new(Self {

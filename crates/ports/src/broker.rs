@@ -2,12 +2,16 @@
 //!
 //! How far a partition is read is for its reader to know. After any error the reader opens it again from there.
 
+mod connection;
+
 use std::ops::Range;
 
 use baton_model::ids::Epoch;
 use baton_model::source::{Payload, Stamp};
 use baton_model::text_id::SourceId;
 use futures::future::BoxFuture;
+
+pub use connection::{Connection, Login, Mechanism, Tls};
 
 /// The most records of one fetch: as many events as one call to a shard takes.
 pub const FETCH_RECORDS_MAX: usize = 1_000;

@@ -27,7 +27,7 @@ pub mod durable;
 pub mod error;
 mod frame;
 mod group;
-#[cfg(any(test, feature = "test-disk"))]
+// Only tests use it. Behind a feature, it would make them rebuild every crate that depends on this one.
 pub mod power_loss;
 mod raft_log;
 mod read;

@@ -1,7 +1,5 @@
 //! Keys for accounts, and what a provider checks of a request that is made with them.
 
-use std::process::Command;
-
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::agreement::{self, ECDH_P256, EphemeralPrivateKey};
@@ -26,14 +24,9 @@ impl Pair {
         Self { pkcs8, public, algorithm: &signature::ECDSA_P256_SHA256_FIXED }
     }
 
+    /// A fixed key that protects nothing, because ring cannot generate RSA keys.
     pub(super) fn rsa() -> Self {
-        let pem = Command::new("openssl")
-            .args(["genpkey", "-algorithm", "RSA"])
-            .output()
-            .expect("openssl is installed")
-            .stdout;
-        let lines: String = std::str::from_utf8(&pem).unwrap().lines().filter(|line| !line.starts_with('-')).collect();
-        let pkcs8 = BASE64_STANDARD.decode(lines).unwrap();
+        let pkcs8 = include_bytes!("test-only-rsa.pk8").to_vec();
         let public = RsaKeyPair::from_pkcs8(&pkcs8).unwrap().public_key().as_ref().to_vec();
         Self { pkcs8, public, algorithm: &signature::RSA_PKCS1_2048_8192_SHA256 }
     }

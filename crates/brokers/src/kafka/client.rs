@@ -4,13 +4,11 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use baton_model::printable::one_line;
-use baton_ports::broker::BrokerError;
+use baton_ports::broker::{BrokerError, Connection, Login, Mechanism};
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::{ClientConfig, ClientContext};
-
-use crate::connection::{Connection, Login, Mechanism};
 
 /// So much of what librdkafka says is told.
 const REASON_CHARS_MAX: usize = 400;

@@ -16,7 +16,7 @@ use rdkafka::{ClientConfig, Message as _, Offset, TopicPartitionList};
 use tokio::sync::mpsc;
 
 use super::client::Client;
-use crate::connection::{ANSWER_MAX, FETCH_WAIT};
+use crate::{ANSWER_MAX, FETCH_WAIT};
 
 struct KafkaPartition(mpsc::Receiver<Result<Fetched, BrokerError>>);
 

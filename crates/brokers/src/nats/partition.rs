@@ -19,7 +19,7 @@ use tokio::task::coop::unconstrained;
 use tokio::time::timeout;
 
 use super::{extent, failed};
-use crate::connection::FETCH_WAIT;
+use crate::FETCH_WAIT;
 
 pub(super) struct NatsPartition {
     stream: Stream,

@@ -35,9 +35,11 @@ use baton_control::source_credentials::SourceCredentials;
 use baton_delivery::providers::Providers;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::Certificates;
+use baton_ports::broker::{Broker, BrokerError, Connection};
 use baton_ports::clock::Clock;
 use baton_ports::routing::PeerNode;
 use baton_rpc::peer::channels::{Caller, PeerChannels};
+use baton_source::BrokerKind;
 use baton_storage::records::NodeRecord;
 use baton_telemetry::Metrics;
 use baton_worker::background::Background;
@@ -62,7 +64,7 @@ pub(super) use self::servers::Servers;
 /// Refuses what [`start`] would refuse of a configuration, as far as that needs no folder to be opened and no port.
 pub(super) fn check(config: &Config) -> Result<(), StartError> {
     Providers::of(&config.delivery)?;
-    SourceCredentials::of(config)?;
+    SourceCredentials::of(config, broker_client)?;
     load_certificates(config)?;
     birth::check(config)
 }
@@ -70,7 +72,7 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
 /// Starts a node and returns when its servers listen.
 pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, StartError> {
     let providers = Providers::of(&config.delivery)?;
-    let credentials = SourceCredentials::of(&config)?;
+    let credentials = SourceCredentials::of(&config, broker_client)?;
     let certificates = load_certificates(&config)?;
     open_files::allow()?;
     let _held_until_servers_listen = free_ports::hold(&mut config)?;
@@ -122,6 +124,13 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
         failures,
         folder: config.storage.dir,
     })
+}
+
+fn broker_client(kind: BrokerKind, connection: Connection) -> Result<Arc<dyn Broker>, BrokerError> {
+    match kind {
+        BrokerKind::Kafka => baton_brokers::kafka(&connection),
+        BrokerKind::Nats => Ok(baton_brokers::nats(connection)),
+    }
 }
 
 /// How the node is, from now on.

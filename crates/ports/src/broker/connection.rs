@@ -1,13 +1,6 @@
-//! Where a broker is, and how Baton shows who it is.
+//! The address of a broker, and the credentials for it.
 
 use std::path::PathBuf;
-use std::time::Duration;
-
-/// How long a broker may take to answer a question.
-pub(crate) const ANSWER_MAX: Duration = Duration::from_secs(5);
-
-/// How long a fetch waits for a first record.
-pub(crate) const FETCH_WAIT: Duration = Duration::from_millis(200);
 
 /// One connection. It has no `Debug`, for the sake of its secrets.
 #[derive(Clone)]
