@@ -48,6 +48,11 @@ pub(super) enum Codec {
 impl Codec {
     /// What the inputs contain. `None` if they cannot express the value.
     pub(super) fn show(self, value: Option<&Value>) -> Option<Vec<String>> {
+        Some(self.split(value)?.iter().map(|part| unix_lines(part)).collect())
+    }
+
+    /// The part of the value for each input, with its original line breaks.
+    fn split(self, value: Option<&Value>) -> Option<Vec<String>> {
         let parts = |parts: &[&str]| Some(parts.iter().copied().map(str::to_owned).collect());
         let Some(value) = value else {
             return match self {
@@ -130,7 +135,7 @@ pub(super) fn unix_lines(text: &str) -> String {
 
 fn scalar(value: &Value) -> Option<String> {
     match value {
-        Value::String(text) => Some(unix_lines(text)),
+        Value::String(text) => Some(text.clone()),
         Value::Null => Some(String::new()),
         Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
         Value::Array(_) | Value::Object(_) => None,

@@ -214,6 +214,12 @@ fn schedules_that_the_form_cannot_show_are_described_too() {
     }
 }
 
+#[test]
+fn a_carriage_return_in_an_expression_survives_the_forms() {
+    let text = r#"{kind: Journey, id: test, steps: [{id: a, message: {template: b, vars: {sum: "1 +\r2"}}}]}"#;
+    assert_eq!(saved(text, &inputs(text)), text);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
