@@ -14,6 +14,10 @@ use crate::arena::SHARDS;
 /// has come, which differs by who led last.
 const KIND_MIN: u8 = 0x10;
 
+/// The counts of event names. A leader may store them while other nodes have already stopped, so only the cluster's own
+/// check compares them, at one position of the log.
+const EVENT_NAMES: u8 = 0x60;
+
 /// Plenty for what a test writes.
 const CACHE_BYTES: u64 = 8 << 20;
 
@@ -102,7 +106,9 @@ impl Disk {
             newest.iter().filter(|(group, _)| !is_list(group)).map(|(_, (generation, _))| generation - 1).sum();
         let rows = |(_, name): (u64, KeyspaceName)| -> Rows {
             let rows = store.open(&name).unwrap().range(KeyRange::all());
-            rows.map(|row| row.map(|row| (row.key, row.value)).unwrap()).filter(|(key, _)| key[0] >= KIND_MIN).collect()
+            rows.map(|row| row.map(|row| (row.key, row.value)).unwrap())
+                .filter(|(key, _)| key[0] >= KIND_MIN && key[0] != EVENT_NAMES)
+                .collect()
         };
         Self { groups: newest.into_iter().map(|(group, name)| (group, rows(name))).collect(), snapshots }
     }
