@@ -7,6 +7,8 @@ use std::error::Error;
 use std::path::Path;
 use std::{env, fs};
 
+use protox::prost_reflect::prost::Message as _;
+
 /// The contract.
 const PROTO_ROOT: &str = "../../proto";
 
@@ -52,7 +54,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut compiler = protox::Compiler::new([PROTO_ROOT])?;
     compiler.include_source_info(true).include_imports(true).open_files(PROTO_FILES)?;
     let out = env::var("OUT_DIR")?;
-    fs::write(Path::new(&out).join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
+    fs::write(Path::new(&out).join("descriptors.bin"), descriptors(&compiler))?;
     // A message knows its name, by which `json` finds its descriptor.
     let mut messages = tonic_prost_build::Config::new();
     messages.enable_type_names();
@@ -73,6 +75,20 @@ fn main() -> Result<(), Box<dyn Error>> {
         fs::write(&path, over_bytes(&fs::read_to_string(&path)?)?)?;
     }
     Ok(())
+}
+
+/// The encoded descriptors with their comments. Every command decodes them, and source positions without a comment
+/// would take most of that time.
+fn descriptors(compiler: &protox::Compiler) -> Vec<u8> {
+    let mut descriptors = compiler.file_descriptor_set();
+    for source in descriptors.file.iter_mut().filter_map(|file| file.source_code_info.as_mut()) {
+        source.location.retain(|location| {
+            location.leading_comments.is_some()
+                || location.trailing_comments.is_some()
+                || !location.leading_detached_comments.is_empty()
+        });
+    }
+    descriptors.encode_to_vec()
 }
 
 /// The generated clients and servers with unary calls over bytes.

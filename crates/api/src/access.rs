@@ -30,7 +30,7 @@ pub(crate) struct AccessService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::access_service_server::AccessService for AccessService {
     async fn create_key(&self, request: Request<pb::CreateKeyRequest>) -> Result<Response<pb::IssuedKey>, Status> {
         let here = async |request: pb::CreateKeyRequest| {

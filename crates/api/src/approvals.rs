@@ -26,7 +26,7 @@ pub(crate) struct ApprovalService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::approval_service_server::ApprovalService for ApprovalService {
     async fn list(
         &self,

@@ -92,7 +92,7 @@ struct Piece {
 /// The pieces of a part.
 type Pieces = BoxStream<'static, Result<pb::PartPiece, Status>>;
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::backup_service_server::BackupService for BackupService {
     type ReadPartStream = Pieces;
 

@@ -34,7 +34,7 @@ pub(crate) struct CatalogService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::catalog_service_server::CatalogService for CatalogService {
     async fn upload(
         &self,

@@ -72,7 +72,7 @@ pub(crate) struct ClusterService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::cluster_service_server::ClusterService for ClusterService {
     async fn get_cluster(&self, request: Request<pb::GetClusterRequest>) -> Result<Response<pb::Cluster>, Status> {
         let may_read = Pass::key_without_read(&request).is_none();

@@ -50,7 +50,7 @@ pub(crate) struct CustomerService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::customer_service_server::CustomerService for CustomerService {
     async fn get(&self, request: Request<pb::GetCustomerRequest>) -> Result<Response<pb::Customer>, Status> {
         let here = |request, customer| self.overview(request, customer);

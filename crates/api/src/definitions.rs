@@ -53,7 +53,7 @@ pub(crate) struct DefinitionService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::definition_service_server::DefinitionService for DefinitionService {
     async fn apply(&self, request: Request<pb::ApplyRequest>) -> Result<Response<pb::ApplyResponse>, Status> {
         answer(async {

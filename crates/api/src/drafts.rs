@@ -26,7 +26,7 @@ const ABANDONED_AFTER_DAYS: i64 = 30;
 
 pub(crate) struct DraftService(pub(crate) DefinitionService);
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::draft_service_server::DraftService for DraftService {
     async fn list(&self, request: Request<pb::ListDraftsRequest>) -> Result<Response<pb::ListDraftsResponse>, Status> {
         let deadline = self.admit(request.get_ref().workspace, &request)?;

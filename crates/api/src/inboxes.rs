@@ -23,6 +23,7 @@ use baton_rpc::server::pass::Pass;
 use baton_rpc::status::{Failure, answer};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
+use baton_wire::pb::v1::inbox_service_server::InboxService as _;
 use baton_wire::{fields, instant};
 use baton_worker::customers::LocalCustomers;
 use futures::future::try_join_all;
@@ -70,7 +71,7 @@ enum InboxAct {
     Dismissed,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::inbox_service_server::InboxService for InboxService {
     async fn create_key(&self, request: Request<pb::CreateInboxKeyRequest>) -> Result<Response<pb::InboxKey>, Status> {
         answer(async {

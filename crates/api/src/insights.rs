@@ -19,7 +19,7 @@ use crate::journeys::JourneyService;
 
 pub(crate) struct InsightService(pub(crate) JourneyService);
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::insight_service_server::InsightService for InsightService {
     async fn get_insights(&self, request: Request<pb::GetInsightsRequest>) -> Result<Response<pb::Insights>, Status> {
         let (metadata, _, request) = request.into_parts();

@@ -44,7 +44,7 @@ pub(crate) struct JourneyService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::journey_service_server::JourneyService for JourneyService {
     async fn list(
         &self,

@@ -56,7 +56,7 @@ pub(crate) struct MessageService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::message_service_server::MessageService for MessageService {
     async fn send(
         &self,

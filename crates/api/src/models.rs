@@ -78,7 +78,7 @@ enum Fitted {
     NotLearning,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::model_service_server::ModelService for ModelService {
     async fn list(&self, request: Request<pb::ListModelsRequest>) -> Result<Response<pb::ListModelsResponse>, Status> {
         answer(async {

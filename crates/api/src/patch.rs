@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use baton_control::definitions::requests::DocumentView;
-use similar::TextDiff;
+use similar::Algorithm;
+use similar::udiff::unified_diff;
 
 /// The diff from each published document to its new text.
 ///
@@ -27,17 +28,16 @@ pub(crate) fn patch(changes: &[(&DocumentView, &str)]) -> String {
         );
         let mut added = 0;
         for (published, text) in changes {
-            let diff = TextDiff::from_lines(published.text.as_str(), text);
+            // Unlike `TextDiff`, this function is not generic, so the algorithms are not compiled again here.
+            let hunk = unified_diff(Algorithm::default(), &published.text, text, published.text.len(), None);
+            let body = hunk.split_once('\n').map_or("", |(_header, body)| body);
             let before = (published.first_line as usize).saturating_sub(1);
-            for hunk in diff.unified_diff().context_radius(published.text.len()).iter_hunks() {
-                let (Some(first), Some(last)) = (hunk.ops().first(), hunk.ops().last()) else { continue };
-                let old = range(before + first.old_range().start, last.old_range().end - first.old_range().start);
-                let new_start = (before + first.new_range().start).saturating_add_signed(added);
-                let new = range(new_start, last.new_range().end - first.new_range().start);
-                let lines = hunk.to_string();
-                let _ = write!(patch, "@@ -{old} +{new} @@\n{}", lines.split_once('\n').map_or("", |(_, lines)| lines));
-            }
-            added += text.lines().count().cast_signed() - published.text.lines().count().cast_signed();
+            let old_lines = published.text.lines().count();
+            let new_lines = text.lines().count();
+            let old = range(before, old_lines);
+            let new = range(before.saturating_add_signed(added), new_lines);
+            let _ = write!(patch, "@@ -{old} +{new} @@\n{body}");
+            added += new_lines.cast_signed() - old_lines.cast_signed();
         }
     }
     patch

@@ -52,11 +52,14 @@ pub(crate) struct PeerService {
     pub(crate) ending: watch::Receiver<bool>,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::peer_service_server::PeerService for PeerService {
     type RaftStream = BoxStream<'static, Result<pb::RaftFrame, Status>>;
 
-    async fn raft(&self, request: Request<Streaming<pb::RaftFrame>>) -> Result<Response<Self::RaftStream>, Status> {
+    async fn raft(
+        &self,
+        request: Request<Streaming<pb::RaftFrame>>,
+    ) -> Result<Response<BoxStream<'static, Result<pb::RaftFrame, Status>>>, Status> {
         Ok(Response::new(transport::accept(&*self.inbox, request.into_inner(), self.ending.clone())))
     }
 

@@ -38,7 +38,7 @@ pub(crate) struct ProposalService {
     pub(crate) reviewing: Arc<Mutex<()>>,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::proposal_service_server::ProposalService for ProposalService {
     async fn create(&self, request: Request<pb::CreateProposalRequest>) -> Result<Response<pb::Proposal>, Status> {
         let here = |deadline, request| self.create_here(deadline, request);

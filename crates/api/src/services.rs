@@ -35,6 +35,7 @@ use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::health::vitals::Vitals;
 use baton_worker::scrub::Scrubber;
 use baton_worker::shards::Shards;
+use futures::future::BoxFuture;
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::Receiver;
 
@@ -117,26 +118,26 @@ impl Api {
 
     /// Checks the shards and reviews the journeys once a day, fits models, runs syncs, and stores the use of keys and the
     /// counts of event names, until the node stops.
-    pub fn periodic_work(&self) -> impl Future<Output = ()> + Send + use<> {
+    pub fn periodic_work(&self) -> BoxFuture<'static, ()> {
         let (check, note) = (self.cluster(Port::Public).check_daily(), self.keys().note_uses());
         let review = self.proposals(Port::Public).review_daily();
         let learn = self.models(Port::Public).learn_regularly();
         let count = Arc::clone(&self.names).store_regularly(Arc::clone(&self.customers));
         let sync = self.syncs(Port::Public).run_regularly();
-        async {
+        Box::pin(async {
             futures::join!(check, note, review, learn, count, sync);
-        }
+        })
     }
 
     /// Carries out the merges of this node's shards, until the node stops.
-    pub fn merge_customers(&self, work: Receiver<MergeWork>) -> impl Future<Output = ()> + Send + use<> {
+    pub fn merge_customers(&self, work: Receiver<MergeWork>) -> BoxFuture<'static, ()> {
         let (warnings, metrics) = (Arc::clone(&self.warnings), Arc::clone(&self.metrics));
-        Merger { service: self.customers(Port::Public), warnings, metrics }.run(work)
+        Box::pin(Merger { service: self.customers(Port::Public), warnings, metrics }.run(work))
     }
 
     /// Applies the retention of silent customers to this node's shards, until the node stops.
-    pub fn erase_silent_customers(&self) -> impl Future<Output = ()> + Send + use<> {
-        self.customers(Port::Public).erase_silent_customers()
+    pub fn erase_silent_customers(&self) -> BoxFuture<'static, ()> {
+        Box::pin(self.customers(Port::Public).erase_silent_customers())
     }
 
     fn forwarder(&self, port: Port) -> Forwarder {

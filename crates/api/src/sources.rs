@@ -45,7 +45,7 @@ pub(crate) struct SourceService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::source_service_server::SourceService for SourceService {
     async fn list(
         &self,

@@ -41,7 +41,7 @@ pub(crate) struct SuppressionService {
     pub(crate) forwarder: Forwarder,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::suppression_service_server::SuppressionService for SuppressionService {
     async fn list(
         &self,

@@ -91,7 +91,7 @@ struct List {
     is_stored: bool,
 }
 
-#[tonic::async_trait]
+#[baton_macros::grpc_service]
 impl pb::sync_service_server::SyncService for SyncService {
     async fn list(&self, request: Request<pb::ListSyncsRequest>) -> Result<Response<pb::ListSyncsResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(Failure::from)?;

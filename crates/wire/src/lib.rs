@@ -5,10 +5,25 @@
 //! functions of model types. Each kind of message has its own module.
 //!
 //! * [`pb`] contains the generated messages, clients and servers.
+//! * [`methods`] lists the role that each method requires.
 //! * [`json`] maps the API to JSON, and [`segment`] parses the payloads of Segment-compatible libraries.
 //! * [`summary`], [`explain`] and [`health`] produce the sentences that both the CLI and the console show.
 //!
 //! The crate has no state, and must not depend on any Baton crate except `baton-model`.
+//!
+//! # Compatibility
+//!
+//! Any release may add fields to the generated messages, and variants to their enums and `oneof`s. To keep your program
+//! compiling, end struct literals with `..Default::default()`, struct patterns with `..`, and matches with a wildcard
+//! arm. Programs that are already built keep working either way.
+//!
+//! ```
+//! use baton_wire::pb::v1::ApplyRequest;
+//!
+//! let request = ApplyRequest { dry_run: true, ..Default::default() };
+//! let ApplyRequest { dry_run, prune, .. } = request;
+//! assert!(dry_run && !prune);
+//! ```
 
 pub mod catch_up;
 pub mod comparable;

@@ -1,10 +1,10 @@
 //! Unary calls over bytes.
 //!
-//! tonic's client and server are generic over their messages, and so would be compiled again for each of some fifty methods, in each crate
+//! tonic's client and server are generic over their messages, and so would be compiled again for each method, in each crate
 //! that calls or serves them. Here messages are encoded before, and decoded after, one codec of bytes, with which tonic is compiled once.
 //! `build.rs` sends the generated clients and servers this way.
 
-use std::future::{Future, ready};
+use std::future::Future;
 
 use baton_model::redaction::SignedLinks;
 use bytes::{Buf, BufMut, Bytes};
@@ -41,8 +41,12 @@ where
     Ok(Response::from_parts(metadata, answer, extensions))
 }
 
-/// A method of a generated server.
-pub(crate) struct Method(Box<dyn FnMut(Request<Bytes>) -> Answer + Send>);
+/// A method of a generated server. Only decoding, the call and encoding are compiled for each method.
+pub(crate) struct Method {
+    request_name: fn() -> String,
+    response_name: fn() -> String,
+    handler: Box<dyn FnMut(Request<Bytes>) -> Result<Answer, Status> + Send>,
+}
 
 type Answer = BoxFuture<Response<Bytes>, Status>;
 
@@ -52,26 +56,15 @@ impl Method {
         S: UnaryService<Q, Response: Message + Name, Future: Future + Send + 'static> + Send + 'static,
         Q: Message + Name + Default,
     {
-        Self(Box::new(move |request| {
+        let handler = move |request: Request<Bytes>| -> Result<Answer, Status> {
             let (metadata, extensions, message) = request.into_parts();
-            let message = match extensions.get::<Credential>() {
-                Some(credential) => credential.stamp(&Q::full_name(), message),
-                None => message,
-            };
-            let message = match crate::request::decode(message) {
-                Ok(message) => message,
-                Err(status) => return Box::pin(ready(Err(status))),
-            };
-            let links = extensions.get::<SignedLinks>().cloned();
-            let answer = service.call(Request::from_parts(metadata, extensions, message));
-            Box::pin(async move {
-                let mut answer = answer.await?.map(|message| encoded(&message));
-                if let Some(links) = links {
-                    *answer.get_mut() = hide_links(&links, &S::Response::full_name(), answer.get_ref().clone())?;
-                }
-                Ok(answer)
-            })
-        }))
+            let response = service.call(Request::from_parts(metadata, extensions, crate::request::decode(message)?));
+            Ok(Box::pin(async move {
+                let (metadata, message, extensions) = response.await?.into_parts();
+                Ok(Response::from_parts(metadata, encoded(&message), extensions))
+            }))
+        };
+        Self { request_name: Q::full_name, response_name: S::Response::full_name, handler: Box::new(handler) }
     }
 }
 
@@ -79,8 +72,20 @@ impl UnaryService<Bytes> for Method {
     type Response = Bytes;
     type Future = Answer;
 
-    fn call(&mut self, request: Request<Bytes>) -> Answer {
-        (self.0)(request)
+    fn call(&mut self, mut request: Request<Bytes>) -> Answer {
+        if let Some(credential) = request.extensions().get::<Credential>() {
+            *request.get_mut() = credential.stamp(&(self.request_name)(), request.get_ref().clone());
+        }
+        let links = request.extensions().get::<SignedLinks>().cloned();
+        let response_name = self.response_name;
+        let started = (self.handler)(request);
+        Box::pin(async move {
+            let mut response = started?.await?;
+            if let Some(links) = links {
+                *response.get_mut() = hide_links(&links, &response_name(), response.get_ref().clone())?;
+            }
+            Ok(response)
+        })
     }
 }
 

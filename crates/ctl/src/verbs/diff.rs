@@ -3,13 +3,17 @@
 use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
-use similar::TextDiff;
+use similar::Algorithm;
+use similar::udiff::unified_diff;
 
 use super::delete::failure;
 use super::documents::{self, DocumentPaths};
 use super::journey::preview::effects;
 use super::validate::{answer, validate};
 use crate::{Answer, Connection, Exit, Failure};
+
+/// Unchanged lines that are shown before and after a change.
+const CONTEXT_LINES: usize = 3;
 
 /// Show what `apply` would change.
 #[derive(Debug, clap::Args)]
@@ -72,5 +76,5 @@ fn unified(pb::DocumentChange { name, text, published }: &pb::DocumentChange) ->
     if old == new {
         return format!("{name} differs only in its line endings");
     }
-    TextDiff::from_lines(&old, &new).unified_diff().header(&old_name, name).to_string().trim_end().to_owned()
+    unified_diff(Algorithm::default(), &old, &new, CONTEXT_LINES, Some((&old_name, name))).trim_end().to_owned()
 }

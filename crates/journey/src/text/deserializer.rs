@@ -133,12 +133,17 @@ impl<'de> Deserializer<'de> for Reader<'de> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, ReadError> {
-        let result = match &self.node.data {
-            Data::Map(_) => return self.deserialize_any(visitor),
-            Data::List(_) => self.here(Err(de::Error::invalid_type(Unexpected::Seq, &"a map of fields"))),
-            _ => self.deserialize_any(visitor),
+        // `deserialize_any` would also compile the visitor's `visit_seq` for every struct, which is never called.
+        let error: ReadError = match &self.node.data {
+            Data::Map(fields) => return self.here(visitor.visit_map(Entries { fields, next: 0 })),
+            Data::List(_) => de::Error::invalid_type(Unexpected::Seq, &"a map of fields"),
+            Data::Null => de::Error::invalid_type(Unexpected::Unit, &visitor),
+            Data::Bool(value) => de::Error::invalid_type(Unexpected::Bool(*value), &visitor),
+            Data::Int(number) => de::Error::invalid_type(Unexpected::Signed(*number), &visitor),
+            Data::Float(number) => de::Error::invalid_type(Unexpected::Float(*number), &visitor),
+            Data::Text(text) | Data::Digits(text) => de::Error::invalid_type(Unexpected::Str(text), &visitor),
         };
-        result.map_err(|error| error.showing_map(fields))
+        Err(error.placed(self.node.at).showing_map(fields))
     }
 
     numbers! {

@@ -56,7 +56,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-ingress", "baton-ctl", "baton", "baton-testkit"]),
     // Below the programs an error is a type.
     row(&["anyhow"],                                               &["baton-node", "baton-ctl", "baton", "baton-scenario", "xtask"]),
-    row(&["proc-macro2", "pulldown-cmark", "syn"],                 &["xtask"]),
+    row(&["proc-macro2", "pulldown-cmark", "syn"],                 &["baton-macros", "xtask"]),
     row(&["proptest"],                                             &["baton-testkit"]),
     row(&["hdrhistogram", "plotters"],                             &["baton"]),
     // Benches only.
