@@ -1,5 +1,7 @@
 //! The main job, on a few customers: `baton demo` ends with a report that holds together, decides the same twice, and logs nobody.
 
+mod failover;
+
 use std::process::{Command, Stdio};
 
 use baton_client::Client;
@@ -82,7 +84,9 @@ fn the_results_add_up(report: &Value) {
 #[test]
 fn the_report_fits_on_one_screen() {
     let output = Command::new(baton()).args(["demo", "--customers", "3"]).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let progress = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{progress}");
+    assert!(progress.contains("Replayed 50 %, up to 1997-") && progress.contains("Replayed 100 %"), "{progress}");
     let report = String::from_utf8(output.stdout).unwrap();
     let lines: Vec<&str> = report.lines().collect();
     assert!(lines.len() <= 24 && lines.iter().all(|line| line.chars().count() <= 100), "{report}");

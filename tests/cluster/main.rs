@@ -23,7 +23,6 @@ mod clock;
 mod closed;
 mod control_plane;
 mod deaths;
-mod demo;
 mod dev;
 mod erasure;
 mod exactness;

@@ -14,6 +14,7 @@ use super::customers::Shoppers;
 use super::events;
 use super::orders::Order;
 use super::stage::Stage;
+use super::tell;
 
 /// The shop hands its events over this often: often enough that morning and evening differ, seldom enough
 /// that events go in batches and many customers wake in each step.
@@ -72,17 +73,19 @@ pub(super) async fn replay(
     kill_leader_at: Option<Percent>,
 ) -> anyhow::Result<Replayed> {
     let batches = batches(orders, shoppers);
-    let bar = bar(batches.len());
+    let steps = batches.len();
+    let bar = bar(steps);
     let began = Instant::now();
     let mut replayed = Replayed { events: 0, ingest: Duration::ZERO, elapsed: Duration::ZERO };
     let mut last = None;
     let mut learn_at = batches.keys().next().map(|first| *first + LEARN_AFTER);
-    let kill_at = kill_leader_at.map(|percent| percent.step_of(batches.len()));
+    let kill_at = kill_leader_at.map(|percent| percent.step_of(steps));
     for (number, (at, events)) in batches.into_iter().enumerate() {
         if kill_at == Some(number) {
             let (advanced, killed) = tokio::join!(stage.advance(at), stage.kill_leader());
             advanced?;
-            bar.println(format!("Killed and restarted node {}", killed?));
+            let node = killed?;
+            bar.suspend(|| tell(&format!("Killed and restarted node {node}")));
         } else {
             stage.advance(at).await?;
         }
@@ -106,6 +109,11 @@ pub(super) async fn replay(
         }
         last = Some(at);
         bar.inc(1);
+        // The bar is drawn only on a terminal. A log gets one line for each tenth instead.
+        let tenths = (number + 1) * 10 / steps;
+        if bar.is_hidden() && tenths > number * 10 / steps {
+            tell(&format!("Replayed {} %, up to {}", tenths * 10, bar.message()));
+        }
     }
     if let Some(last) = last {
         stage.advance(last + AFTERWARDS).await?;

@@ -16,6 +16,7 @@ fn demo(more: &[&str]) -> Value {
     let output = Command::new(baton()).args(&arguments).output().unwrap();
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "baton {} ended with {}: {told}", arguments.join(" "), output.status);
+    assert_eq!(told.contains("Killed and restarted node"), more.contains(&"--kill-leader-at"), "{told}");
     let mut report: Value = serde_json::from_slice(&output.stdout).unwrap();
     for field in MAY_DIFFER {
         assert!(report.as_object_mut().unwrap().remove(field).is_some(), "{field} is not in the report");
