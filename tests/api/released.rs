@@ -4,15 +4,19 @@
 //! each customer.
 
 use std::path::Path;
+use std::sync::{LazyLock, Mutex};
 
+use baton_ctl::{Credentials, Endpoints, Exit, Surroundings, Verb};
+use clap::{Command, FromArgMatches as _, Subcommand as _};
 use serde_json::{Map, Value};
 use tempfile::TempDir;
+use tests::caller::Caller;
 use tests::curl::public_address;
 
 use crate::harness::{Node, eventually, get};
 
 /// The formats of which there is a data folder. A release that writes another one adds its own.
-const FORMATS: [u32; 2] = [3, 7];
+const FORMATS: [u32; 3] = [3, 7, 8];
 
 /// Phrases in the summaries that the releases printed, each with its current wording.
 const REWORDED: [(&str, &str); 6] = [
@@ -82,7 +86,9 @@ fn reworded(summary: &str) -> String {
 fn includes(now: &Value, then: &Value) -> bool {
     match (now, then) {
         (Value::Object(now), Value::Object(then)) => then.iter().all(|(name, then)| match (now.get(name), then) {
-            (Some(Value::String(now)), Value::String(then)) if name == "summary" => now.starts_with(&reworded(then)),
+            (Some(Value::String(now)), Value::String(then)) if name == "summary" => {
+                now == then || now.starts_with(&reworded(then))
+            }
             (now, then) => now.is_some_and(|now| includes(now, then)),
         }),
         (Value::Array(now), Value::Array(then)) => {
@@ -132,20 +138,31 @@ async fn check_opt_outs(node: &Node, opt_outs: &Value) {
     assert_eq!(get(public, &link[path..]).await.unwrap().status, 200);
 }
 
+/// Runs a command in this process, because starting the binary for each of the many calls would take minutes.
+async fn json_output(node: &Node, words: &[&str]) -> Value {
+    static PARSER: LazyLock<Mutex<Command>> =
+        LazyLock::new(|| Mutex::new(Verb::augment_subcommands(Command::new("baton").no_binary_name(true))));
+    let matches = PARSER.lock().unwrap().try_get_matches_from_mut(words).unwrap();
+    let verb = Verb::from_arg_matches(&matches).unwrap();
+    let endpoints = Endpoints { urls: vec![node.endpoint().to_owned()] };
+    let result = verb.run(&endpoints, &Credentials::default(), &Surroundings::default()).await;
+    let answer = result.unwrap_or_else(|failure| panic!("{words:?}: {failure}"));
+    assert_eq!(answer.exit, Exit::Done, "{words:?}");
+    answer.value
+}
+
 /// The node says what the released one said.
 async fn check_answers(node: &Node, answers: &Value) {
-    let ask = async |words: &[&str]| -> Value {
-        let output = node.command(words).await;
-        assert!(output.status.success(), "{words:?}: {}", String::from_utf8_lossy(&output.stderr));
-        numbers(serde_json::from_slice(&output.stdout).unwrap())
-    };
+    let ask = async |words: &[&str]| numbers(json_output(node, words).await);
     let customers = answers["customers"].as_object().unwrap();
     assert!(customers.len() >= 60, "only {} customers", customers.len());
     let mut attempts = 0;
     for (id, known) in customers {
         let mut customer = ask(&["customer", "get", id]).await;
         // Releases before format 8 did not list them.
-        customer.as_object_mut().unwrap().remove("devices");
+        if known["get"]["devices"].is_null() {
+            customer.as_object_mut().unwrap().remove("devices");
+        }
         assert_eq!(customer, known["get"], "{id}");
         let timeline = ask(&["customer", "timeline", id]).await;
         assert!(includes(&timeline, &known["timeline"]), "{id}: {timeline}\ninstead of\n{}", known["timeline"]);
@@ -159,6 +176,28 @@ async fn check_answers(node: &Node, answers: &Value) {
     assert!(attempts >= 40, "only {attempts} attempts are known");
     assert_eq!(approvals(&ask(&["approval", "list"]).await), approvals(&answers["approvals"]));
     assert_eq!(ask(&["list"]).await, answers["documents"]);
+    // Since format 8, these cover a merge, an erasure, a fit, a proposal, a catalog, segments and statistics.
+    for recorded in answers["commands"].as_array().into_iter().flatten() {
+        let words: Vec<_> = recorded["command"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()).collect();
+        let output = ask(&words).await;
+        assert!(includes(&output, &recorded["output"]), "{words:?}: {output}\ninstead of\n{}", recorded["output"]);
+    }
+    if let Some(erased) = answers["erased"].as_str() {
+        let caller = Caller::to(node.endpoint().to_owned());
+        let refusal = caller.tries(&format!("event send {erased} Returned")).await.unwrap_err();
+        assert!(refusal.contains("rejected (erased)"), "{refusal}");
+    }
+    if let Some(sync) = answers.get("sync") {
+        let is_synced = async || includes(&ask(&["sync", "list"]).await["syncs"][0], sync).then_some(());
+        eventually("the sync has its members", is_synced).await;
+    }
+}
+
+/// The API key that the release issued is still accepted.
+async fn check_key(node: &Node, answers: &Value) {
+    let Some(key) = answers["key"].as_str() else { return };
+    let caller = Caller { key: Some(key.to_owned()), ..Caller::to(node.endpoint().to_owned()) };
+    caller.does("event send newcomer Arrived").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -171,6 +210,7 @@ async fn the_data_of_a_release_opens_whole() {
         node.stop().await;
         node.start_again().await;
         check_answers(&node, &answers).await;
+        check_key(&node, &answers).await;
     }
 }
 
