@@ -171,7 +171,7 @@ fn generated(is_edited: bool) -> String {
 
 /// Customers ignore the messages. Some come back, and those who come later buy more often. The results are read every day.
 #[tokio::test(flavor = "multi_thread")]
-async fn journeys_without_an_effect_are_seldom_found_to_have_one() {
+async fn long_sweep_journeys_without_an_effect_are_seldom_found_to_have_one() {
     const NEW_PER_DAY: usize = 30 * COHORTS;
     let (shop, mut random) = (Shop::open(1, &generated(false)).await, Seeded::new(1));
     shop.sees(consents(0..6 * NEW_PER_DAY as u64)).await;

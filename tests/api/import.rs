@@ -146,7 +146,7 @@ async fn interrupt(node: &Node, words: &[&str], note: &Path, signal: &str) {
     let mut import = node.begin(words);
     eventually("the import notes how far it is", async || note.exists().then_some(())).await;
     let pid = import.id().unwrap().to_string();
-    assert!(Command::new("kill").args([signal, &pid]).status().await.unwrap().success());
+    assert!(Command::new("sh").args(["-c", &format!("kill {signal} {pid}")]).status().await.unwrap().success());
     let status = import.wait().await.unwrap();
     assert!(status.code().is_none(), "the import had ended with {status}");
 }

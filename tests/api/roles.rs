@@ -123,6 +123,7 @@ async fn everybody_may_do_what_the_table_says() {
             (need, Ok(roles)) => need.roles().iter().all(|role| !roles.contains(role)).then_some("ROLE_REQUIRED"),
         };
         let mut channel = caller.channel().await;
+        let mut unary = Vec::new();
         for (path, is_stream) in described() {
             let answer = call(&mut channel, &path, &[], empty()).await;
             assert!(
@@ -131,10 +132,17 @@ async fn everybody_may_do_what_the_table_says() {
             );
             assert_eq!(REFUSALS.into_iter().find(|refusal| *refusal == answer), expected(&path), "{path} as {roles:?}");
             if path.starts_with("/baton.") && !is_stream {
-                let reply = caller.post(&path, "").await.json();
-                let reason = REFUSALS.into_iter().find(|refusal| reply["details"][0]["reason"] == *refusal);
-                assert_eq!((reason, reply.get("code").is_some()), (expected(&path), answer != "OK"), "{path}: {reply}");
+                unary.push((path, answer));
             }
+        }
+        // One curl process requests every path in the braces, and prints the responses in order.
+        let paths: Vec<_> = unary.iter().map(|(path, _)| path.as_str()).collect();
+        let bodies = caller.post(&format!("{{{}}}", paths.join(",")), "").await.body;
+        let mut replies = serde_json::Deserializer::from_str(&bodies).into_iter::<Value>();
+        for (path, answer) in unary {
+            let reply = replies.next().expect(&path).unwrap();
+            let reason = REFUSALS.into_iter().find(|refusal| reply["details"][0]["reason"] == *refusal);
+            assert_eq!((reason, reply.get("code").is_some()), (expected(&path), answer != "OK"), "{path}: {reply}");
         }
         // Links carry their own signature: `unsubscribe.rs`. So do providers and inboxes: `providers/`.
         let is_signed = |method: &Method| ["{link}", "{provider}", "/inbox"].iter().any(|it| method.path.contains(it));

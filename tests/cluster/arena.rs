@@ -212,7 +212,7 @@ pub(crate) async fn turn() -> MutexGuard<'static, ()> {
 
 /// Whether tests with many cases run them all, and not the sample that fits into the time of CI.
 pub(crate) fn is_whole() -> bool {
-    std::env::var_os("BATON_CLUSTER_WHOLE").is_some()
+    std::env::var_os("BATON_FULL").is_some_and(|value| !value.is_empty())
 }
 
 /// The shard of a customer.

@@ -10,7 +10,7 @@ use crate::arena::turn;
 const CUSTOMERS: u64 = 300;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_soak_proves_that_kills_lose_nothing_while_customers_come_and_go() {
+async fn long_sweep_a_soak_proves_that_kills_lose_nothing_while_customers_come_and_go() {
     let _turn = turn().await;
     let folder = tempfile::tempdir().unwrap();
     let plot = folder.path().join("soak.svg");

@@ -10,7 +10,7 @@ use baton_wire::pb::admin::v1 as admin;
 use tests::waiting::eventually;
 use tokio::time::{Instant, sleep};
 
-use crate::arena::{Arena, READY_MAX, SERVING_MAX, SHARDS, is_whole};
+use crate::arena::{Arena, READY_MAX, SERVING_MAX, SHARDS};
 use crate::stalls::pause;
 
 /// Two of them may stand still, and the system group still decides.
@@ -23,9 +23,6 @@ const STATES: [&str; 8] =
 /// Those that a move passes in a moment, or does not need, unless somebody stands still.
 const CATCHING_UP: &str = "catching_up";
 const LEAVING_JOINT: &str = "leaving_joint";
-
-/// The troubles that a sample has for each state: others for the next, so that each comes at several.
-const TROUBLES_SAMPLED: usize = 2;
 
 /// Between a death and the new life.
 const DEAD: Duration = Duration::from_millis(300);
@@ -72,16 +69,12 @@ struct Scene {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_dies_at_whatever_step_the_move_ends_and_nothing_stays_behind() {
+async fn long_sweep_a_move_ends_cleanly_after_a_crash_at_any_step() {
     // Without a load, which other tests have, it takes half of the time.
     let mut scene = Scene::start().await;
     let (mut shards, mut met) = ((0..SHARDS).cycle(), BTreeSet::new());
-    for (number, state) in STATES.into_iter().enumerate() {
-        let troubles = Trouble::ALL.into_iter().cycle().skip(number * TROUBLES_SAMPLED).take(Trouble::ALL.len());
-        for (tried, trouble) in troubles.enumerate() {
-            if tried >= TROUBLES_SAMPLED && met.contains(state) && !is_whole() {
-                break;
-            }
+    for state in STATES {
+        for trouble in Trouble::ALL {
             let began = Instant::now();
             let begun = scene.come_to(state, &mut shards).await;
             let at = begun.state.clone();

@@ -1,5 +1,5 @@
 //! The console in Chromium: on the cluster that `baton demo --keep` leaves, and on one with troubles. `console/walk.mjs` clicks through both,
-//! and has axe look at each page. With `BATON_SCREENSHOTS=FOLDER` it writes the pictures of the manual there.
+//! and audits their pages with axe. With `BATON_SCREENSHOTS=FOLDER` it writes the pictures of the manual there.
 
 use std::path::Path;
 use std::process::Stdio;

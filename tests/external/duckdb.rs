@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 use crate::{Skipped, shell};
 
-const INSTALL: &str = "python3 -m venv venv && venv/bin/pip install 'duckdb==2.*'";
+const INSTALL: &str = "python3 -m venv venv && venv/bin/pip install --no-compile 'duckdb==2.*'";
 
 const QUERY: &str = r#"venv/bin/python -c "
 import duckdb, json

@@ -52,6 +52,7 @@ use std::pin::Pin;
 use std::process::ExitCode;
 
 use tests::broker::Kind;
+use tests::selection::Selection;
 
 /// What the machine does not allow.
 struct Skipped(String);
@@ -119,21 +120,18 @@ const CASES: [Case; 38] = [
 ];
 
 fn main() -> anyhow::Result<ExitCode> {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
-    let wanted: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with('-')).collect();
-    let matches = |name: &str, wanted: &str| if has("--exact") { name == wanted } else { name.contains(wanted) };
+    let selection = Selection::parse(std::env::args().skip(1));
     let mut out = std::io::stdout();
     // nextest lists the cases, and then runs each in a process of its own.
-    if has("--list") {
-        if !has("--ignored") {
+    if selection.has("--list") {
+        if !selection.has("--ignored") {
             CASES.iter().try_for_each(|(name, _)| writeln!(out, "{name}: test"))?;
         }
         return Ok(ExitCode::SUCCESS);
     }
     let runtime = tokio::runtime::Runtime::new()?;
     let mut skipped = 0;
-    for (name, case) in CASES.iter().filter(|(name, _)| wanted.iter().all(|wanted| matches(name, wanted))) {
+    for (name, case) in CASES.iter().filter(|(name, _)| selection.includes(name)) {
         match runtime.block_on(case()) {
             Ok(told) => writeln!(out, "{name} passed: {told}")?,
             Err(Skipped(why)) => {
@@ -143,5 +141,5 @@ fn main() -> anyhow::Result<ExitCode> {
         }
     }
     writeln!(out, "skipped: {skipped}")?;
-    Ok(if has("--require-external") && skipped > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(if selection.has("--require-external") && skipped > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

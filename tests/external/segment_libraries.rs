@@ -28,7 +28,7 @@ const PROGRAMS: [(&str, &str); 4] =
 const INSTALL: &str = "
 npm install --ignore-scripts --no-audit --no-fund @segment/analytics-node@3 @segment/analytics-next@1
 python3 -m venv venv
-venv/bin/pip install 'segment-analytics-python==2.*'
+venv/bin/pip install --no-compile 'segment-analytics-python==2.*'
 ";
 
 /// For the packages, and again for all events.

@@ -1,5 +1,5 @@
 //! Plays every scenario file beside this one. A file name, or part of one, plays only those:
-//! `cargo test -p tests --test journeys -- dedup`.
+//! `cargo xtask test dedup`.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -9,6 +9,7 @@ use baton_journey::document::step::TYPE_KEYS;
 use baton_journey::text::Source;
 use baton_scenario::{Scenario, play};
 use tests::page;
+use tests::selection::Selection;
 
 /// Says for each word of the language where it is played.
 const README: &str = include_str!("README.md");
@@ -19,36 +20,40 @@ const JOURNEYS: &str = "docs/reference/journeys.md";
 /// Has the examples of `running`.
 const VERSIONS: &str = "docs/guides/versions.md";
 
-/// The name under which nextest runs all scenarios as one test.
-const ALL: &str = "all_scenarios";
+/// The name of the test that checks the README of the scenarios, and the examples in the manual.
+const DOCUMENTATION: &str = "scenarios_and_steps_are_documented";
 
 fn main() -> anyhow::Result<ExitCode> {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
+    let selection = Selection::parse(std::env::args().skip(1));
     let mut out = std::io::stdout();
-    if has("--list") {
-        if !has("--ignored") {
-            writeln!(out, "{ALL}: test")?;
+    if selection.has("--list") {
+        if !selection.has("--ignored") {
+            writeln!(out, "{DOCUMENTATION}: test")?;
+            for path in scenarios()? {
+                writeln!(out, "{}: test", path.file_stem().unwrap_or_default().display())?;
+            }
         }
         return Ok(ExitCode::SUCCESS);
     }
-    check_readme()?;
-    check_language()?;
-    let wanted: Vec<String> =
-        arguments.into_iter().filter(|argument| !argument.starts_with('-') && argument != ALL).collect();
+    if selection.includes(DOCUMENTATION) {
+        check_readme()?;
+        check_language()?;
+    }
     let (mut passed, mut failed) = (0, 0);
-    for path in scenarios(&wanted)? {
+    for path in scenarios()? {
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        if !selection.includes(&name) {
+            continue;
+        }
         match play(&Scenario::load(&path)?) {
             Ok(()) => passed += 1,
             Err(failure) => {
                 failed += 1;
-                let name = path.file_stem().unwrap_or_default().display();
-                writeln!(out, "{failure}\n    play it again: cargo test -p tests --test journeys -- {name}\n")?;
+                writeln!(out, "{failure}\n    play it again: cargo xtask test {name}\n")?;
             }
         }
     }
     writeln!(out, "{passed} scenarios passed, {failed} failed")?;
-    anyhow::ensure!(passed + failed > 0, "no scenario has a name with {wanted:?} in it");
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -66,7 +71,7 @@ fn check_readme() -> anyhow::Result<()> {
     for row in README.lines().filter(is_row) {
         anyhow::ensure!(row.contains(".txt)"), "this row of README.md has no scenario: {row}");
     }
-    for path in scenarios(&[])? {
+    for path in scenarios()? {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         anyhow::ensure!(README.contains(&format!("({name})")), "README.md does not name {name}");
     }
@@ -158,17 +163,16 @@ fn parse(path: &str, document: &str) -> anyhow::Result<()> {
 }
 
 /// The scenario files, by name.
-fn scenarios(wanted: &[String]) -> anyhow::Result<Vec<PathBuf>> {
+fn scenarios() -> anyhow::Result<Vec<PathBuf>> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("journeys");
     let mut paths = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
-        let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let is_wanted = wanted.is_empty() || wanted.iter().any(|wanted| name.contains(wanted.as_str()));
-        if is_wanted && path.extension().is_some_and(|extension| extension == "txt") {
+        if path.extension().is_some_and(|extension| extension == "txt") {
             paths.push(path);
         }
     }
+    anyhow::ensure!(!paths.is_empty(), "there are no scenarios");
     paths.sort();
     Ok(paths)
 }

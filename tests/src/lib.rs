@@ -23,6 +23,7 @@ pub mod forensics;
 pub mod life;
 pub mod page;
 pub mod raw;
+pub mod selection;
 pub mod stand_in;
 pub mod troubles;
 pub mod waiting;
@@ -31,3 +32,8 @@ pub mod waiting;
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/guides/send-events.md")]
 pub struct EventsPage;
+
+/// The same program as it was released compiles unchanged.
+#[cfg(doctest)]
+#[doc = include_str!("../compatibility/client-0.2.0.md")]
+pub struct ReleasedClient;

@@ -6,11 +6,11 @@ use std::env::consts::{ARCH, OS};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-use crate::stage::build;
+use crate::stage::{build, output};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -93,12 +93,4 @@ fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
 fn write(path: &Path, contents: impl AsRef<[u8]>) -> anyhow::Result<()> {
     let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, contents));
     written.with_context(|| format!("cannot write {}", path.display()))
-}
-
-/// Runs a command that must succeed, and returns what it printed.
-fn output(command: &mut Command) -> anyhow::Result<String> {
-    let program = command.get_program().display().to_string();
-    let ended = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot run {program}"))?;
-    ensure!(ended.status.success(), "{program} failed with {}", ended.status);
-    Ok(String::from_utf8(ended.stdout)?.trim_end().to_owned())
 }

@@ -12,6 +12,7 @@ mod bench_quick;
 mod dist;
 mod fix;
 mod stage;
+mod suite;
 mod tidy;
 mod verify;
 
@@ -19,6 +20,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+
+use suite::Suite;
 
 #[derive(Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask", about = "Run development tasks for the Baton repository")]
@@ -29,8 +32,22 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Task {
+    /// Run the unit, journey, compatibility and API tests
+    Test {
+        /// Run only the tests whose names contain this string
+        filter: Option<String>,
+        /// Run the cluster, memory limit and external tests instead
+        #[arg(long)]
+        slow: bool,
+    },
     /// Run all checks and tests without changing any file
-    Verify,
+    ///
+    /// Set `BATON_FULL=1` to include the long sweeps and the instruction counts.
+    Verify {
+        /// Leave out the tests that `cargo xtask test` runs
+        #[arg(long)]
+        skip_quick_tests: bool,
+    },
     /// Format the sources and apply the fixes that lints suggest
     Fix,
     /// Check the project rules that the compiler cannot enforce
@@ -51,7 +68,11 @@ enum Task {
 
 fn main() -> anyhow::Result<ExitCode> {
     let passed = match Cli::parse().task {
-        Task::Verify => verify::run(root())?,
+        Task::Test { filter, slow } => {
+            let suite = if slow { Suite::Slow } else { Suite::Quick };
+            suite::test(root(), suite, filter.as_deref())?
+        }
+        Task::Verify { skip_quick_tests } => verify::run(root(), skip_quick_tests)?,
         Task::Fix => fix::run(root())?,
         Task::Tidy => tidy::run(root())?,
         Task::BenchQuick { update } => bench_quick::run(root(), update)?,

@@ -4,7 +4,7 @@
 mod tests;
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -30,6 +30,14 @@ pub fn command(arguments: &[&str]) -> String {
 /// Whether this cargo ends well.
 pub fn run(cargo: &mut Command) -> anyhow::Result<bool> {
     Ok(cargo.status().context("cargo cannot be started")?.success())
+}
+
+/// Runs a command that must succeed, and returns what it printed.
+pub fn output(command: &mut Command) -> anyhow::Result<String> {
+    let program = command.get_program().display().to_string();
+    let ended = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot run {program}"))?;
+    ensure!(ended.status.success(), "{program} failed with {}", ended.status);
+    Ok(String::from_utf8(ended.stdout)?.trim_end().to_owned())
 }
 
 /// Whether `cargo <subcommand>` is installed.

@@ -22,8 +22,7 @@ impl Kills {
     pub(super) fn planned(test: &str, rounds: usize) -> Self {
         let seed = setting("BATON_CRASH_SEED", SEED);
         let rounds = setting("BATON_CRASH_ROUNDS", rounds);
-        let again =
-            format!("again: BATON_CRASH_SEED={seed} BATON_CRASH_ROUNDS={rounds} cargo test -p tests --test api {test}");
+        let again = format!("again: BATON_CRASH_SEED={seed} BATON_CRASH_ROUNDS={rounds} cargo xtask test {test}");
         Self { seed, rounds, again, choices: Seeded::new(u64::try_from(seed).unwrap()) }
     }
 

@@ -169,8 +169,9 @@ impl Node {
 
     /// Asks the node to end and waits until it has; it must say that all went well.
     pub(crate) async fn stop(&mut self) {
-        let pid = self.process_id().to_string();
-        assert!(Command::new("kill").args(["-TERM", &pid]).status().await.unwrap().success());
+        // The shell's built-in command, because minimal systems have no `kill` program.
+        let kill = format!("kill -TERM {}", self.process_id());
+        assert!(Command::new("sh").args(["-c", &kill]).status().await.unwrap().success());
         let status = self.process.child.wait().await.unwrap();
         assert!(status.success(), "the node ended with {status}");
     }

@@ -10,6 +10,8 @@ const browser = await chromium.launch({
 });
 const complaints = [];
 let looks = 0;
+// axe takes about a second per page, so it audits a sample unless BATON_FULL is set.
+const auditEvery = process.env.BATON_FULL ? 1 : 5;
 
 export async function open(options = {}) {
   const context = await browser.newContext({ ignoreHTTPSErrors: true, viewport: { width: 1360, height: 860 }, ...options });
@@ -40,20 +42,25 @@ export async function find(page, query) {
 // The page in light and wide, and in dark on a phone: axe finds nothing serious, and nothing sticks out.
 export async function look(page, picture) {
   await page.waitForLoadState();
-  await page.evaluate(axe.source);
+  const isAudited = looks % auditEvery === 0;
+  if (isAudited) await page.evaluate(axe.source);
   for (const [colorScheme, width] of [["dark", 360], ["light", 1360]]) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 860 });
-    const { violations } = await page.evaluate(() => axe.run({ iframes: false, resultTypes: ["violations"] }));
-    for (const { id, impact, nodes } of violations.filter(({ impact }) => ["serious", "critical"].includes(impact))) {
-      complaints.push(`${page.url()} in ${colorScheme}: ${id} (${impact}) at ${nodes[0].html}: ${nodes[0].failureSummary}`);
-    }
+    if (isAudited) await audit(page, colorScheme);
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${page.url()} is wider than ${width}`);
     assert.ok(await page.locator(".tabs").evaluateAll((all) => all.every((tabs) => tabs.scrollWidth <= tabs.clientWidth)), `${page.url()} cuts off a tab`);
     if (process.env.BATON_ALL_SCREENSHOTS) await page.screenshot({ path: `${process.env.BATON_ALL_SCREENSHOTS}/${looks}-${width}.png`, fullPage: true });
   }
   if (picture && process.env.BATON_SCREENSHOTS) await page.screenshot({ path: `${process.env.BATON_SCREENSHOTS}/${picture}.png` });
   looks++;
+}
+
+async function audit(page, colorScheme) {
+  const { violations } = await page.evaluate(() => axe.run({ iframes: false, resultTypes: ["violations"] }));
+  for (const { id, impact, nodes } of violations.filter(({ impact }) => ["serious", "critical"].includes(impact))) {
+    complaints.push(`${page.url()} in ${colorScheme}: ${id} (${impact}) at ${nodes[0].html}: ${nodes[0].failureSummary}`);
+  }
 }
 
 export async function run(stories) {
@@ -63,7 +70,7 @@ export async function run(stories) {
       await Promise.all(browser.contexts().map((context) => context.close()));
     }
     assert.deepEqual(complaints, []);
-    console.log(`axe has looked at ${looks} pages, in light and in dark`);
+    console.log(`axe has audited ${Math.ceil(looks / auditEvery)} of ${looks} pages, in light and in dark`);
   } catch (error) {
     for (const page of browser.contexts().flatMap((context) => context.pages())) {
       console.error(`${page.url()} shows: ${(await page.locator("body").innerText()).slice(-1000)}`);

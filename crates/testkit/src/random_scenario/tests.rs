@@ -29,7 +29,10 @@ fn no_made_up_scenario_breaks_a_rule() {
         let text = random_scenario(seed);
         let scenario = Scenario::parse(Path::new("made-up.txt"), &text);
         let accepted = sends(&scenario).unwrap_or_else(|failure| {
-            panic!("seed {seed}: {failure}\n{text}\nplay it again: BATON_SEEDS={seed}..{} cargo test -p baton-testkit made_up", seed + 1)
+            panic!(
+                "seed {seed}: {failure}\n{text}\nplay it again: BATON_SEEDS={seed}..{} cargo xtask test made_up",
+                seed + 1
+            )
         });
         total += accepted.len();
         for channel in ["email", "sms", "push"] {
@@ -71,7 +74,7 @@ fn whatever_validates_after_a_change_can_be_played() {
         let text = format!("{documents}====\n{}", script::write(&mut seeded, events));
         if let Err(failure) = sends(&Scenario::parse(Path::new("changed.txt"), &text)) {
             panic!(
-                "seed {seed}: {failure}\n{text}\nplay it again: BATON_SEEDS={seed}..{} cargo test -p baton-testkit after_a_change",
+                "seed {seed}: {failure}\n{text}\nplay it again: BATON_SEEDS={seed}..{} cargo xtask test after_a_change",
                 seed + 1
             );
         }

@@ -77,7 +77,7 @@ fn assert_same(seed: u64, test: &str, text: &str, one: &[String], other: &[Strin
     let Some(at) = differs else { return };
     let before = one[at.saturating_sub(12)..at].join("\n");
     panic!(
-        "seed {seed}:\n{text}\n{before}\neither {:?}\nor     {:?}\nplay it again: BATON_SEEDS={seed}..{} cargo test -p baton-testkit {test}",
+        "seed {seed}:\n{text}\n{before}\neither {:?}\nor     {:?}\nplay it again: BATON_SEEDS={seed}..{} cargo xtask test {test}",
         one.get(at),
         other.get(at),
         seed + 1

@@ -71,10 +71,7 @@ fn concurrent_merges_and_erasures_keep_the_invariants_in_a_storm() {
     let (seeds, mut cases) = (seeds_or(SEEDS), BTreeMap::<&str, usize>::new());
     for seed in seeds.clone() {
         let summary = simulate(&storm(seed, None)).unwrap_or_else(|found| {
-            panic!(
-                "{found}\nrepeat it: BATON_SEEDS={seed}..{} cargo test -p baton-testkit simulation::merges",
-                seed + 1
-            )
+            panic!("{found}\nrepeat it: BATON_SEEDS={seed}..{} cargo xtask test simulation::merges", seed + 1)
         });
         for case in summary.cases {
             *cases.entry(case).or_default() += 1;

@@ -1,0 +1,122 @@
+//! The two test suites. Every test target of the workspace is in exactly one of them.
+//!
+//! Both reuse the build of `cargo run`. Cargo chooses the features of dependencies from the selected packages, so they
+//! always select [`PACKAGES`], which gives the same features as the binary alone.
+
+#[cfg(test)]
+mod tests;
+
+use std::path::Path;
+
+use anyhow::Context as _;
+use serde_json::Value;
+
+use crate::stage::{self, Outcome, cargo, cargo_in, command, is_installed, output, summarize, timed};
+
+/// The benchmarks have no tests, and criterion enables features that would rebuild half of the workspace.
+const PACKAGES: [&str; 3] = ["--locked", "--workspace", "--exclude=benches"];
+
+/// The integration tests of the quick suite.
+const QUICK_TARGETS: [&str; 3] = ["journeys", "compatibility", "api"];
+
+/// Tests with this in their names run only if `BATON_FULL` is set, or a filter selects them.
+const LONG_SWEEP: &str = "long_sweep_";
+
+/// Tests with nodes spend most of their time waiting. `.config/nextest.toml` counts its slots the same way.
+const THREADS_PER_CORE: usize = 3;
+
+const LEFT_OUT: &str = "\
+Not run: the cluster, memory limit and external tests, the format check, the lints, the Kafka build and the
+Python and TypeScript clients. CONTRIBUTING.md lists the tools that they need. To run them:
+  cargo xtask verify --skip-quick-tests
+Both commands include the long sweeps only if you set BATON_FULL=1.";
+
+#[derive(Clone, Copy)]
+pub enum Suite {
+    /// The unit tests, the doc tests and [`QUICK_TARGETS`]. They need only the tools that build Baton.
+    Quick,
+    /// All other test targets, against a binary with Kafka support.
+    Slow,
+}
+
+/// `cargo xtask test`. Returns whether every test passed.
+pub fn test(root: &Path, suite: Suite, filter: Option<&str>) -> anyhow::Result<bool> {
+    let passed = summarize(&suite.run(root, filter)?);
+    if let (Suite::Quick, None) = (suite, filter) {
+        println!("\n{LEFT_OUT}");
+    }
+    Ok(passed)
+}
+
+impl Suite {
+    /// Builds the binary, and runs the tests whose names contain `filter`.
+    pub fn run(self, root: &Path, filter: Option<&str>) -> anyhow::Result<Vec<Outcome>> {
+        let build = cargo(root, &[&["build", "--locked"], self.features()].concat())?;
+        if !build.passed {
+            return Ok(vec![build]);
+        }
+
+        let targets = self.targets(root)?;
+        let mut selection = [&PACKAGES, self.features(), &["--no-fail-fast"]].concat();
+        selection.extend(targets.iter().map(String::as_str));
+        selection.extend(filter);
+        let threads = format!("--test-threads={}", std::thread::available_parallelism()?.get() * THREADS_PER_CORE);
+        let mut arguments = if is_installed(root, "nextest") {
+            [&["nextest", "run"], &selection[..], &[&threads, "--"]].concat()
+        } else {
+            [&["test"], &selection[..], &["--", &threads]].concat()
+        };
+        if filter.is_none() && !is_full() {
+            arguments.extend(["--skip", LONG_SWEEP]);
+        }
+
+        // Without `BATON_BINARY`, each test process would ask Cargo whether the binary is up to date.
+        let binary = std::env::current_exe()?.with_file_name("baton");
+        let mut runner = cargo_in(root);
+        runner.args(&arguments).env("BATON_BINARY", binary);
+        if std::env::var_os("RUSTC_WRAPPER").is_none() {
+            runner.env("RUSTC_WRAPPER", root.join(".cargo/rustc-for-tests"));
+        }
+        let mut outcomes = vec![build, timed(command(&arguments), || stage::run(&mut runner))?];
+        if let (Self::Quick, None) = (self, filter) {
+            outcomes.push(cargo(root, &[&["test", "--doc", "--quiet", "--no-fail-fast"], &PACKAGES[..]].concat())?);
+        }
+        Ok(outcomes)
+    }
+
+    fn features(self) -> &'static [&'static str] {
+        match self {
+            Self::Quick => &[],
+            Self::Slow => &["--all-features"],
+        }
+    }
+
+    /// Cargo's options that select the suite's targets.
+    fn targets(self, root: &Path) -> anyhow::Result<Vec<String>> {
+        let mut quick = vec!["--lib".to_owned(), "--bins".to_owned()];
+        let mut slow = Vec::new();
+        for name in integration_tests(root)? {
+            let options = if QUICK_TARGETS.contains(&name.as_str()) { &mut quick } else { &mut slow };
+            options.push(format!("--test={name}"));
+        }
+        Ok(match self {
+            Self::Quick => quick,
+            Self::Slow => slow,
+        })
+    }
+}
+
+/// Whether to run the long sweeps and count instructions too.
+pub fn is_full() -> bool {
+    std::env::var_os("BATON_FULL").is_some_and(|value| !value.is_empty())
+}
+
+/// The names of the workspace's integration test targets.
+fn integration_tests(root: &Path) -> anyhow::Result<Vec<String>> {
+    let metadata = output(cargo_in(root).args(["metadata", "--locked", "--no-deps", "--format-version=1"]))?;
+    let metadata: Value = serde_json::from_str(&metadata)?;
+    let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
+    let targets = packages.iter().filter_map(|package| package["targets"].as_array()).flatten();
+    let tests = targets.filter(|target| target["kind"][0] == "test");
+    Ok(tests.filter_map(|target| target["name"].as_str()).map(str::to_owned).collect())
+}

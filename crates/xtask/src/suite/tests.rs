@@ -1,0 +1,54 @@
+//! The suites of this workspace repeat neither a test nor a build.
+
+use std::collections::BTreeSet;
+
+use super::*;
+use crate::root;
+
+/// Each package that Cargo builds for a selection, with its features.
+fn packages(selection: &[&str]) -> BTreeSet<String> {
+    let format = ["tree", "--prefix=none", "--format={p} {f}", "--color=never"];
+    let tree = output(cargo_in(root()).args(format).args(selection)).unwrap();
+    tree.lines().map(|line| line.trim_end_matches("(*)").trim_end().to_owned()).collect()
+}
+
+fn name(package: &str) -> String {
+    package.split(' ').next().unwrap().to_owned()
+}
+
+fn packages_of(suite: Suite) -> BTreeSet<String> {
+    packages(&[&PACKAGES, suite.features()].concat())
+}
+
+/// The packages of `cargo run` that a suite builds with other features.
+fn changed_by(suite: Suite) -> Vec<String> {
+    let binary = packages(&["--locked", "--edges=normal,build"]);
+    binary.difference(&packages_of(suite)).map(|package| name(package)).collect()
+}
+
+#[test]
+fn every_integration_test_is_in_one_suite() {
+    let quick = Suite::Quick.targets(root()).unwrap();
+    assert_eq!(quick, ["--lib", "--bins", "--test=api", "--test=compatibility", "--test=journeys"]);
+    let slow = Suite::Slow.targets(root()).unwrap();
+    assert!(slow.iter().all(|target| !quick.contains(target)), "{slow:?}");
+    for target in ["cluster", "external", "limits", "three_nodes"] {
+        assert!(slow.contains(&format!("--test={target}")), "{slow:?}");
+    }
+}
+
+#[test]
+fn the_suites_reuse_the_build_of_the_binary() {
+    assert_eq!(changed_by(Suite::Quick), [""; 0], "enable the same features for the binary and the tests");
+    assert_eq!(changed_by(Suite::Slow), ["baton", "baton-brokers", "baton-local-cluster", "baton-node"]);
+}
+
+#[test]
+fn only_the_slow_suite_needs_a_cpp_compiler_and_system_libraries() {
+    let native = |suite| {
+        let names = packages_of(suite).into_iter().map(|package| name(&package));
+        names.filter(|name| ["libz-sys", "openssl-sys", "rdkafka-sys"].contains(&name.as_str())).count()
+    };
+    assert_eq!(native(Suite::Quick), 0);
+    assert_eq!(native(Suite::Slow), 3);
+}
