@@ -1,6 +1,5 @@
 //! Adds the services to a port.
 
-use baton_rpc::events::EventService;
 use baton_rpc::server::routes::{Port, PortRoutes};
 use baton_wire::methods;
 use baton_wire::pb::admin::v1::access_service_server::{self, AccessServiceServer};
@@ -12,7 +11,7 @@ use baton_wire::pb::v1::catalog_service_server::{self, CatalogServiceServer};
 use baton_wire::pb::v1::customer_service_server::{self, CustomerServiceServer};
 use baton_wire::pb::v1::definition_service_server::{self, DefinitionServiceServer};
 use baton_wire::pb::v1::draft_service_server::{self, DraftServiceServer};
-use baton_wire::pb::v1::event_service_server::{self, EventServiceServer};
+use baton_wire::pb::v1::event_service_server;
 use baton_wire::pb::v1::inbox_service_server::{self, InboxServiceServer};
 use baton_wire::pb::v1::insight_service_server::{self, InsightServiceServer};
 use baton_wire::pb::v1::journey_service_server::{self, JourneyServiceServer};
@@ -40,9 +39,7 @@ impl Api {
         }
         for name in methods::services() {
             match name {
-                event_service_server::SERVICE_NAME => {
-                    add!(EventServiceServer, EventService::new(self.router(port), routes.observer(), routes.ending()));
-                }
+                event_service_server::SERVICE_NAME => routes.add_events(self.router(port)),
                 definition_service_server::SERVICE_NAME => add!(DefinitionServiceServer, self.definitions(port)),
                 customer_service_server::SERVICE_NAME => add!(CustomerServiceServer, self.customers(port)),
                 message_service_server::SERVICE_NAME => add!(MessageServiceServer, self.messages(port)),

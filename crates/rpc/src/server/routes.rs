@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use baton_ports::readiness::Readiness;
 use baton_wire::limits::{REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX};
+use baton_wire::pb::v1::event_service_server::EventServiceServer;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tonic::body::Body;
@@ -15,6 +16,8 @@ use tonic::service::RoutesBuilder;
 
 use super::Entrance;
 use super::timed::Timed;
+use crate::events::EventService;
+use crate::events::router::Router;
 use crate::observer::{NoObserver, Observer};
 use crate::peer::MESSAGE_BYTES_MAX;
 use crate::peer::aside::Aside;
@@ -114,6 +117,14 @@ impl PortRoutes {
     pub fn add(&mut self, service: impl GrpcService) {
         let service = Timed { service, observer: self.observer(), port: self.port };
         self.routes.add_service(Aside { service, runtime: self.calls.clone() });
+    }
+
+    /// Adds `baton.v1.EventService`. Its server is instantiated here, because this crate is fully optimised and
+    /// `baton-api` is not.
+    pub fn add_events(&mut self, router: Router) {
+        let (request_max, response_max) = self.port.message_bytes_max();
+        let server = EventServiceServer::new(EventService::new(router, self.observer(), self.ending()));
+        self.add(server.max_decoding_message_size(request_max).max_encoding_message_size(response_max));
     }
 
     /// Adds a service whose calls are not counted, and run on the threads of the server, which are those of Raft.
