@@ -119,8 +119,12 @@ async fn check_figures(node: &Node, answers: &Value) {
     let (stats, check) = (eventually("everybody is counted", whole).await, ask(&["cluster", "check"]).await);
     let sum = |name: &str| stats["rows"].as_array().unwrap().iter().map(|row| row[name].as_u64().unwrap()).sum::<u64>();
     let approvals = answers["approvals"]["approvals"].as_array().unwrap().len() as u64;
+    // The check also visits aliases, which the statistics leave out.
+    let customers = answers["customers"].as_object().unwrap().values();
+    let aliases = customers.filter_map(|known| known["get"]["aliases"].as_array()).flatten().count() as u64;
+    let checked = Value::from(stats["customers"].as_u64().unwrap() + aliases);
     assert_eq!(
-        [&stats["customers"], &sum("waiting").into(), &check["violations"]],
+        [&checked, &sum("waiting").into(), &check["violations"]],
         [&check["customers"], &check["enrolments"], &Value::Null]
     );
     assert!(sum("waiting") > 0 && sum("asking") == approvals, "{stats}");
