@@ -40,7 +40,8 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
     let mut slowest = Duration::ZERO;
     let operator = Caller::to(cluster.endpoints().join(","));
     let (stop, stopping) = watch::channel(false);
-    let load = tokio::spawn(keep_loading(operator.clone(), stopping));
+    let (progress, acknowledged) = watch::channel(0);
+    let load = tokio::spawn(keep_loading(operator.clone(), stopping, progress));
     everybody_says(&client, &mut round).await;
     for number in 1..=3 {
         fs::write(folder.path().join(format!("replaced-{number}")), "").unwrap();
@@ -52,6 +53,9 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
         cluster.node_mut(number).start().unwrap();
         cluster.node_mut(number).wait_until_ready(READY_MAX).await.unwrap();
         everybody_says(&client, &mut round).await;
+        // The load must make progress with each mix of releases, however quickly the nodes restart.
+        let goal = *acknowledged.borrow() + 4;
+        eventually("opt-outs are acknowledged", async || (*acknowledged.borrow() >= goal).then_some(())).await;
         // Whoever is left elects leaders and brings this one up to date, whatever release they are of.
         cluster.node_mut(number % 3 + 1).kill().await.unwrap();
         everybody_says(&client, &mut round).await;
@@ -79,13 +83,14 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
 }
 
 /// Sends an event and an opt-out after the other until it is stopped. Returns how many of each were acknowledged.
-async fn keep_loading(operator: Caller, stop: watch::Receiver<bool>) -> usize {
+async fn keep_loading(operator: Caller, stop: watch::Receiver<bool>, progress: watch::Sender<usize>) -> usize {
     let (client, mut count) = (operator.client(), 0);
     while !*stop.borrow() {
         let event = identify(&format!("reader-{count}"), "traits", &json!({"phone": phone(count)}));
         let has_event = client.ingest(vec![event]).await.iter().all(is_taken);
         if has_event && operator.tries(&format!("message opt-out {} --stop", phone(count))).await.is_ok() {
             count += 1;
+            progress.send_replace(count);
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
