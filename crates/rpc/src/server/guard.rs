@@ -127,7 +127,8 @@ fn admit(
     if origin.is_surplus {
         return Err(Refusal::Connections);
     }
-    let (gatekeeper, method) = (Arc::clone(&entrance.gatekeeper), methods::by_path(request.uri().path()));
+    let gatekeeper = Arc::clone(&entrance.gatekeeper);
+    let method = methods::by_path(request.uri().path());
     let key = request.headers().get(AUTHORIZATION).and_then(|value| Visit::key_in(value.as_bytes()));
     let visit = Visit {
         method,

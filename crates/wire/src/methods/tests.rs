@@ -53,7 +53,8 @@ fn keyring_of_a_site() -> Keyring {
 }
 
 fn attempt(path: &str, secret: Option<u8>) -> Attempt {
-    let (need, key) = (by_path(path).need, secret.map(|secret| KeyHash(vec![secret])));
+    let need = by_path(path).need;
+    let key = secret.map(|secret| KeyHash(vec![secret]));
     Attempt { need, transport: Transport::Tls, key, now: at(1), is_closed: false, keyring_age: Duration::ZERO }
 }
 
