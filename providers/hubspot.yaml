@@ -1,18 +1,19 @@
 # HubSpot contacts: https://developers.hubspot.com/docs/api/crm/contacts
 #
-# Set `token` to a private app's token with the scope `crm.objects.contacts.write`. A sync's `list` is the internal name
+# Set `token` to a service key with the scope `crm.objects.contacts.write`. A sync's `list` is the internal name
 # of a single-checkbox property, which is true for members and false for former members. Its `fields` are properties.
 needs: [token]
+optional: {version: 2026-09}
 add:
-  post: https://api.hubapi.com/crm/v3/objects/contacts/batch/upsert
+  post: "https://api.hubapi.com/crm/objects/{{ version }}/contacts/batch/upsert"
   auth: {bearer: token}
   batch: 100
   json:
     inputs:
-      - {$each: members, id: "{{ entry.key }}", idProperty: "{{ key_name }}", properties: "{{ entry.properties }}"}
+      - {$each: members, id: "{{ entry.key }}", idProperty: "{{ key_name }}", properties: "{{ entry.flat_properties }}"}
 # A batch update may refuse `email` as its id, and an upsert would create a deleted contact again.
 remove:
-  patch: "https://api.hubapi.com/crm/v3/objects/contacts/{{ members[0].key }}?idProperty={{ key_name }}"
+  patch: "https://api.hubapi.com/crm/objects/{{ version }}/contacts/{{ members[0].key }}?idProperty={{ key_name }}"
   json: {properties: "{{ members[0].properties }}"}
 answers:
   - {when: status == 207, refused: "body.errors[0].message"}

@@ -36,7 +36,7 @@ request:
     TrackLinks: None
 answers:
   # An email with copies succeeds if any recipient is active, and the response lists the others.
-  - when: status == 200 && [',', '. '].exists(end, (body.Message + '. ').contains(' ' + to + end))
+  - when: status == 200 && [to + ',', to + '. ', to_lowercase + ',', to_lowercase + '. '].exists(one, (body.Message + '. ').contains(' ' + one))
     opted_out: body.Message
   - {when: status == 200, accepted: body.MessageID}
   - {when: "body.ErrorCode == 300 && body.Message.contains(\"'To'\")", address_is_bad: body.Message}

@@ -49,7 +49,8 @@ outcomes:
   ref: [item.data.tags.baton, item.data.tags.baton2, item.data.tags.baton3, item.data.tags.baton4, item.data.tags.baton5]
   at: item.created_at
   detail: item.data.bounce.message
-  # There is no `recipient`, because Resend does not document what `to` contains in a report about a copy.
+  # `to` has the recipients whom an event concerns. If it has several, the one who bounced is not known.
+  recipient: "size(item.data.to) == 1 ? item.data.to[0] : null"
   user_agent: item.data.click.userAgent
   events:
     - {when: "item.type in ['email.sent', 'email.delivery_delayed']", is: accepted}

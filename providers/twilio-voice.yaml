@@ -19,8 +19,9 @@ request:
     StatusCallback: "{{ callback }}"
 answers:
   - {when: "status in [200, 201]", accepted: body.sid}
-  - {when: "status in [401, 403, 404] || body.code in [20005, 21210, 21212, 21213]", our_fault: body.message}
-  - {when: status == 429, throttled: true}
+  - {when: "status in [401, 403, 404] || body.code in [10005, 20005, 21210, 21212, 21213]", our_fault: body.message}
+  # 10004 means that the account has too many calls at once.
+  - {when: status == 429 || body.code == 10004, throttled: true}
   - {when: status == 400 && has(body.code), refused: body.message}
   - {when: status >= 500, unknown: true}
 outcomes:

@@ -46,7 +46,8 @@ outcomes:
     when: "body.SmsStatus == 'received'"
     from: body.From
     id: body.MessageSid
-    text: body.Body
+    text: [body.Body, body.ButtonText]
+    payload: body.ButtonPayload
     keyword: body.OptOutType
     # Twilio replies to its standard English keywords itself, except on short codes.
     confirmed: has(body.OptOutType) || size(body.To) > 6 && word in ['stop', 'stopall', 'unsubscribe', 'end', 'quit', 'revoke', 'optout', 'cancel', 'start', 'unstop', 'help', 'info']

@@ -9,7 +9,7 @@
 # of your own purposes. It is read only from Shopify's customer record. The checkbox in a checkout does not grant
 # consent, because the buyer can still untick it.
 #
-# Limitations: Baton does not merge customers, and it recognises a former guest only by email address.
+# Limitations: this source recognises a former guest only by email address. `baton customer merge` joins duplicates.
 # * If Shopify identifies the buyer at the same moment as a guest checkout, or first identifies them with a different
 #   address, the guest remains as a second customer whose checkout stays open. Orders and opt-ins go to `shopify-ID`,
 #   and opt-outs go to every customer who has the address.

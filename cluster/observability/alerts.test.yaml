@@ -196,11 +196,13 @@ tests:
     input_series:
       - {series: 'baton_sync_lag_seconds{instance="a", sync="ads"}', values: "3540+60x2"}
       - {series: 'baton_sync_lag_seconds{instance="a", sync="crm"}', values: "0+60x2"}
+      - {series: 'baton_feed_lag_seconds{instance="a", consumer="shop"}', values: "3540+60x2"}
     promql_expr_test:
       - expr: count by (alertname, sync) (ALERTS{alertstate="firing"})
         eval_time: 2m
         exp_samples:
           - {labels: '{alertname="BatonSyncLags", sync="ads"}', value: 1}
+          - {labels: '{alertname="BatonFeedLags"}', value: 1}
 
   - name: a rule that is too expensive on two nodes
     interval: 1m

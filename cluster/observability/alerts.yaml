@@ -233,6 +233,12 @@ groups:
         annotations:
           summary: "Sync {{ $labels.sync }} is over an hour behind: run `baton sync list` to see why"
           read: "docs/guides/syncs.md#timing-and-failures"
+      - alert: BatonFeedLags
+        expr: max by (job, cluster, consumer) (baton_feed_lag_seconds) > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "Consumer {{ $labels.consumer }} is over an hour behind: run `baton feed list` to see why"
+          read: "docs/guides/feed.md#when-a-consumer-falls-behind"
       - alert: BatonMessagesWait
         expr: max by (job, cluster) (baton_outbox_oldest_age_seconds) > 3600
         for: 10m

@@ -13,7 +13,7 @@ use protox::prost_reflect::prost::Message as _;
 const PROTO_ROOT: &str = "../../proto";
 
 /// Every file of the contract, from its root.
-const PROTO_FILES: [&str; 24] = [
+const PROTO_FILES: [&str; 25] = [
     "baton/v1/event.proto",
     "baton/v1/decision.proto",
     "baton/v1/definition.proto",
@@ -34,6 +34,7 @@ const PROTO_FILES: [&str; 24] = [
     "baton/v1/suppression.proto",
     "baton/v1/contact.proto",
     "baton/v1/image.proto",
+    "baton/v1/feed.proto",
     "baton/admin/v1/access.proto",
     "baton/admin/v1/backup.proto",
     "baton/admin/v1/cluster.proto",

@@ -15,6 +15,7 @@ use tempfile::TempDir;
 use tests::caller::Caller;
 use tests::troubles::panicking_journey;
 
+use crate::erasure::{DOCUMENTS, did, known};
 use crate::harness::{Node, Relay, accepted, apply, baton, eventually, identify, ingest, track};
 
 const JOURNEY: &str = "{kind: Journey, id: a, category: service, reentry: {policy: after_exit}, entry: {event: Seen}, steps: [{id: a, exit: a}]}";
@@ -95,10 +96,7 @@ async fn positions_carry_over_pages_parts_and_runs() {
     send_many(&caller, 4_000..8_000, 4_000, 0).await;
     assert_eq!(export.run(&node, 0).await["rows"]["events"], 4_000);
     let files = export.files("events");
-    assert_eq!(
-        export.run(&node, 0).await["rows"],
-        json!({"events": 0, "merged_events": 0, "decisions": 0, "outcomes": 0, "changes": 0})
-    );
+    assert_eq!(export.run(&node, 0).await["rows"].as_object().unwrap().values().collect::<Vec<_>>(), [0; 8]);
     assert_eq!((export.files("events"), export.files("_state").len()), (files, 1));
     export.has_distinct("events", 8_000);
 }
@@ -314,4 +312,40 @@ async fn an_erasure_is_listed_once_although_the_id_returned_and_its_history_expi
     export.run(&node, 6).await;
     export.run(&node, 0).await;
     assert_eq!(export.rows("changes", "kind"), ["erased", "gap"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn later_runs_add_only_the_state_that_has_changed() {
+    let (node, caller, export) = start("public.url = 'https://go.shop.example'").await;
+    caller.applies(DOCUMENTS).await;
+    accepted(node.connection(), vec![known("ada"), known("ben"), did("ada", "Joined")]).await;
+    caller.does("cluster advance-clock 2026-01-02T09:00:00Z").await;
+    export.run(&node, 0).await;
+    caller.does(&format!("message report ada {} opened", export.rows("messages", "message_id")[0])).await;
+    caller.does("suppression add BEN@example.org").await;
+    export.run(&node, 0).await;
+    assert_eq!(export.rows("profiles", "traits"), [r#"{"email":"ada@example.org"}"#, r#"{"email":"ben@example.org"}"#]);
+    assert_eq!(export.rows("messages", "template state opened"), ["hello accepted false", "hello accepted true"]);
+    assert_eq!(export.rows("permissions", "customer_id number marketing"), ["ada 1 true", "ben 1 true", "ben 2 false"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_after_a_restore_lists_earlier_erasures_and_tells_two_restores_apart() {
+    let (node, caller, old) = start("").await;
+    send(&node, "ada", "1").await;
+    send(&node, "ben", "1").await;
+    old.run(&node, 0).await;
+    caller.does("customer erase ben --reason asked").await;
+    let backup = Node::folder();
+    caller.does(&format!("backup {}", backup.path().display())).await;
+    let restore = async || {
+        let (node, caller, _) = start("").await;
+        caller.does(&format!("restore {}", backup.path().display())).await;
+        (node, caller)
+    };
+    let (_first, caller) = restore().await;
+    let new = Export::new();
+    caller.does(&format!("{} --previous {}", new.words().join(" "), old.0.path().display())).await;
+    assert_eq!(new.rows("changes", "customer_id kind"), ["ben erased"]);
+    assert!(new.run(&restore().await.0, 3).await.to_string().contains("from before a restore"));
 }

@@ -28,6 +28,7 @@ mod explain;
 mod export;
 mod failed_disk;
 mod fast_clock;
+mod feed;
 mod figures;
 mod first_start;
 mod harness;

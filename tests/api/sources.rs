@@ -206,3 +206,18 @@ async fn no_source_is_published_while_a_node_cannot_read_it() {
     let refused = shop.operator.tries(&format!("apply -f {}/stripe.yaml", examples::FOLDER)).await.unwrap_err();
     assert!(refused.contains("which nodes of an earlier release cannot read"), "{refused}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_counts_once_although_the_entries_were_reordered() {
+    let shop = Shop::start(1, "").await;
+    let key = [format!("authorization: Bearer {}", shop.key)];
+    for names in [&["Paid", "Shipped"][..], &["New", "Shipped", "Paid"], &["Shipped", "New"]] {
+        let entries: Vec<_> =
+            names.iter().map(|name| json!({"customer": "item.user", "id": "item.id", "event": name})).collect();
+        shop.operator
+            .applies(&json!({"kind": "Source", "id": "shop", "webhook": {}, "events": entries}).to_string())
+            .await;
+        assert_eq!(shop.deliver("shop", &key, br#"{"user": "ada", "id": "1"}"#).await.status, 200);
+    }
+    assert_eq!(shop.each("ada", "name").await, json!(["Paid", "Shipped", "New"]));
+}

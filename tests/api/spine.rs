@@ -137,6 +137,7 @@ async fn a_node_describes_itself_and_says_how_it_is() {
                 "baton.v1.DefinitionService",
                 "baton.v1.DraftService",
                 "baton.v1.EventService",
+                "baton.v1.FeedService",
                 "baton.v1.InboxService",
                 "baton.v1.InsightService",
                 "baton.v1.JourneyService",

@@ -4,6 +4,7 @@
 //! A feature that adds a way to opt out adds a [`Route`](opt_outs::Route). One that adds a promise adds a check to [`verdict`].
 
 mod campaign;
+mod feed;
 mod growth;
 mod merges;
 mod opt_outs;
@@ -45,6 +46,7 @@ async fn observe(configure: impl FnOnce(&mut Config), disturb: impl AsyncFnOnce(
     .await;
     let campaign = Campaign::prepare(&arena, &providers).await;
     sync::prepare(&campaign, &providers.ads).await;
+    let consumer = feed::Consumer::start(&campaign).await;
     let launch_and_disturb = async {
         campaign.launch().await;
         disturb(&mut arena).await
@@ -67,6 +69,7 @@ async fn observe(configure: impl FnOnce(&mut Config), disturb: impl AsyncFnOnce(
     violations.extend(opt_outs::revived(&opt_outs, &campaign).await);
     violations.extend(judge_budget(&campaign, &providers).await);
     violations.extend(sync::judge(&campaign, &providers.ads).await);
+    violations.extend(consumer.judge(&campaign).await);
     assert!(violations.is_empty(), "{violations:#?}");
     arena
 }

@@ -9,6 +9,7 @@ mod analytics;
 mod catch_up;
 mod erasures;
 mod everything;
+mod feed;
 mod figures;
 mod golden;
 mod merges;

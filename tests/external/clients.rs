@@ -84,6 +84,7 @@ async fn check(Language { heading, probe, customer, tests }: Language) -> Result
         .unwrap();
     assert_eq!(run(&shop, &format!("{exports}\n{start}")).await, output);
 
+    admin.does("feed create shop --types event").await;
     outlives_a_leader(&mut cluster, &shop, &format!("{exports}\n{tests}")).await;
     Ok(format!("{EVENTS} events arrived once and in order"))
 }

@@ -1,5 +1,7 @@
 //! The real `duckdb` runs the queries of the guide over exports of the demo, and finds Baton's own statistics.
 
+mod audience;
+
 use std::fs;
 use std::path::Path;
 use std::process::Stdio;
@@ -57,6 +59,9 @@ pub(crate) async fn its_counts_equal_the_statistics() -> Result<String, Skipped>
         check_columns(directory, dataset).await;
     }
 
+    for dataset in ["profiles", "permissions", "messages"] {
+        check_columns(directory, dataset).await;
+    }
     let guide = page::read(GUIDE);
     let queries = |heading| page::blocks(page::section(&guide, heading)).into_iter().filter(|block| block.0 == "sql");
     let statistics: Value = caller.post("/baton.v1.JourneyService/Stats", "{}").await.body.parse().unwrap();
@@ -76,6 +81,8 @@ pub(crate) async fn its_counts_equal_the_statistics() -> Result<String, Skipped>
     let lost = "SELECT customer_id FROM events EXCEPT SELECT customer_id FROM my_events";
     let lost = query(directory, &format!("CREATE TABLE my_events AS FROM events; {deletion} {lost}")).await;
     assert!(lost.len() == 2 && lost.contains(&json!({"customer_id": erased})), "a customer and an alias: {lost:?}");
+    fs::remove_dir_all(directory.join("export")).unwrap();
+    audience::compare(directory, queries("Who may be contacted").next().unwrap().1).await;
     Ok(summary)
 }
 

@@ -19,6 +19,7 @@ mod page_cache;
 mod public_data;
 mod recipient_pages;
 mod released_arms;
+mod released_export;
 mod released_nodes;
 mod s3_server;
 mod segment_libraries;
@@ -63,7 +64,7 @@ type Running = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 type Case = (&'static str, fn() -> Running);
 
 /// All there is. A case that fails panics.
-const CASES: [Case; 44] = [
+const CASES: [Case; 45] = [
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("a_leader_without_room_gives_its_leads_away", || {
         Box::pin(low_disk_of_a_leader::a_leader_without_room_gives_its_leads_away())
@@ -78,6 +79,7 @@ const CASES: [Case; 44] = [
     ("a_backup_in_a_bucket_comes_back_whole", || Box::pin(s3_server::a_backup_in_a_bucket_comes_back_whole())),
     ("a_cluster_lost_in_a_campaign_is_restored_from_its_archive", || Box::pin(s3_server::disaster::run())),
     ("an_export_to_a_bucket_has_each_event_once", || Box::pin(s3_server::an_export_has_each_event_once())),
+    ("an_export_of_the_release_continues", || Box::pin(released_export::it_continues())),
     ("duckdb_finds_the_statistics_in_an_export", || Box::pin(duckdb::its_counts_equal_the_statistics())),
     ("prometheus_takes_metrics_rules_and_dashboard", || {
         Box::pin(observability::prometheus_takes_metrics_rules_and_dashboard())
@@ -112,7 +114,7 @@ const CASES: [Case; 44] = [
     ("a_recreated_nats_stream_is_noticed", || {
         Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(Kind::Nats))
     }),
-    ("a_nats_header_in_latin1_is_reported", || Box::pin(brokers::nats::a_header_that_is_not_utf8_is_reported())),
+    ("a_nats_header_in_latin1_blocks_nothing", || Box::pin(brokers::nats::a_header_that_is_not_utf8_blocks_nothing())),
     ("nats_with_a_wrong_login_is_told", || Box::pin(brokers::nats::a_wrong_login_is_told())),
     ("nodes_of_a_release_work_with_nodes_of_today", || Box::pin(released_nodes::they_work_with_nodes_of_today())),
     ("a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),

@@ -89,12 +89,22 @@ pub(crate) async fn an_export_has_each_event_once() -> Result<String, Skipped> {
         let runs: [Output; 2] = tokio::join!(server.run(&node, &words), server.run(&node, &words)).into();
         assert!(runs.iter().all(|run| matches!(run.status.code(), Some(0 | 5))), "{runs:?}");
     }
+    accepted(node.connection(), vec![wrote(&customers, 200)]).await;
+    let (endpoint, _proxy) = strict_proxy::start(server.plain).await;
+    let mut with_conflicts = server.command(&node, &words);
+    let output = with_conflicts
+        .args(["--s3-endpoint", &endpoint])
+        .env("AWS_CHECKSUM_ALGORITHM", "sha256")
+        .output()
+        .await
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
     assert_eq!(server.answer(&node, &words, 0).await["rows"]["events"], 0);
     let url = format!("http://127.0.0.1:{}/buckets/shop/export/events", server.filer);
     let download = format!("curl --silent --fail --noproxy '*' '{url}/00000000[01-20].jsonl.gz' | gzip -d");
     let rows = crate::shell::run(server.folder.path(), &download).await;
-    assert_eq!((rows.lines().count(), rows.lines().collect::<BTreeSet<_>>().len()), (200, 200));
-    Ok("competing runs wrote 200 events once".to_owned())
+    assert_eq!((rows.lines().count(), rows.lines().collect::<BTreeSet<_>>().len()), (201, 201));
+    Ok("competing runs and conflicts wrote each event once".to_owned())
 }
 
 /// Two customers of one shard: what is kept of one alone fits into one request.

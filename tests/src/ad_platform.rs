@@ -37,6 +37,14 @@ pub struct Upload {
 impl AdPlatform {
     /// `disturb` gets the number of each valid request, and can change when it takes effect and what the response is.
     pub async fn start(disturb: impl Fn(usize, &mut Upload, &mut Told) + Send + Sync + 'static) -> Self {
+        Self::with_floor(0, disturb).await
+    }
+
+    /// The same, but it refuses a removal that would leave fewer members. Meta's floor is about 100.
+    pub async fn with_floor(
+        floor: usize,
+        disturb: impl Fn(usize, &mut Upload, &mut Told) + Send + Sync + 'static,
+    ) -> Self {
         let uploads = Arc::<Mutex<Vec<Upload>>>::default();
         let shared = Arc::clone(&uploads);
         let server = StandIn::start(move |asked| {
@@ -55,6 +63,12 @@ impl AdPlatform {
                 json!({"audience_id": AUDIENCE, "num_received": upload.hashes.len(), "num_invalid_entries": 0}),
             );
             let mut uploads = shared.lock().unwrap();
+            if !upload.is_addition
+                && members_after([&uploads[..], std::slice::from_ref(&upload)].concat()).len() < floor
+            {
+                let error = json!({"code": 200, "error_subcode": 1_870_047, "message": "Permissions error"});
+                return respond(400, json!({"error": error}));
+            }
             disturb(uploads.len(), &mut upload, &mut told);
             uploads.push(upload);
             told
@@ -72,19 +86,23 @@ impl AdPlatform {
 
     /// The hashes in the audience once all requests so far have taken effect.
     pub fn members(&self) -> BTreeSet<String> {
-        let (mut uploads, mut members) = (self.uploads.lock().unwrap().clone(), BTreeSet::new());
-        uploads.sort_by_key(|upload| upload.applied_at);
-        for Upload { is_addition, hashes, .. } in uploads {
-            for hash in hashes {
-                if is_addition {
-                    members.insert(hash)
-                } else {
-                    members.remove(&hash)
-                };
-            }
-        }
-        members
+        members_after(self.uploads.lock().unwrap().clone())
     }
+}
+
+fn members_after(mut uploads: Vec<Upload>) -> BTreeSet<String> {
+    let mut members = BTreeSet::new();
+    uploads.sort_by_key(|upload| upload.applied_at);
+    for Upload { is_addition, hashes, .. } in uploads {
+        for hash in hashes {
+            if is_addition {
+                members.insert(hash)
+            } else {
+                members.remove(&hash)
+            };
+        }
+    }
+    members
 }
 
 /// How the audience knows a normalised address.
@@ -96,7 +114,7 @@ fn parse(asked: &Asked) -> Result<Upload, (u32, &'static str)> {
     if asked.headers.get("authorization").is_none_or(|value| value != "Bearer meta-secret") {
         return Err((190, "Invalid OAuth access token"));
     }
-    let is_addition = match asked.line.strip_suffix(&format!(" /v25.0/{AUDIENCE}/users")) {
+    let is_addition = match asked.line.strip_suffix(&format!(" /v26.0/{AUDIENCE}/users")) {
         Some("POST") => true,
         Some("DELETE") => false,
         _ => return Err((100, "Unsupported request. The object does not exist")),

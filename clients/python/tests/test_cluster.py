@@ -3,6 +3,7 @@
 import os
 import socket
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import grpc
@@ -21,9 +22,20 @@ class ClusterTest(unittest.TestCase):
         self.client = Client(ENDPOINTS, ca=CA, key=KEY)
         self.addCleanup(self.client.close)
 
+    def follow_events(self, count: int) -> set[str]:
+        ids: set[str] = set()
+        for batch in self.client.changes("shop"):
+            ids.update(change.event.message_id for change in batch.changes if change.customer_id[1:].isdigit())
+            if len(ids) >= count:
+                break
+        return ids
+
     def test_all_events_are_delivered(self) -> None:
         events = (track(f"c{n % 50}", "Counted", message_id=str(n)) for n in range(10_000))
-        results = self.client.ingest(events, timeout=170)
+        with ThreadPoolExecutor() as pool:
+            following = pool.submit(self.follow_events, 10_000)
+            results = self.client.ingest(events, timeout=170)
+            self.assertEqual(following.result(), {str(n) for n in range(10_000)})
         self.assertEqual(sum(result.WhichOneof("result") in ("accepted", "duplicate") for result in results), 10_000)
         customer = CustomerServiceStub(self.client.channel).Get(GetCustomerRequest(customer_id="c0"))
         self.assertEqual(customer.customer_id, "c0")

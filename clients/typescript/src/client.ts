@@ -4,10 +4,12 @@ import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescService } from "@bufbuild/protobuf";
 import { Code, ConnectError, createClient, type Client as ServiceClient } from "@connectrpc/connect";
+import { type ChangesOptions, follow } from "./changes.js";
 import { connect } from "./connection.js";
 import { batches, Delivery, isPending, retryAfterMs, UNKNOWN } from "./delivery.js";
 import { type EventFields, fromFields } from "./events.js";
 import { type Event, type EventResult, EventService } from "./gen/baton/v1/event_pb.js";
+import type { ChangeBatch } from "./gen/baton/v1/feed_pb.js";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, CALL_MS_MAX, Nodes, RETRY_MS } from "./nodes.js";
 import { failoverTransport } from "./transport.js";
 
@@ -103,6 +105,15 @@ export class Client {
       await sleep(wait);
     }
     return all.map(({ latest }) => latest);
+  }
+
+  /**
+   * Follows the change feed. Requesting the next batch acknowledges the previous one. Batches may be empty.
+   *
+   * @throws {ConnectError} No node has responded for a minute, or the consumer must be reset (`FailedPrecondition`).
+   */
+  changes(consumer: string, options: ChangesOptions = {}): AsyncGenerator<ChangeBatch> {
+    return follow(this.#nodes, consumer, options);
   }
 
   /** Closes all connections. Await your calls first, because a retry would open them again. */

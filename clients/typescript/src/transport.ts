@@ -7,7 +7,7 @@ import { Code, ConnectError, type Transport } from "@connectrpc/connect";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, CALL_MS_MAX, type Nodes, RETRY_MS } from "./nodes.js";
 
 /** After these, another attempt or another node may succeed. Node.js reports a broken connection as any of the first three. */
-const TRANSIENT = [
+export const TRANSIENT = [
   Code.Aborted,
   Code.Canceled,
   Code.Internal,

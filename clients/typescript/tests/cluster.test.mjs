@@ -12,7 +12,18 @@ const { BATON_ENDPOINT: endpoints = "", BATON_CA: ca, BATON_KEY: key } = process
 const client = new Client(endpoints, { ca, key });
 after(() => client.close());
 
+/** @param {number} count */
+async function followEvents(count) {
+  const ids = new Set();
+  for await (const batch of client.changes("shop")) {
+    for (const change of batch.changes) ids.add(change.event?.messageId);
+    if (ids.size >= count) break;
+  }
+  return ids;
+}
+
 test("all events are delivered", async () => {
+  const following = followEvents(10_000);
   const events = Array.from({ length: 10_000 }, (_, n) => track(`c${n % 50}`, "Counted", {}, { messageId: `${n}` }));
   const results = await client.ingest(events, { timeoutMs: 170_000 });
   assert.equal(
@@ -20,6 +31,7 @@ test("all events are delivered", async () => {
     10_000,
   );
   assert.equal((await client.service(CustomerService).get({ customerId: "c0" })).customerId, "c0");
+  assert.deepEqual(await following, new Set(events.map((event) => event.messageId)));
 });
 
 test("large events do not affect others", async () => {

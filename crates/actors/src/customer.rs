@@ -22,6 +22,7 @@ use baton_model::redaction::without_values;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows;
 use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::feed::customers::{CustomerEntry, FeedSubject};
 use baton_storage::records::{self, CustomerRows};
 use baton_telemetry::trace::Trace;
 use futures::FutureExt;
@@ -248,12 +249,20 @@ impl ActiveCustomer {
         let decide = || {
             context.decide(at, |environment| {
                 let before = context.counts.get().then(|| customer.before());
+                let baseline = context.writes_feed.get().then(|| customer.feed_baseline());
                 let decision = customer.apply_in_slices(command, environment);
                 let format = context.conversion.get().format(environment.settings.format);
                 let mut written = Written::of(customer, &decision, format);
                 written.writes.extend(render_inputs(context, customer.id(), &decision, environment));
                 if context.keeps_index.get() {
                     written.writes.extend(records::address_writes(customer.id(), &decision.addresses));
+                }
+                if let Some(items) = baseline.and_then(|baseline| customer.feed_items(&baseline, &decision)) {
+                    written.feed = vec![CustomerEntry {
+                        subject: FeedSubject::Customer(customer.id().clone()),
+                        at: decision.at,
+                        items,
+                    }];
                 }
                 if let Some(before) = before {
                     written.count(&before, customer, &decision, environment);
@@ -329,9 +338,10 @@ impl ActiveCustomer {
             self.context.ports.observer.refused(bound);
         }
         let changes = changes(&decision).collect();
-        let (Decision { answer, timers, requests, .. }, Written { writes, outbox, facts }) = (decision, written);
+        let Decision { answer, timers, requests, .. } = decision;
+        let Written { writes, outbox, facts, feed } = written;
         let unwritten = Decided::unwritten(command, self.id.clone(), answer);
-        Decided { writes, changes, facts, timers, outbox, requests, settles, ..unwritten }
+        Decided { writes, changes, facts, feed, timers, outbox, requests, settles, ..unwritten }
     }
 }
 

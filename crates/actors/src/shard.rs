@@ -46,7 +46,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message};
-use baton_customer::Command;
+use baton_customer::{Command, MergeStep};
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::events::{Position, RetryReason};
@@ -64,7 +64,6 @@ use activation::Activation;
 use active_customers::ActiveCustomers;
 use adoption::Adoption;
 use backlog::Backlogs;
-use baton_customer::MergeStep;
 use catch_up::CatchingUp;
 use context::ShardContext;
 use decided::{CommandNumber, CommandsInFlight, Fate, Reply};
@@ -357,6 +356,11 @@ impl Handler<Write> for ShardActor {
         let reply: Reply = Box::new(move |_, _, fate| {
             let _ = done.send(matches!(fate, Fate::Applied(..)));
         });
+        if let Some(feed) = baton_storage::records::feed::state_in(&rows) {
+            // Decisions without entries must come before the row that turns the feed on.
+            context.writes_feed.set(feed.is_on);
+            self.take_decided(&context, ctx);
+        }
         self.push_rows(rows, reply);
         self.propose_batches(&context, ctx);
     }

@@ -2,6 +2,7 @@
 //! the customer's shard, those of all by all.
 
 mod bad_addresses;
+pub(crate) mod click_bursts;
 mod content;
 mod find;
 pub(crate) mod list;
@@ -55,6 +56,7 @@ pub(crate) struct MessageService {
     pub(crate) list: Arc<SuppressionList>,
     pub(crate) providers: Arc<ProviderHealth>,
     pub(crate) items: Arc<CatalogItems>,
+    pub(crate) clicks: Arc<click_bursts::ClickBursts>,
     pub(crate) links: Links,
     pub(crate) events: Arc<LocalEvents>,
     pub(crate) forwarder: Forwarder,

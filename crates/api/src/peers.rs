@@ -120,7 +120,18 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn read_sync_members(&self, request: Request<pb::SyncQuery>) -> Result<Response<pb::SyncMembers>, Status> {
-        self.syncs.members(request).await
+        answer(self.syncs.members_here(request.into_inner())).await
+    }
+
+    async fn requeue_erasures(
+        &self,
+        request: Request<pb::ErasureRequeue>,
+    ) -> Result<Response<pb::ErasureRequeueResponse>, Status> {
+        answer(self.syncs.requeue_here(request.into_inner())).await
+    }
+
+    async fn read_feed(&self, request: Request<pb::FeedQuery>) -> Result<Response<pb::FeedPage>, Status> {
+        answer(self.syncs.feed.read_here(request.into_inner())).await
     }
 
     async fn read_history_part(&self, request: Request<pb::HistoryQuery>) -> Result<Response<pb::HistoryPart>, Status> {

@@ -21,6 +21,7 @@ use baton_delivery::items::CatalogItems;
 use baton_delivery::links::Links;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
+use baton_jobs::feed::{Feed, FeedProgress};
 use baton_jobs::models::Models;
 use baton_jobs::rebuilds::ErasureReplay;
 use baton_jobs::review::Reviewer;
@@ -60,6 +61,7 @@ use crate::inboxes::InboxService;
 use crate::inboxes::keys::InboxKeys;
 use crate::insights::InsightService;
 use crate::journeys::JourneyService;
+use crate::list_leader::ListLeader;
 use crate::messages::MessageService;
 use crate::models::ModelService;
 use crate::own_calls::OwnCalls;
@@ -97,6 +99,7 @@ pub struct Api {
     pub stepping: Arc<Mutex<()>>,
     pub reviewing: Arc<Mutex<()>>,
     pub sync_progress: Arc<SyncProgress>,
+    pub feed_progress: Arc<FeedProgress>,
     pub list: Arc<SuppressionList>,
     pub courier: NodeCourier,
     pub providers: Arc<ProviderHealth>,
@@ -107,6 +110,7 @@ pub struct Api {
     pub activity: Arc<SourceActivity>,
     pub warnings: Arc<EventWarnings>,
     pub names: Arc<NameCounter>,
+    pub clicks: Arc<crate::messages::click_bursts::ClickBursts>,
     pub observer: Arc<dyn Observer>,
     pub metrics: Arc<Metrics>,
 }
@@ -148,9 +152,10 @@ impl Api {
             Arc::new(self.customers(port)).merge_repair_job(),
             Arc::new(ErasureReplay { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             self.reviewer().job(Box::new(self.proposals(port))),
-            self.syncs(port).job(runner),
+            self.syncs().job(runner),
         ];
         jobs.extend(self.models(port).models.jobs());
+        jobs.extend(self.feed().jobs(runner));
         jobs.extend(self.archiver.iter().flat_map(|archiver| archiver.jobs(runner)));
         jobs
     }
@@ -229,6 +234,8 @@ impl Api {
             shards: Arc::clone(&self.shards),
             list: Arc::clone(&self.list),
             waits: Arc::clone(&self.waits),
+            syncs: Arc::clone(&self.sync_progress),
+            feed: Arc::clone(&self.feed_progress),
             plans: Arc::clone(&self.plans),
             vitals: Arc::clone(&self.vitals),
             providers: Arc::clone(&self.providers),
@@ -304,6 +311,7 @@ impl Api {
 
     fn messages(&self, port: Port) -> MessageService {
         MessageService {
+            clicks: Arc::clone(&self.clicks),
             config: Arc::clone(&self.config),
             customers: Arc::clone(&self.customers),
             system: Arc::clone(&self.system),
@@ -364,7 +372,23 @@ impl Api {
         }
     }
 
-    fn syncs(&self, port: Port) -> Syncs {
+    fn list_leader(&self, port: Port) -> ListLeader {
+        ListLeader { list: Arc::clone(&self.list), forwarder: self.forwarder(port) }
+    }
+
+    fn feed(&self) -> Feed {
+        Feed {
+            customers: Arc::clone(&self.customers),
+            list: Arc::clone(&self.list),
+            providers: Arc::clone(&self.providers),
+            progress: Arc::clone(&self.feed_progress),
+            links: signed_links(&self.config),
+            metrics: Arc::clone(&self.metrics),
+            forwarder: self.forwarder(Port::Public),
+        }
+    }
+
+    fn syncs(&self) -> Syncs {
         Syncs {
             customers: Arc::clone(&self.customers),
             system: Arc::clone(&self.system),
@@ -374,7 +398,8 @@ impl Api {
             store: Arc::clone(&self.list),
             default_country: self.config.delivery.default_country.clone(),
             metrics: Arc::clone(&self.metrics),
-            forwarder: self.forwarder(port),
+            feed: self.feed(),
+            forwarder: self.forwarder(Port::Public),
         }
     }
 
@@ -393,7 +418,7 @@ impl Api {
             keys: self.keys(),
             definitions: self.definitions(Port::Peer),
             merges: self.customers(Port::Peer),
-            syncs: self.syncs(Port::Peer),
+            syncs: self.syncs(),
             format: Format(self.config.cluster.format_max),
             configured: self.configured.clone(),
             forwarder: self.forwarder(Port::Peer),

@@ -1,29 +1,93 @@
 //! `baton.v1.SyncService`. The leader of the suppression list runs the syncs, and answers all calls.
 
-use baton_jobs::syncs::Syncs;
+use baton_jobs::syncs::{Control, Syncs};
 use baton_model::format::Format;
-use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
 use baton_rpc::method;
 use baton_rpc::request::check_workspace;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::status::Failure;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::sync_service_client::SyncServiceClient;
-use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-pub(crate) struct SyncService(pub(crate) Syncs);
+use crate::list_leader::ListLeader;
+
+pub(crate) struct SyncService {
+    pub(crate) syncs: Syncs,
+    pub(crate) leader: ListLeader,
+}
 
 #[baton_macros::grpc_service]
 impl pb::sync_service_server::SyncService for SyncService {
     async fn list(&self, request: Request<pb::ListSyncsRequest>) -> Result<Response<pb::ListSyncsResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
-        if self.0.system.format() < Format::SYNCS {
+        if self.syncs.system.format() < Format::SYNCS {
             return Ok(Response::new(pb::ListSyncsResponse::default()));
         }
-        let here = |_| async { Ok(pb::ListSyncsResponse { syncs: self.0.statuses().await? }) };
-        answer(self.ask_leader(request, here, method!(SyncServiceClient::list))).await
+        let here = |_| async { Ok(pb::ListSyncsResponse { syncs: self.syncs.statuses().await? }) };
+        self.leader.ask(request, here, method!(SyncServiceClient::list)).await
+    }
+
+    async fn preview(
+        &self,
+        request: Request<pb::PreviewSyncRequest>,
+    ) -> Result<Response<pb::PreviewSyncResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here = |request: pb::PreviewSyncRequest| async move { self.syncs.preview(&request.sync).await };
+        self.leader.ask(request, here, method!(SyncServiceClient::preview)).await
+    }
+
+    async fn list_refused(
+        &self,
+        request: Request<pb::ListRefusedRequest>,
+    ) -> Result<Response<pb::ListRefusedResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here = |request: pb::ListRefusedRequest| async move { self.syncs.refused(request).await };
+        self.leader.ask(request, here, method!(SyncServiceClient::list_refused)).await
+    }
+
+    async fn pause(
+        &self,
+        request: Request<pb::ControlSyncRequest>,
+        by: &Actor,
+    ) -> Result<Response<pb::ControlSyncResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here =
+            |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Pause, request, by).await };
+        self.leader.ask(request, here, method!(SyncServiceClient::pause)).await
+    }
+
+    async fn resume(
+        &self,
+        request: Request<pb::ControlSyncRequest>,
+        by: &Actor,
+    ) -> Result<Response<pb::ControlSyncResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here =
+            |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Resume, request, by).await };
+        self.leader.ask(request, here, method!(SyncServiceClient::resume)).await
+    }
+
+    async fn resync(
+        &self,
+        request: Request<pb::ControlSyncRequest>,
+        by: &Actor,
+    ) -> Result<Response<pb::ControlSyncResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here =
+            |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Resync, request, by).await };
+        self.leader.ask(request, here, method!(SyncServiceClient::resync)).await
+    }
+
+    async fn confirm(
+        &self,
+        request: Request<pb::ControlSyncRequest>,
+        by: &Actor,
+    ) -> Result<Response<pb::ControlSyncResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here =
+            |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Confirm, request, by).await };
+        self.leader.ask(request, here, method!(SyncServiceClient::confirm)).await
     }
 
     async fn abandon(
@@ -32,35 +96,7 @@ impl pb::sync_service_server::SyncService for SyncService {
         by: &Actor,
     ) -> Result<Response<pb::AbandonListsResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
-        let here = |request: pb::AbandonListsRequest| async move { self.0.abandon(&request.sync, by).await };
-        answer(self.ask_leader(request, here, method!(SyncServiceClient::abandon))).await
-    }
-}
-
-impl SyncService {
-    async fn ask_leader<Q, A, H, P>(
-        &self,
-        request: Request<Q>,
-        here: impl FnOnce(Q) -> H,
-        there: impl FnOnce(Channel, Request<Q>) -> P,
-    ) -> Result<A, Failure>
-    where
-        H: Future<Output = Result<A, Failure>>,
-        P: Future<Output = Result<Response<A>, Status>>,
-    {
-        let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
-        let leader = self.0.store.leader();
-        if leader == Some(self.0.system.node()) {
-            return deadline.bound(Box::pin(here(request.into_inner()))).await?;
-        }
-        let node = self
-            .0
-            .forwarder
-            .routing
-            .peers()
-            .into_iter()
-            .find(|it| Some(it.node) == leader && self.0.forwarder.forwards());
-        let node = node.ok_or_else(|| ClusterError::unavailable("no node runs the syncs at the moment"))?;
-        Ok(self.0.forwarder.peer(node).ask(deadline, request.into_inner(), there).await?)
+        let here = |request: pb::AbandonListsRequest| async move { self.syncs.abandon(&request.sync, by).await };
+        self.leader.ask(request, here, method!(SyncServiceClient::abandon)).await
     }
 }

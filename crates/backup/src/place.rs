@@ -1,10 +1,10 @@
 //! A folder of files, on this machine or in a bucket.
 
-use std::fs;
-use std::io;
 use std::ops::Range;
 use std::os::unix::fs::DirBuilderExt;
 use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
@@ -27,6 +27,10 @@ const MANIFEST_BYTES_MAX: u64 = 16 << 20;
 
 /// How many blocks of a file are on their way at a time.
 const BLOCKS_AT_ONCE: usize = 2;
+
+/// How often a conflicting upload is retried, and by how much the pause grows each time.
+const CONFLICTS_MAX: u32 = 5;
+const CONFLICT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Files in a folder of their own. Nothing is half a file: each appears when it is whole.
 #[derive(Debug, Clone)]
@@ -138,11 +142,23 @@ impl Place {
 
     /// Writes a whole file, unless it exists. Returns whether it did.
     pub async fn create(&self, name: &str, bytes: Vec<u8>) -> Result<bool, BackupError> {
-        match self.store.put_opts(&self.file(name)?, bytes.into(), PutMode::Create.into()).await {
-            Ok(_) => Ok(true),
-            Err(Error::AlreadyExists { .. }) => Ok(false),
-            Err(error) => Err(self.failed(name, &error)),
+        let bytes = Bytes::from(bytes);
+        let mut conflicts = 0;
+        loop {
+            match self.store.put_opts(&self.file(name)?, bytes.clone().into(), PutMode::Create.into()).await {
+                Ok(_) => return Ok(true),
+                Err(Error::AlreadyExists { .. }) if self.size(name).await?.is_some() => return Ok(false),
+                // The library also reports S3's status 409 this way, which means that nothing was stored and the upload should be retried.
+                Err(Error::AlreadyExists { .. }) if conflicts < CONFLICTS_MAX => conflicts += 1,
+                Err(error) => return Err(self.failed(name, &error)),
+            }
+            tokio::time::sleep(CONFLICT_PAUSE * conflicts).await;
         }
+    }
+
+    /// The size of a file, if it exists.
+    pub async fn size(&self, name: &str) -> Result<Option<u64>, BackupError> {
+        Ok(self.if_found(name, self.store.head(&self.file(name)?).await)?.map(|found| found.size))
     }
 
     /// Renames a file, if it exists.

@@ -6,12 +6,13 @@
 
 mod consumers;
 mod partition;
+mod single_messages;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, pull};
@@ -22,13 +23,15 @@ use async_nats::{Client, ConnectOptions};
 use baton_model::source::Stamp;
 use baton_model::text_id::SourceId;
 use baton_ports::broker::{Broker, BrokerError, Connection, FETCH_RECORDS_MAX, Login, Partition, Reading};
+use consumers::Consumers;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use partition::NatsPartition;
 use tokio::sync::{Mutex, OnceCell};
 
+use self::partition::Losses;
+use self::single_messages::SingleMessages;
 use crate::ANSWER_MAX;
-use consumers::Consumers;
-use partition::NatsPartition;
 
 /// Messages that are delivered and not acknowledged: those that are being taken, the fetch before them, and some ahead. The
 /// server, the account or the stream may allow fewer.
@@ -48,13 +51,13 @@ pub(crate) struct Nats {
     connection: Connection,
     /// For questions about streams. Once it was connected it connects again by itself.
     client: OnceCell<Client>,
-    /// For each source, the sequence number at which it last lost its connection.
-    lost_at: Mutex<BTreeMap<SourceId, Arc<AtomicU64>>>,
+
+    losses: Mutex<BTreeMap<SourceId, Arc<Losses>>>,
 }
 
 impl Nats {
     pub(crate) fn new(connection: Connection) -> Self {
-        Self { connection, client: OnceCell::new(), lost_at: Mutex::default() }
+        Self { connection, client: OnceCell::new(), losses: Mutex::default() }
     }
 
     async fn connect(&self) -> Result<Client, BrokerError> {
@@ -88,6 +91,10 @@ impl Nats {
         let stream = get_stream(&client, &reading.topic).await?;
         // A work queue has one consumer, which begins at its oldest message. Other streams may forget what no consumer waits for.
         let is_queue = stream.cached_info().config.retention == RetentionPolicy::WorkQueue;
+        let losses = Arc::clone(self.losses.lock().await.entry(reading.source.clone()).or_default());
+        if losses.is_repeated.swap(false, Ordering::Relaxed) {
+            return Ok(Box::new(SingleMessages::new(client, stream, reading.from, is_queue)));
+        }
         let known = Consumers::of(&stream, &reading).await?;
         let predecessors = known.predecessors(&stream, &reading).await?;
         if is_queue {
@@ -123,8 +130,8 @@ impl Nats {
         let asked = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(batch);
         let messages =
             asked.heartbeat(HEARTBEAT).messages().await.map_err(|error| failed("cannot request messages", error))?;
-        let lost_at = Arc::clone(self.lost_at.lock().await.entry(reading.source.clone()).or_default());
-        let mut partition = NatsPartition::new(client, stream.clone(), messages, reading.from, window, lost_at);
+
+        let mut partition = NatsPartition::new(client, stream.clone(), messages, reading.from, window, losses);
         partition.background.spawn(predecessors.delete_when_abandoned(stream, reading));
         Ok(Box::new(partition))
     }
@@ -144,6 +151,25 @@ impl Broker for Nats {
     fn sample(&self, topic: &str, _: u32, from: u64) -> BoxFuture<'_, Result<Option<Stamp>, BrokerError>> {
         let name = topic.to_owned();
         async move { Ok(sample(&self.stream(&name).await?.cached_info().state, from)) }.boxed()
+    }
+
+    fn deletes_skipped(&self, topic: &str) -> BoxFuture<'_, Result<bool, BrokerError>> {
+        let name = topic.to_owned();
+        async move {
+            let stream = self.stream(&name).await?;
+            let info = stream.cached_info();
+            Ok(info.config.retention == RetentionPolicy::WorkQueue && info.state.messages > 0)
+        }
+        .boxed()
+    }
+
+    fn release<'a>(
+        &'a self,
+        topic: &'a str,
+        cluster: &'a str,
+        source: &'a SourceId,
+    ) -> BoxFuture<'a, Result<(), BrokerError>> {
+        async move { consumers::delete_own(&self.stream(topic).await?, cluster, source.as_str()).await }.boxed()
     }
 
     fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>> {
@@ -181,4 +207,9 @@ fn is_over_limit(error: &ConsumerError) -> bool {
 
 fn failed(what: impl Display, error: impl Display) -> BrokerError {
     BrokerError(format!("{what}: {error}"))
+}
+
+/// Identifies a message, however it was read.
+fn record_name(stream: &str, sequence: u64, nanos: i128) -> String {
+    format!("{stream}:{sequence}@{}", nanos / 1_000_000)
 }

@@ -5,6 +5,7 @@
 //! * [`Client::ingest`] sends events and returns an [`Answer`] for each. Events whose result is `retry` or `unknown`
 //!   are resent with the same `message_id`, so none is processed twice. A customer's events are never accepted out of
 //!   order, and the total time is bounded.
+//! * [`Client::changes`] follows the change feed, and resumes it on another node.
 //! * [`Client::ask`] makes any other call that is safe to retry, and [`Client::tell`] makes one that is not. Both pass
 //!   your closure a [`Node`], which provides the gRPC service clients.
 //!
@@ -22,6 +23,7 @@
 mod address;
 mod answer;
 pub mod backoff;
+mod changes;
 mod channel;
 mod client;
 mod config;
@@ -37,6 +39,7 @@ mod tests;
 
 pub use address::{Address, InvalidAddress};
 pub use answer::Answer;
+pub use changes::Changes;
 pub use channel::Channel;
 pub use client::{Client, Unreachable};
 pub use config::{ClientConfig, ConfigError};

@@ -13,6 +13,7 @@ use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use baton_wire::pb::v1::draft_service_client::DraftServiceClient;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
+use baton_wire::pb::v1::feed_service_client::FeedServiceClient;
 use baton_wire::pb::v1::image_service_client::ImageServiceClient;
 use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
@@ -97,7 +98,12 @@ impl Node {
         ModelServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
-    /// Returns a client for the status of syncs.
+    /// Returns a client for the change feed. [`Client::changes`](crate::Client::changes) also resumes its stream.
+    pub fn feed(&self) -> FeedServiceClient<Channel> {
+        FeedServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    /// Returns a client for syncs.
     pub fn syncs(&self) -> SyncServiceClient<Channel> {
         SyncServiceClient::new(self.channel.clone())
     }

@@ -68,6 +68,7 @@ pub struct DefinitionStore {
     clock: Arc<dyn Clock>,
     /// Whether messages have links, as this node is configured.
     has_links: bool,
+    providers: Vec<String>,
     /// What this node has for sources.
     credentials: Arc<SourceCredentials>,
     library: Arc<RwLock<Arc<Library>>>,
@@ -112,6 +113,7 @@ impl DefinitionStore {
         system: Arc<SystemGroup>,
         clock: Arc<dyn Clock>,
         has_links: bool,
+        providers: Vec<String>,
         credentials: Arc<SourceCredentials>,
     ) -> Arc<Self> {
         let library = Arc::new(RwLock::new(Arc::new(Library::new())));
@@ -121,6 +123,7 @@ impl DefinitionStore {
             system,
             clock,
             has_links,
+            providers,
             credentials,
             library,
             loading: Mutex::new(()),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use baton_model::feed::FeedPosition;
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use baton_ports::clock::Clock;
 use baton_ports::replica::Replica;
@@ -71,6 +72,11 @@ impl Writer<'_> {
     /// The version of the documents as of what is applied.
     pub fn version(&self) -> DefinitionsVersion {
         self.of.replica.gate().definitions_version
+    }
+
+    /// Where the next batch has its entries in the change feed.
+    pub(crate) fn feed_position(&self) -> FeedPosition {
+        self.last_batch.map(|(epoch, seq)| FeedPosition::of_batch(epoch, seq).next_batch()).unwrap_or_default()
     }
 
     /// Writes rows as one batch, and returns when it is applied here.

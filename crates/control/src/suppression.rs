@@ -167,6 +167,18 @@ impl Hasher {
         Ok(listed)
     }
 
+    /// The [tags](ListKey::tag) of all rows whose change can alter what is [listed](Self::listed) for these addresses.
+    pub fn tags(&self, records: &dyn Records, Addresses { own, former }: &Addresses) -> Result<Vec<u32>, ReadError> {
+        let mut keys = Vec::new();
+        for destination in own.iter().chain(former.iter().map(|(destination, _)| destination)) {
+            keys.extend(self.keys(records, destination)?);
+            keys.extend(
+                destination.national_digits.iter().map(|digits| self.national(destination.address.kind, digits)),
+            );
+        }
+        Ok(keys.into_iter().map(ListKey::tag).collect())
+    }
+
     fn keys(&self, records: &dyn Records, destination: &Destination) -> Result<Vec<ListKey>, ReadError> {
         let Destination { address: CanonicalAddress { kind, text }, other_digits, national_digits, .. } = destination;
         let mut keys: Vec<ListKey> =

@@ -49,6 +49,10 @@ impl Answer {
 
     /// Prints the answer. A reader that has gone away, such as `head`, has seen enough.
     pub fn print(&self, format: Format) -> io::Result<()> {
+        // A verb that streams its output has nothing left to print.
+        if self.value.is_null() && self.text.is_empty() {
+            return Ok(());
+        }
         let is_exact = self.is_verbatim && format == Format::Table && !io::stdout().is_terminal();
         let text = if is_exact { self.text.clone() } else { self.render(format) };
         match io::stdout().lock().write_all(text.as_bytes()) {

@@ -17,6 +17,7 @@ pub mod documents;
 mod erasure;
 mod event;
 mod export;
+mod feed;
 mod get;
 mod image;
 mod insights;
@@ -115,9 +116,12 @@ pub enum Verb {
     /// List segments and their members
     #[command(subcommand)]
     Segment(segment::SegmentVerb),
-    /// Inspect the syncs that keep ad audiences and CRM lists equal to segments
+    /// Inspect and repair the syncs that keep ad audiences and CRM lists equal to segments
     #[command(subcommand)]
     Sync(sync::SyncVerb),
+    /// Stream changes to other systems, or send them as webhooks
+    #[command(subcommand)]
+    Feed(feed::FeedVerb),
     /// List, approve and reject the approval requests of journeys
     #[command(subcommand)]
     Approval(approval::ApprovalVerb),
@@ -183,6 +187,7 @@ impl Verb {
                 Self::Erasure(verb) => verb.run(&connect().await?).await,
                 Self::Segment(verb) => verb.run(&connect().await?).await,
                 Self::Sync(verb) => verb.run(&connect().await?).await,
+                Self::Feed(verb) => verb.run(&connect().await?).await,
                 Self::Message(verb) => verb.run(&connect().await?).await,
                 Self::Suppression(verb) => verb.run(&connect().await?).await,
                 Self::Journey(verb) => verb.run(&connect().await?).await,

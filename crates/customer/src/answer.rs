@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use baton_governance::{Attempt, Carried};
 use baton_model::erasure::Tombstone;
+use baton_model::event::{Event, EventKind};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
 use baton_model::language::Language;
 use baton_model::profile::{Device, Profile};
@@ -16,7 +17,7 @@ use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
 use baton_model::text_id::{ChannelId, JourneyId, StepId, TemplateId, TopicId};
 use baton_model::tracking::Tracking;
-use baton_model::value::Fields;
+use baton_model::value::{Fields, Packed};
 use jiff::Timestamp;
 
 /// The answer to a command.
@@ -234,5 +235,40 @@ impl fmt::Debug for HttpCall {
             .field("body", &self.body)
             .field("url", &Masked(&self.url))
             .finish_non_exhaustive()
+    }
+}
+
+/// The event that records the rejection of another, which had been acknowledged and stored for later.
+const EVENT_REJECTED: &str = "Event Rejected";
+
+impl Rejection {
+    /// What takes the place of such an event in the customer's history. An erased customer has none.
+    pub fn notice(&self, rejected: &Event) -> Option<Event> {
+        let properties = [
+            ("message_id", rejected.message_id.as_str()),
+            ("name", rejected.name.as_str()),
+            ("reason", self.reason.as_str()),
+            ("field", &self.field),
+            ("detail", &self.detail),
+        ];
+        let notice = Event {
+            message_id: format!(
+                "rejected {:032x}",
+                xxhash_rust::xxh3::xxh3_128(rejected.message_id.as_str().as_bytes())
+            )
+            .parse()
+            .ok()?,
+            former_message_id: None,
+            kind: EventKind::Track,
+            name: EVENT_REJECTED.parse().ok()?,
+            client_timestamp: None,
+            timestamp: rejected.timestamp,
+            sent_at: None,
+            historical: true,
+            properties: properties.into_iter().map(|(name, text)| (name.to_owned(), text.into())).collect(),
+            context: Packed::default(),
+            traits: Fields::new(),
+        };
+        (self.reason != ReasonCode::Erased && rejected.name != notice.name).then_some(notice)
     }
 }

@@ -4,6 +4,7 @@ pub(crate) mod empty_sections;
 pub(crate) mod erasure;
 mod explain;
 pub(crate) mod facts;
+pub(crate) mod feed;
 pub(crate) mod forecast;
 mod interactions;
 pub(crate) mod prospect;

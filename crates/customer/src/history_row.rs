@@ -7,8 +7,10 @@ use baton_model::erasure::Kept;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Epoch, SendId};
 use baton_model::profile::Pause;
+use baton_model::reason::ReasonCode;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
+use baton_model::tracking::MACHINE_MARKS;
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
@@ -180,7 +182,56 @@ pub enum Input {
     },
 }
 
+/// What an input reports about a message.
+#[derive(Debug, Clone, Copy)]
+pub struct MessageReport<'a> {
+    /// The message.
+    pub send: SendId,
+    /// What happened to it.
+    pub status: MessageStatus,
+    /// When.
+    pub occurred_at: Timestamp,
+    /// The clicked URL, or the provider's explanation.
+    pub detail: &'a str,
+    /// What a scanner or a privacy proxy did.
+    pub by_machine: Option<MessageStatus>,
+}
+
+impl HistoryRow {
+    /// Its report. An address that the provider rejects counts as a bounce, as in the statistics.
+    pub fn report(&self) -> Option<MessageReport<'_>> {
+        let (send, status, occurred_at, detail) = match &self.input {
+            Input::Report { send, status, reported_at, detail } => (*send, *status, *reported_at, detail),
+            Input::Outcome { send, outcome: AttemptOutcome::Refused(reason) }
+            | Input::Attempted { send, outcome: AttemptOutcome::Refused(reason), only_noted: false, .. }
+                if reason.code == ReasonCode::Unreachable =>
+            {
+                (*send, MessageStatus::Bounced, self.at, &reason.detail)
+            }
+            _ => return None,
+        };
+        let marked = MACHINE_MARKS.iter().find_map(|(status, mark)| Some((*status, detail.strip_suffix(mark)?)));
+        let (by_machine, unmarked) = marked.unzip();
+        Some(MessageReport { send, status, occurred_at, detail: unmarked.unwrap_or(detail), by_machine })
+    }
+}
+
 impl Input {
+    /// The message that it concerns.
+    pub fn send(&self) -> Option<SendId> {
+        match self {
+            Self::Permit { send, .. }
+            | Self::Outcome { send, .. }
+            | Self::OutcomeNoted { send, .. }
+            | Self::Attempted { send, .. }
+            | Self::Report { send, .. }
+            | Self::Redelivered { send, .. }
+            | Self::Resent { send, .. }
+            | Self::Overdue { send, .. } => Some(*send),
+            _ => None,
+        }
+    }
+
     /// Whether it restarts the period after which [retention](baton_model::erasure::Retention) erases a customer.
     pub fn is_activity(&self) -> bool {
         match self {

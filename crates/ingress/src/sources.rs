@@ -62,6 +62,12 @@ impl Sources {
         })
     }
 
+    /// What the names of this cluster's readers have of its id.
+    fn short_cluster_id(&self) -> String {
+        let id = self.customers.cluster.to_string();
+        id[id.len().saturating_sub(8)..].to_owned()
+    }
+
     /// Sends the events of a batch for some seconds. The error says what those wait for that are left.
     async fn send(&self, batch: &mut Batch) -> Result<(), String> {
         let began = self.customers.clock.machine_now();

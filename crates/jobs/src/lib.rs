@@ -1,10 +1,12 @@
-//! Background work on customer data: [fitting models](models), the [daily review](review), [syncs], the [archive], and the erasures of
+//! Background work on customer data: [fitting models](models), the [daily review](review), the [change feed](feed), [syncs], the [archive],
+//! and the erasures of
 //! [rebuilt shards](rebuilds). Each module describes its jobs for the runner in `baton-worker`.
 //!
 //! This crate must not depend on the gRPC services. They call it for the same work on request, and lend it what it needs of them
 //! through [`models::Backend`] and [`review::Backend`].
 
 pub mod archive;
+pub mod feed;
 pub mod models;
 pub mod rates;
 pub mod rebuilds;
@@ -12,7 +14,11 @@ pub mod results;
 pub mod review;
 pub mod syncs;
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 use baton_journey::nearest::nearest;
+use baton_model::queue::Route;
+use baton_model::send::Category;
 use baton_ports::errors::AskError;
 use baton_worker::customers::LocalCustomers;
 
@@ -38,5 +44,23 @@ pub fn unknown(what: &'static str, id: &str, known: &[&str]) -> AskError {
     match nearest(&id, known) {
         Some(meant) => AskError::Misspelt { what, meant: meant.to_owned(), id },
         None => AskError::NotFound { what, id },
+    }
+}
+
+/// Locks data that stays consistent after a panic.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn random() -> u64 {
+    uuid::Uuid::new_v4().as_u64_pair().1
+}
+
+/// The route of a request that is no message. It yields to transactional and service messages.
+fn background_route(provider: String) -> Route {
+    Route {
+        category: Category::Marketing,
+        was_turned_away: true,
+        ..Route::urgent("none".parse().expect("it is an id"), vec![provider])
     }
 }

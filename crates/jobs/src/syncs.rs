@@ -7,33 +7,37 @@
 //! shards can share an address, and one request changes thousands of members.
 //!
 //! ```text
-//! schedule ─▶ pass: members of each shard + what was sent ─▶ plan ─▶ for each batch: record, request, record
+//! schedule ─▶ pass: change feed ─▶ members of each shard ─▶ holders + what was sent ─▶ plan ─▶ brake ─▶ sending
 //! ```
 
+mod control;
+mod erasures;
+mod inspection;
 mod members;
 mod pass;
 mod plan;
 mod schedule;
+mod sending;
+mod status;
+mod tracking;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
+use self::plan::Preview;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
-use baton_control::system::audit::Call;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_journey::sync::ListSync;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::sync::ExternalList;
+use baton_model::sync::{BrakeState, ExternalList};
 use baton_model::text_id::SegmentId;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
 use baton_rpc::forward::Forwarder;
-use baton_rpc::status::Failure;
 use baton_storage::records::syncs::{self as rows, ListRecord};
 use baton_telemetry::Metrics;
-use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_worker::customers::LocalCustomers;
 use jiff::Timestamp;
@@ -41,7 +45,10 @@ use tokio::sync::Semaphore;
 
 use plan::Counts;
 
-const FAILING: &str = "failing";
+use crate::feed::Feed;
+
+pub use self::control::Control;
+pub use self::erasures::outstanding_removals;
 
 /// The syncs of the published documents.
 #[derive(Clone)]
@@ -55,27 +62,48 @@ pub struct Syncs {
     pub progress: Arc<SyncProgress>,
     pub default_country: Option<String>,
     pub metrics: Arc<Metrics>,
+    pub feed: Feed,
+    /// One that forwards.
     pub forwarder: Forwarder,
 }
 
 /// What the passes of this node share in memory.
 pub struct SyncProgress {
     reports: Mutex<BTreeMap<ExternalList, Report>>,
-    /// Planning holds a whole list in memory, so passes take turns.
+    /// The lists as last seen, for health.
+    statuses: Mutex<Vec<pb::SyncStatus>>,
+    /// Passes that hold a whole list in memory take turns.
     planning: Semaphore,
+    /// Held from reading to writing the controls of a list, or the paused syncs.
+    control_lock: tokio::sync::Mutex<()>,
 }
 
 /// The results of the latest pass over a list.
 #[derive(Clone, Default)]
 struct Report {
     counts: Counts,
+    preview: Preview,
     checked_at: Option<Timestamp>,
+    /// How long it took to find its changes.
+    check_time: Duration,
+    /// The [revision](ListSync::revision) that it read.
+    revision: u64,
+    brake: BrakeState,
+    /// The provider refuses everything of some queue.
+    is_backing_off: bool,
+    /// The cluster was restored since the last resync.
+    is_unverified: bool,
     /// The segment that it read.
     segment: Option<SegmentId>,
     error: Option<String>,
     refusal: Option<String>,
     /// The next pass deletes the rows of this former list without any request.
     is_abandoned: bool,
+    /// Counts the operators' requests, each of which starts a pass.
+    requests: u64,
+    /// Counts the requests for a preview, and those that were made before the latest plan.
+    previews_requested: u64,
+    previews_planned: u64,
 }
 
 /// A list that a published sync names, or that still has members from one.
@@ -84,16 +112,28 @@ struct List {
     record: ListRecord,
     /// `None` for a former list.
     sync: Option<Arc<ListSync>>,
+    /// For a former list, the sync that has moved to another one.
+    successor: Option<Arc<ListSync>>,
+    /// The [revision](ListSync::revision) of either.
+    revision: u64,
+    is_paused: bool,
     is_stored: bool,
 }
 
 impl Syncs {
     /// Leaves out a list that is newer than this node's documents.
     async fn lists(&self) -> Result<BTreeMap<ExternalList, List>, ClusterError> {
-        let stored = self.store.read(|records, _| rows::lists(records)).await?;
-        let former = |record: ListRecord| (record.target.clone(), List { record, sync: None, is_stored: true });
-        let mut lists: BTreeMap<_, _> = stored.into_iter().map(former).collect();
+        let (stored, paused) =
+            self.store.read(|records, _| Ok((rows::lists(records)?, rows::paused(records)?))).await?;
         let library = self.definitions.newest();
+        let former = |record: ListRecord| {
+            let successor = library.current().syncs.get(&record.sync).cloned();
+            let revision = successor.as_ref().map_or(0, |sync| sync.revision(library.current()));
+            let is_paused = successor.is_some() && paused.contains(&record.sync);
+            List { record, sync: None, successor, revision, is_paused, is_stored: true }
+        };
+        let mut lists: BTreeMap<_, _> =
+            stored.into_iter().map(|record| (record.target.clone(), former(record))).collect();
         for sync in library.current().syncs.values() {
             let stored = lists.get(&sync.target).map(|list| &list.record);
             let record = ListRecord {
@@ -104,73 +144,31 @@ impl Syncs {
                 behind_since: stored.and_then(|stored| stored.behind_since),
             };
             let is_stored = stored == Some(&record);
-            lists.insert(sync.target.clone(), List { record, sync: Some(Arc::clone(sync)), is_stored });
+            lists.insert(
+                sync.target.clone(),
+                List { sync: Some(Arc::clone(sync)), successor: None, is_stored, ..former(record) },
+            );
         }
         lists.retain(|_, list| list.record.version <= library.current().version);
         Ok(lists)
     }
+}
 
-    fn status(&self, List { record, sync, .. }: &List) -> pb::SyncStatus {
-        let Report { counts, checked_at, error, refusal, .. } = self.progress.update(&record.target, |it| it.clone());
-        let state = match (checked_at, sync) {
-            _ if error.is_some() || counts.refused_removals > 0 => FAILING,
-            _ if counts.size == 0 && counts.refused_additions > 0 => FAILING,
-            (None, _) => "starting",
-            (_, None) => "emptying",
-            _ if counts.pending > 0 => "syncing",
-            _ => "synced",
-        };
-        let since = record.behind_since.or(checked_at.filter(|_| counts.is_behind()));
-        let refused = counts.refused_additions + counts.refused_removals;
-        pb::SyncStatus {
-            id: record.sync.to_string(),
-            segment: crate::text(sync.as_ref().map(|sync| &sync.segment)),
-            provider: record.target.provider.clone(),
-            list: record.target.list.clone(),
-            state: state.to_owned(),
-            size: counts.size,
-            pending: counts.pending,
-            refused,
-            without_consent: counts.without_consent,
-            invalid: counts.invalid,
-            lag_seconds: since.map_or(0, |since| self.system.now().duration_since(since).as_secs().unsigned_abs()),
-            check_time: checked_at.map(instant::to_pb),
-            error: error.or(refusal.filter(|_| refused > 0)).unwrap_or_default(),
-        }
-    }
-
-    /// The status of every list, by the id of its sync.
-    pub async fn statuses(&self) -> Result<Vec<pb::SyncStatus>, ClusterError> {
-        let mut statuses: Vec<_> = self.lists().await?.values().map(|list| self.status(list)).collect();
-        statuses.sort_by(|one, other| one.id.cmp(&other.id));
-        Ok(statuses)
-    }
-
-    /// Gives up emptying the former lists of a sync.
-    pub async fn abandon(&self, sync: &str, by: &Actor) -> Result<pb::AbandonListsResponse, Failure> {
-        let mut former = self.lists().await?;
-        former.retain(|_, list| {
-            list.sync.is_none() && list.record.sync.as_str() == sync && self.status(list).state == FAILING
-        });
-        if former.is_empty() {
-            let reason = "no sync of that id has a failing former list: see `baton sync list`, or first delete the sync or change its `list`";
-            return Err(ClusterError::refused(reason).into());
-        }
-        for target in former.keys() {
-            let subject = format!("list {}/{}", target.provider, target.list);
-            self.system.record_audit(Call::new("sync abandon", by), subject, "abandoned".to_owned()).await?;
-            self.progress.update(target, |report| report.is_abandoned = true);
-        }
-        while self.lists().await?.keys().any(|target| former.contains_key(target)) {
-            tokio::time::sleep(schedule::LOOK_EVERY).await;
-        }
-        Ok(pb::AbandonListsResponse {})
+impl List {
+    /// The sync by which its customers are judged.
+    fn rules(&self) -> Option<&Arc<ListSync>> {
+        self.sync.as_ref().or(self.successor.as_ref())
     }
 }
 
 impl Default for SyncProgress {
     fn default() -> Self {
-        Self { reports: Mutex::default(), planning: Semaphore::new(1) }
+        Self {
+            reports: Mutex::default(),
+            statuses: Mutex::default(),
+            control_lock: tokio::sync::Mutex::default(),
+            planning: Semaphore::new(1),
+        }
     }
 }
 
@@ -180,6 +178,11 @@ impl SyncProgress {
     }
 
     fn reports(&self) -> MutexGuard<'_, BTreeMap<ExternalList, Report>> {
-        self.reports.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::lock(&self.reports)
     }
+}
+
+/// Errors of a pass are texts for the status of its sync.
+fn text(error: impl std::fmt::Display) -> String {
+    format!("{error}")
 }

@@ -78,6 +78,8 @@ pub struct Definitions {
     pub scheduled_since: BTreeMap<JourneyId, jiff::Timestamp>,
     /// The broadcasts that were cancelled or resumed.
     pub interventions: BTreeMap<JourneyId, Intervention>,
+    /// The [numbers](baton_source::Source::numbers_after) of the entries of sources in which some have moved.
+    pub entry_numbers: BTreeMap<SourceId, Vec<usize>>,
     /// The segments that wait for a fit.
     pub rebuilds: BTreeMap<SegmentId, Rebuild>,
     /// What the documents refer to. The texts of templates are compiled elsewhere, and are not included.
@@ -107,6 +109,16 @@ impl Deletions {
 }
 
 impl Definitions {
+    /// A source as it maps payloads.
+    pub fn event_source(&self, id: &str) -> Option<Arc<baton_source::Source>> {
+        let source = self.event_sources.get(id)?;
+        Some(
+            self.entry_numbers
+                .get(id)
+                .map_or_else(|| Arc::clone(source), |numbers| Arc::new(source.with_numbers(numbers))),
+        )
+    }
+
     /// The set before the first publish: version 0, with nothing in it.
     pub fn empty() -> Self {
         Self {
@@ -131,6 +143,7 @@ impl Definitions {
             deletions: Arc::default(),
             scheduled_since: BTreeMap::new(),
             interventions: BTreeMap::new(),
+            entry_numbers: BTreeMap::new(),
             rebuilds: BTreeMap::new(),
             references: References::default(),
             index: Index::default(),

@@ -1,5 +1,6 @@
 //! A compiled sync: which members of a segment belong on an external list, and with which fields.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_governance::destination;
@@ -46,6 +47,8 @@ pub struct ListSync {
     pub repeat_after: Duration,
     /// `None` with `ignore_consent`.
     pub purpose: Option<PurposeId>,
+    /// Whether an edit that would remove most of the list needs a confirmation.
+    pub has_brake: bool,
     pub(crate) fields: Vec<(String, Formula)>,
 }
 
@@ -59,18 +62,19 @@ pub enum Exclusion {
 }
 
 impl ListSync {
-    /// The key and the fields of a member of the segment. Traits from unsigned events are ignored, because anybody can set them.
+    /// The keys and the fields of a member of the segment. Traits from unsigned events are ignored, because anybody can set them.
     pub fn member(
         &self,
         id: &CustomerId,
         profile: &Profile,
         default_country: Option<&str>,
-    ) -> Result<(String, Fields), Exclusion> {
+        with_second_key: bool,
+    ) -> Result<(Vec<String>, Fields), Exclusion> {
         // A pause is also how processing is restricted.
         if profile.pause.is_some() {
             return Err(Exclusion::NoConsent);
         }
-        if !self.may_share(Some(Person { id, profile }), Listed::default()) {
+        if self.purpose.is_some() && !self.may_share(Some(Person { id, profile }), Listed::default()) {
             return Err(Exclusion::NoConsent);
         }
         let traits = profile.trusted().traits;
@@ -81,11 +85,45 @@ impl ListSync {
             (value != Value::Null).then(|| (name.clone(), value))
         };
         let mut fields: Fields = self.fields.iter().filter_map(evaluate).collect();
-        let key = self.key(&fields, &traits, default_country);
-        let key = key.filter(|key| key.len() <= KEY_BYTES_MAX && weight(&fields) <= FIELDS_BYTES_MAX);
-        let key = key.ok_or(Exclusion::Invalid)?;
-        fields.insert(self.target.key.clone(), key.as_str().into());
-        Ok((key, fields))
+        let key = |field| key(field, &fields, &traits, default_country).filter(|key| key.len() <= KEY_BYTES_MAX);
+        let first = key(&self.target.key);
+        let keys: Vec<_> =
+            first.iter().cloned().chain(self.target.second_key().filter(|_| with_second_key).and_then(key)).collect();
+        if keys.is_empty() || weight(&fields) > FIELDS_BYTES_MAX {
+            return Err(Exclusion::Invalid);
+        }
+        if let Some(first) = first {
+            fields.insert(self.target.key.clone(), first.as_str().into());
+        }
+        Ok((keys, fields))
+    }
+
+    /// The names of its fields.
+    pub fn field_names(&self) -> impl Iterator<Item = &String> {
+        self.fields.iter().map(|(name, _)| name)
+    }
+
+    /// Changes with this sync, its segment, and the segments which that reads.
+    pub fn revision(&self, definitions: &Definitions) -> u64 {
+        let mut revision = self.digest.0;
+        let mut read = BTreeSet::new();
+        let mut unread = vec![&self.segment];
+        while let Some(id) = unread.pop() {
+            if let Some(segment) =
+                definitions.segments.iter().find(|segment| segment.id == *id).filter(|_| read.insert(id))
+            {
+                revision ^= segment.digest.0;
+                let reads = segment.rule.reads();
+                unread.extend(
+                    definitions
+                        .segments
+                        .iter()
+                        .map(|other| &other.id)
+                        .filter(|other| reads.all_segments || reads.segments.contains(*other)),
+                );
+            }
+        }
+        (revision >> 64) as u64
     }
 
     /// Whether a recipient permits the marketing that the list is for. A bounce does not matter, because no message is sent.
@@ -94,27 +132,27 @@ impl ListSync {
             record.entries.retain(|entry| entry.cause != Cause::Bounce);
         }
         let contact = Contact { category: Category::Marketing, purpose: self.purpose.clone(), topic: None };
-        let channel = Channel::of_kind(self.address_kind().unwrap_or(ChannelKind::Email));
+        let channel = Channel::of_kind(address_kind(&self.target.key).unwrap_or(ChannelKind::Email));
         let recipient = Recipient { channel: &channel, person, listed: &listed };
-        self.purpose.is_none() || may_contact(&contact, recipient, &Taxonomy::default(), &mut Vec::new()).is_ok()
+        may_contact(&contact, recipient, &Taxonomy::default(), &mut Vec::new()).is_ok()
     }
+}
 
-    /// The type of address that its key is, if any.
-    pub fn address_kind(&self) -> Option<ChannelKind> {
-        match self.target.key.as_str() {
-            "email" => Some(ChannelKind::Email),
-            "phone" => Some(ChannelKind::Sms),
-            _ => None,
-        }
+/// The type of address that a key from this field is, if any.
+pub fn address_kind(field: &str) -> Option<ChannelKind> {
+    match field {
+        "email" => Some(ChannelKind::Email),
+        "phone" => Some(ChannelKind::Sms),
+        _ => None,
     }
+}
 
-    /// Addresses get their canonical form. Otherwise removing one spelling would remove a member who has another.
-    fn key(&self, fields: &Fields, traits: &Fields, default_country: Option<&str>) -> Option<String> {
-        let written = text_or_number(fields.get(&self.target.key)?)?;
-        let Some(kind) = self.address_kind() else { return Some(written.into_owned()) };
-        let address = destination::of(kind, &written, traits, default_country)?.address.text;
-        address.contains(if kind == ChannelKind::Email { '@' } else { '+' }).then_some(address)
-    }
+/// Addresses get their canonical form. Otherwise removing one spelling would remove a member who has another.
+fn key(field: &str, fields: &Fields, traits: &Fields, default_country: Option<&str>) -> Option<String> {
+    let written = text_or_number(fields.get(field)?)?;
+    let Some(kind) = address_kind(field) else { return Some(written.into_owned()) };
+    let address = destination::of(kind, &written, traits, default_country)?.address.text;
+    address.contains(if kind == ChannelKind::Email { '@' } else { '+' }).then_some(address)
 }
 
 /// A warning for each list that a publish will empty.

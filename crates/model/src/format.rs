@@ -159,6 +159,9 @@ impl Format {
     /// From here on the system group stores the last runs of jobs.
     pub const JOB_RUNS: Self = Self(9);
 
+    /// From here on there is a change feed, and syncs store which customers are behind their members.
+    pub const FEED: Self = Self(9);
+
     /// From here on logging out ends a console session on every node.
     pub const ENDED_SESSIONS: Self = Self(9);
 

@@ -27,6 +27,7 @@ pub mod erasure;
 pub mod event;
 pub mod event_names;
 pub mod explain;
+pub mod feed;
 pub mod form_link;
 pub mod format;
 pub mod history;

@@ -91,6 +91,14 @@ impl Sends {
         counted
     }
 
+    /// The sends that are new since an earlier state, or have another state or another report.
+    pub fn changed_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = Send> {
+        let candidates = self.pending().cloned().chain(self.ended.rewritten_since(&earlier.ended));
+        candidates.filter(|new| {
+            earlier.get(new.id).is_none_or(|old| old.state != new.state || old.engagement != new.engagement)
+        })
+    }
+
     /// Adds a send or replaces the one of its id.
     pub fn insert(&mut self, mut send: Send) {
         let kinds = self.pending().map(|known| &known.kind).chain(self.ended.parts().0);

@@ -3,7 +3,13 @@
 //! A provider may apply a request after a later one, for example if the first timed out. Baton assumes that it does so before
 //! [`Sent::settles_at`], and repeats the current state once every request with another state has settled.
 
+mod brake;
+mod holder;
+
 use jiff::Timestamp;
+
+pub use self::brake::{Brake, BrakeState, EditEffect};
+pub use self::holder::{Eligibility, FormerKey, KeyHolder};
 
 /// A list at a provider. None of its strings has a control character.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,6 +23,24 @@ pub struct ExternalList {
 }
 
 impl ExternalList {
+    /// The other address field, for a provider that identifies members by both.
+    pub fn second_key(&self) -> Option<&'static str> {
+        match self.key.as_str() {
+            "email" => Some("phone"),
+            "phone" => Some("email"),
+            _ => None,
+        }
+    }
+
+    /// The field that a member's key is from.
+    pub fn field_of(&self, member: &str) -> &str {
+        match self.second_key() {
+            Some(_) if member.contains('@') => "email",
+            Some(_) => "phone",
+            None => &self.key,
+        }
+    }
+
     /// Whether both are the same list, whatever identifies its members.
     pub fn overlaps(&self, other: &Self) -> bool {
         (&self.provider, &self.list) == (&other.provider, &other.list)

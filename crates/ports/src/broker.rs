@@ -31,6 +31,21 @@ pub trait Broker: Send + Sync {
     /// extent, and elsewhere if the broker can tell without consuming anything.
     fn sample(&self, topic: &str, partition: u32, from: u64) -> BoxFuture<'_, Result<Option<Stamp>, BrokerError>>;
 
+    /// Whether starting at the end of a topic would delete the records that it has.
+    fn deletes_skipped(&self, _topic: &str) -> BoxFuture<'_, Result<bool, BrokerError>> {
+        Box::pin(async { Ok(false) })
+    }
+
+    /// Deletes what the broker stores about a source of a [cluster](Reading::cluster) that no longer reads the topic.
+    fn release<'a>(
+        &'a self,
+        _topic: &'a str,
+        _cluster: &'a str,
+        _source: &'a SourceId,
+    ) -> BoxFuture<'a, Result<(), BrokerError>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Begins to read.
     fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>>;
 }

@@ -6,6 +6,7 @@
 //! whoever receives can tell a repeated attempt from a second message.
 
 mod extras;
+mod feed_notice;
 mod list_change;
 mod outcome;
 
@@ -28,6 +29,7 @@ use jiff::Timestamp;
 
 use crate::items::ItemsError;
 pub use extras::{Attachment, Extras};
+pub use feed_notice::FeedNotice;
 pub use list_change::ListChange;
 pub use outcome::Outcome;
 
@@ -39,6 +41,11 @@ pub trait Provider: Send + Sync {
     /// Whether it takes a [`ListChange`].
     fn changes_lists(&self) -> bool {
         false
+    }
+
+    /// Whether it waits for another system, which may be slow.
+    fn is_remote(&self) -> bool {
+        true
     }
 
     /// The mailbox that mails come from unless they name one, if it carries mails.
@@ -108,6 +115,8 @@ pub enum Rendered {
     Request(Request),
     /// Additions to an external list, or removals from it.
     List(ListChange),
+    /// Changes from the change feed, or a notice about it.
+    Feed(FeedNotice),
 }
 
 impl Rendered {
@@ -118,6 +127,7 @@ impl Rendered {
             Self::Note(note) => &note.to,
             Self::Request(request) => &request.url,
             Self::List(change) => &change.list,
+            Self::Feed(_) => "",
         }
     }
 }

@@ -169,8 +169,8 @@ impl Compiler<'_> {
     /// `None` for a recipe that sends messages.
     fn list(&mut self, document: &RecipeDocument, add: &RequestDocument, names: &[&str]) -> Option<ListRecipe> {
         let Some(remove) = &document.remove else {
-            let is_plain = add.batch.is_none() && document.member_keys.is_empty();
-            self.require(is_plain, "request", "sends one message: remove `batch` and `member_keys`");
+            let is_plain = add.batch.is_none() && document.member_keys.is_empty() && !document.both_addresses;
+            self.require(is_plain, "request", "sends one message: remove `batch`, `member_keys` and `both_addresses`");
             return None;
         };
         let is_about_address = |line: &AnswerDocument| line.address_is_bad.is_some() || line.opted_out.is_some();
@@ -190,7 +190,13 @@ impl Compiler<'_> {
             batch
         });
         let remove = self.request("remove", remove, names)?;
-        Some(ListRecipe { member_keys: document.member_keys.clone(), add_batch, remove_batch, remove })
+        Some(ListRecipe {
+            member_keys: document.member_keys.clone(),
+            both_addresses: document.both_addresses,
+            add_batch,
+            remove_batch,
+            remove,
+        })
     }
 
     /// What the operator gives, and which of it is secret.

@@ -41,6 +41,8 @@ pub(crate) struct RecipeDocument {
     pub remove: Option<RequestDocument>,
     #[serde(default)]
     pub member_keys: Vec<String>,
+    #[serde(default)]
+    pub both_addresses: bool,
     pub answers: Vec<AnswerDocument>,
     pub outcomes: Option<OutcomesDocument>,
 }
@@ -124,6 +126,7 @@ pub(crate) struct RepliesDocument {
     /// The first that has a value.
     pub text: Option<OneOrMany<String>>,
     pub subject: Option<String>,
+    pub payload: Option<String>,
     pub at: Option<String>,
     /// The provider has answered the keyword itself.
     pub confirmed: Option<String>,

@@ -50,6 +50,8 @@ pub struct Recipe {
 pub struct ListRecipe {
     /// The fields by which the provider can identify members; empty means any.
     pub member_keys: Vec<String>,
+    /// A member with the fields `email` and `phone` is sent under each.
+    pub both_addresses: bool,
     /// The most members that one request adds.
     pub add_batch: usize,
     /// The most members that one request removes.

@@ -22,6 +22,8 @@ pub struct Reply {
     pub text: String,
     /// Of a mail.
     pub subject: Option<String>,
+    /// The id of the button that was pressed.
+    pub payload: Option<String>,
     /// When, if the provider says.
     pub at: Option<Timestamp>,
     /// The provider's own verdict, or else the keyword that the text of an SMS or a chat message is. The text of a mail is never one.
@@ -42,6 +44,7 @@ pub(crate) struct Replies {
     pub id: Option<Expression>,
     pub text: Vec<Expression>,
     pub subject: Option<Expression>,
+    pub payload: Option<Expression>,
     pub at: Option<Expression>,
     pub confirmed: Option<Expression>,
     pub keyword: Option<Expression>,
@@ -66,6 +69,7 @@ impl Replies {
             from: Address::new(self.kind, from)?,
             id: name(&text(&self.id).filter(|id| !id.trim().is_empty()).unwrap_or_else(contents)),
             subject: text(&self.subject),
+            payload: text(&self.payload),
             at,
             keyword: verdict.or_else(|| Keyword::of(&written).filter(|_| self.kind == AddressKind::Phone)),
             is_confirmed: self

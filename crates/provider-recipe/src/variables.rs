@@ -7,8 +7,9 @@ const OF_ALL: [&str; 7] = ["id", "uuid", "category", "to", "ref", "ref_parts", "
 /// The variable with the copies, custom headers and attachments of an email.
 pub(crate) const EXTRAS: &str = "extras";
 
-const OF_MAILS: [&str; 13] = [
+const OF_MAILS: [&str; 14] = [
     EXTRAS,
+    "to_lowercase",
     "from",
     "from_address",
     "from_name",

@@ -67,6 +67,10 @@ impl Provider for FileSink {
         true
     }
 
+    fn is_remote(&self) -> bool {
+        false
+    }
+
     fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome> {
         Box::pin(async move {
             let (done, outcome) = oneshot::channel();

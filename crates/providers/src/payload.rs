@@ -41,10 +41,14 @@ pub(crate) fn message(message: &Rendered) -> Json {
             note
         }
         Rendered::List(change) => {
-            let members: Json =
-                change.members.iter().map(|(key, all)| json!({"key": key, "fields": fields(all)})).collect();
+            let members: Json = change
+                .members
+                .iter()
+                .map(|(key, all)| json!({"key": key, "fields": fields(&with_values(all))}))
+                .collect();
             json!({"list": change.list, "action": change.action(), "members": members})
         }
+        Rendered::Feed(notice) => serde_json::from_str(&notice.data_json).unwrap_or_default(),
         Rendered::Request(request) => json!({
             "method": request.method,
             "url": request.url,
@@ -92,6 +96,15 @@ fn json(value: &Value) -> Json {
         Value::List(items) => items.iter().map(json).collect(),
         Value::Map(map) => fields(map),
     }
+}
+
+/// The fields of a list's member, without those that were cleared.
+pub(crate) fn with_values(fields: &Fields) -> Fields {
+    fields
+        .iter()
+        .filter(|(_, value)| **value != Value::Null)
+        .map(|(name, value)| (name.clone(), value.clone()))
+        .collect()
 }
 
 #[cfg(test)]

@@ -108,6 +108,7 @@ impl Provider for WebhookProvider {
         Box::pin(async move {
             let (kind, data) = match &delivery.message {
                 change @ Rendered::List(_) => ("list.change", payload::message(change)),
+                message @ Rendered::Feed(notice) => (notice.kind, payload::message(message)),
                 _ => ("message.send", payload::send(&delivery)),
             };
             // `json!` would copy the data.

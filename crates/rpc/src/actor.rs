@@ -113,7 +113,11 @@ macro_rules! attributed {
 
 attributed! {
     requires_name: true;
-    pb::AbandonListsRequest, pb::AddSuppressionRequest, pb::AllowCustomerRequest, pb::CreateProposalRequest,
+    pb::AbandonListsRequest, pb::AddSuppressionRequest, pb::AllowCustomerRequest, pb::ControlSyncRequest,
+    pb::CreateConsumerRequest,
+    pb::DeleteConsumerRequest,
+    pb::ResetConsumerRequest,
+    pb::CreateProposalRequest,
     pb::DecideApprovalRequest, pb::DecideProposalRequest, pb::DropMessageRequest, pb::EndJourneyRequest,
     pb::EraseCustomerRequest, pb::ExportSuppressionsRequest, pb::ImportSuppressionsRequest,
     pb::DeleteImageRequest, pb::ImportContactsRequest, pb::UndoSuppressionImportRequest,

@@ -9,6 +9,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use baton_model::access::Refusal;
+use baton_model::feed::Interruption;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::{AskError, ClusterError, DefinitionsError, InboxKeyError, MembershipError};
 use baton_wire::cause;
@@ -52,6 +53,8 @@ pub enum Failure {
     Access(Refusal),
     /// The caller has no key to an inbox.
     InboxKey(InboxKeyError),
+    /// A consumer of the change feed cannot continue.
+    Feed(Interruption),
     /// At another node, or on the way to it.
     Peer(PeerError),
 }
@@ -134,6 +137,7 @@ fn row(failure: &Failure) -> (Code, &'static str, Detail) {
         Failure::Cluster(ClusterError::Unavailable { .. }) => {
             (Code::Unavailable, "CLUSTER_UNAVAILABLE", retry(RETRY_AFTER))
         }
+        Failure::Feed(_) => (Code::FailedPrecondition, "FEED_INTERRUPTED", Detail::None),
         Failure::Json(error) => json_row(error),
         Failure::Membership(error) => membership_row(error),
         Failure::Refused(refusal) => admission_row(refusal),
@@ -285,6 +289,7 @@ fn message(failure: &Failure) -> String {
     match failure {
         Failure::Request(error) => error.to_string(),
         Failure::Json(error) => error.to_string(),
+        Failure::Feed(error) => error.to_string(),
         Failure::Ask(AskError::Internal { detail }) => {
             let detail = baton_model::redaction::without_values(detail);
             tracing::error!(detail, "a call failed with an internal error");

@@ -38,9 +38,15 @@ impl SourceDocument {
         let line = |(place, line)| cx.line(&format!("events[{place}]"), line, self.format);
         let lines = lines.iter().enumerate().map(line).collect();
         match origin {
-            Some(origin) if cx.errors.is_empty() => {
-                Ok(Source { id: self.id.clone(), origin, is_paused: self.paused, format: self.format, each, lines })
-            }
+            Some(origin) if cx.errors.is_empty() => Ok(Source {
+                id: self.id.clone(),
+                origin,
+                is_paused: self.paused,
+                format: self.format,
+                each,
+                lines,
+                numbers: Vec::new(),
+            }),
             _ => Err(cx.errors),
         }
     }

@@ -21,6 +21,7 @@ mod customers;
 mod document;
 mod line;
 mod mapping;
+mod numbering;
 mod opt_outs;
 mod shape;
 mod signature;

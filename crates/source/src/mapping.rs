@@ -201,7 +201,7 @@ impl Walk<'_> {
                 }
             }
             let subject = Subject {
-                id_prefix: format!("{}/{number}/", source.id),
+                id_prefix: format!("{}/{}/", source.id, source.number_of(number)),
                 format: self.format,
                 name,
                 place: place.clone(),

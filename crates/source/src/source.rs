@@ -19,6 +19,8 @@ pub struct Source {
     /// The lists to go through, outermost first.
     pub(crate) each: Vec<Formula>,
     pub(crate) lines: Vec<Line>,
+    /// Their numbers in message ids. Empty if those are their positions.
+    pub(crate) numbers: Vec<usize>,
 }
 
 /// Where payloads come from.

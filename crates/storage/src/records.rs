@@ -58,6 +58,7 @@
 //! 0x61  u16 name                                       a draft of documents
 //! 0x62  u16 provider list field                        an external list, in the group of the suppression list
 //! 0x63  u16 provider list field key                    a member of that list
+//! 0x70  u16 epoch seq                                  the entries that one batch adds to the change feed
 //! ```
 //!
 //! Numbers are big endian, instants biased, so that bytes sort as they mean. A customer id holds no control character, so
@@ -90,6 +91,7 @@ mod event_pages;
 mod experiments;
 pub mod expiry;
 mod failures;
+pub mod feed;
 mod figures;
 pub mod fit_tables;
 mod head;
@@ -160,8 +162,8 @@ pub use customer::decision_writes;
 pub use customer_rows::CustomerRows;
 pub use decision::decision_records;
 pub use documents::{
-    BROADCAST_STATE, JOURNEY_EXIT, PublishedDocument, SEGMENT_STATE, document_names, document_write, documents_at,
-    revision_at, revisions,
+    BROADCAST_STATE, JOURNEY_EXIT, PublishedDocument, SEGMENT_STATE, SOURCE_STATE, document_names, document_write,
+    documents_at, revision_at, revisions,
 };
 pub use failures::is_parked;
 pub use figures::{
@@ -178,7 +180,7 @@ pub use kill_switches::{kill_switches, kill_switches_write, take_kill_switches};
 pub use layout::Malformed;
 pub use legacy::{converted_write, is_converted, unconverted};
 pub use link_key::{LinkKey, link_key, link_key_write, take_link_key};
-pub use loading::{has_customer, inputs, load_customer, load_customer_at_rest, load_events, salvage};
+pub use loading::{has_customer, input, inputs, load_customer, load_customer_at_rest, load_events, salvage};
 pub use members::{is_member, members, segment_size_write, segment_sizes};
 pub use offsets::{all_progress, leftovers, leftovers_write, old_leftovers, progress, progress_write};
 pub use opt_outs::{opt_out, opt_out_forget, opt_out_write, opt_outs, take_opt_outs};

@@ -8,6 +8,15 @@ use tonic::Status;
 
 use crate::json::CONTRACT;
 
+/// The message without working links. Unary responses need no call of this.
+pub fn without_links<M: Message + prost::Name + Default>(links: &SignedLinks, message: M) -> Result<M, Status> {
+    let encoded = message.encode_to_vec();
+    if !links.may_be_in(&encoded) {
+        return Ok(message);
+    }
+    M::decode(hide_links(links, &M::full_name(), encoded.into())?).map_err(|error| Status::internal(error.to_string()))
+}
+
 /// The encoded message of that type without working links.
 pub(crate) fn hide_links(links: &SignedLinks, message_name: &str, encoded: Bytes) -> Result<Bytes, Status> {
     if !links.may_be_in(&encoded) {

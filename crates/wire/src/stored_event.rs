@@ -2,6 +2,7 @@
 
 use baton_model::history::StoredEvent;
 use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
 
 use crate::event::{kind_to_pb, name_to_pb, packed_to_pb};
 use crate::pb::v1 as pb;
@@ -22,5 +23,14 @@ pub fn to_pb(customer: &CustomerId, event: &StoredEvent) -> pb::Event {
         properties_json,
         context_json,
         ..pb::Event::default()
+    }
+}
+
+/// The same with the traits that the event set.
+pub fn with_traits(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::Event {
+    pb::Event {
+        traits: (!traits.is_empty()).then(|| crate::fields::to_pb(traits)),
+        traits_json: crate::fields::exact_text(traits),
+        ..to_pb(customer, event)
     }
 }

@@ -126,7 +126,9 @@ impl Scrubber {
             let Some(ShardReport { swept, covered, .. }) = self.report_of(&served).await else { continue };
             let done = match scrub.stage {
                 Stage::Sweeping if swept < scrub.id => {
-                    sweep::sweep(&served, &self.list, self.customers.definitions.newest().current(), scrub.id).await
+                    let Some(slots) = self.customers.system.topology().slots.slots(served.shard) else { continue };
+                    sweep::sweep(&served, &self.list, self.customers.definitions.newest().current(), slots, scrub.id)
+                        .await
                 }
                 Stage::Confirming(at) if swept == scrub.id && covered.is_some() => {
                     sweep::confirm(&served, scrub.id, at).await

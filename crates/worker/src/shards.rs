@@ -84,6 +84,8 @@ pub struct ServedShard {
     pub group: Group,
     /// The same group, as the actors use it.
     pub replica: Arc<dyn Replica>,
+    /// Held from reading to writing the state or the old rows of its change feed.
+    pub feed_lock: tokio::sync::Mutex<()>,
 }
 
 impl ServedShard {
@@ -285,7 +287,7 @@ impl Shards {
         };
         let ports = (self.world)(ShardReplica { shard, replica: Arc::clone(&replica), observer: Arc::new(observer) });
         let handle = ShardHandle::start(shard, &self.arbiters.next(), self.config.clone(), ports);
-        let served = Arc::new(ServedShard { shard, handle, group, replica });
+        let served = Arc::new(ServedShard { shard, handle, group, replica, feed_lock: tokio::sync::Mutex::default() });
         self.served.write().unwrap_or_else(PoisonError::into_inner).insert(shard, served);
     }
 }

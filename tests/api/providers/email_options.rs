@@ -178,3 +178,18 @@ async fn a_false_guard_does_not_wait_for_an_attachment() {
     stage.meet("ada", &accounts[0], &json!({"file": "never"})).await;
     assert_eq!(stage.send("ada", "bill").await.state, "guard_false");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recipient_is_suppressed_although_the_email_had_copies() {
+    let accounts = [Account::of("postmark").await, Account::of("resend").await];
+    let [postmark, resend] = &accounts;
+    let (stage, _files) = start(&accounts).await;
+    let data = json!({"to": ["ada@example.org"], "tags": {"baton": reference(resend, &sent(&stage, resend).await)}, "bounce": {"type": "Permanent"}});
+    Webhook::signed(resend, "", &json!({"type": "email.bounced", "data": data})).tell(&stage).await;
+    assert_eq!(stage.send("ada", "resend").await.reason, "suppression_list");
+
+    stage.meet("dora", postmark, &json!({"email": "Dora@example.org", "file": "a b?"})).await;
+    let message = "Message OK, but will not deliver to these inactive addresses: dora@example.org.";
+    postmark.script([super::account::told(&json!({"status": 200, "body": {"MessageID": "1", "Message": message}}))]);
+    assert_eq!(stage.send("dora", "postmark").await.reason, "unsubscribed");
+}

@@ -21,21 +21,28 @@ fn hubspot(contacts: &mut BTreeMap<String, Value>, asked: &Asked) -> Value {
         return error(401, "Authentication credentials not found.");
     }
     let sent = body(asked);
-    if let Some(id) = asked.line.strip_prefix("PATCH /crm/v3/objects/contacts/") {
+    if let Some(id) = asked.line.strip_prefix("PATCH /crm/objects/2026-09/contacts/") {
         if id.starts_with("typo") {
             return error(400, "INVALID_EMAIL");
         }
-        let contact = id.strip_suffix("?idProperty=email").and_then(|id| contacts.get_mut(&id.replace("%40", "@")));
+        let contact = id
+            .strip_suffix("?idProperty=email")
+            .and_then(|id| contacts.get_mut(&primary_address(&id.replace("%40", "@"))));
         let Some(Value::Object(contact)) = contact else { return error(404, "resource not found") };
         contact.extend(sent["properties"].as_object().unwrap().clone());
         return done(json!({"id": "512"}));
     }
     let inputs = sent["inputs"].as_array().unwrap();
-    assert!(asked.line == "POST /crm/v3/objects/contacts/batch/upsert" && inputs.len() <= 100);
+    assert!(asked.line == "POST /crm/objects/2026-09/contacts/batch/upsert" && inputs.len() <= 100);
     if inputs.iter().any(|input| input["idProperty"] != "email" || input["id"] == "typo@example.con") {
         return error(400, "Property values were not valid: INVALID_EMAIL typo@example.con");
     }
-    contacts.extend(inputs.iter().map(|input| (input["id"].as_str().unwrap().to_owned(), input["properties"].clone())));
+    if inputs.iter().any(|input| input["properties"]["teas"] == "coffee") {
+        return error(400, "Property values were not valid: INVALID_OPTION");
+    }
+    contacts.extend(
+        inputs.iter().map(|input| (primary_address(input["id"].as_str().unwrap()), input["properties"].clone())),
+    );
     done(json!({"status": "COMPLETE", "results": inputs}))
 }
 
@@ -104,9 +111,9 @@ async fn webhooks_get_the_body_that_the_guide_shows() {
     stage.operator.applies(&sync.replace("to: plain", "to: signed")).await;
     gets(removed).await;
     let signed = json!({"type": "list.change", "data": added});
-    gets(signed.clone()).await;
-    assert_eq!(super::syncs::lists(&stage).await.unwrap().len(), 1, "no removal may follow");
-    assert_eq!(requests.lock().unwrap().last(), Some(&signed));
+    eventually("the former list is gone", async || super::syncs::lists(&stage).await.filter(|lists| lists.len() == 1))
+        .await;
+    eventually("the addition is last", async || (requests.lock().unwrap().last() == Some(&signed)).then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -139,4 +146,44 @@ async fn a_member_who_always_fails_keeps_nobody_else_on_the_list() {
     status(&stage, json!({"state": "failing", "size": 0, "pending": 2, "refused": 1})).await;
     stage.ingest(fans("g")).await;
     eventually("the others follow", async || list.lock().unwrap().iter().eq(["a", "c", "e", "g"]).then_some(())).await;
+}
+
+/// A contact also has its address at `work.example`.
+fn primary_address(address: &str) -> String {
+    address.replace("work.example", "example.org")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hubspot_keeps_its_quota_and_a_contact_with_two_addresses() {
+    let contacts = Arc::new(Mutex::new(BTreeMap::new()));
+    let shared = Arc::clone(&contacts);
+    let server = StandIn::start(move |asked| told(&hubspot(&mut shared.lock().unwrap(), &asked))).await;
+    let provider = format!(
+        "providers.crm = {{type = 'http', recipe = 'hubspot', token = 'pat-secret', endpoint = '{}'}}",
+        server.origin()
+    );
+    let stage = Stage::start(1, &[], &provider).await;
+    stage.ingest(fans(&(0..50).map(|number| format!("c{number}")).collect::<Vec<_>>().join(" "))).await;
+    let sync =
+        |teas| documents(&format!("to: crm, list: is_fan, fields: {{email: customer.traits.email, teas: {teas}}}"));
+    stage.operator.applies(&sync("\"'coffee'\"")).await;
+    status(&stage, json!({"state": "failing", "error": "backing off", "refused": 10})).await;
+    let refused = stage.operator.does("sync refused fans --limit 3").await;
+    assert!(refused.matches("INVALID_OPTION").count() == 3 && refused.contains("@example.org"), "{refused}");
+
+    stage
+        .ingest(vec![set("c1", &json!({"teas": ["green", "black"]})), set("c3", &json!({"email": "c2@work.example"}))])
+        .await;
+    stage.operator.applies(&sync("customer.traits.teas")).await;
+    status(&stage, json!({"state": "synced", "size": 50, "refused": 0})).await;
+    let property =
+        |name: &str, property: &str| contacts.lock().unwrap()[&format!("{name}@example.org")][property].clone();
+    assert_eq!([property("c1", "teas"), property("c2", "teas")], [json!("green;black"), Value::Null]);
+    stage.ingest(vec![set("c1", &json!({"teas": null}))]).await;
+    eventually("the property is cleared", async || (property("c1", "teas") == "").then_some(())).await;
+
+    stage.ingest(vec![set("c2", &json!({"email": "c2@example.org"}))]).await;
+    stage.operator.does("customer merge c3 c2 --reason same").await;
+    status(&stage, json!({"state": "synced", "size": 49})).await;
+    eventually("the contact is still a member", async || (property("c2", "is_fan") == "true").then_some(())).await;
 }

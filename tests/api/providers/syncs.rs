@@ -12,7 +12,7 @@ use super::stage::{Stage, fresh};
 use crate::erasure::{self, MONDAY, subscription};
 use crate::harness::{eventually, identify, track};
 
-const BY_EMAIL: &str = "fields: {email: customer.traits.email}";
+pub(super) const BY_EMAIL: &str = "fields: {email: customer.traits.email}";
 
 /// The segment `fans`, the purpose `ads`, and the sync `fans` with those further fields.
 pub(super) fn documents(fields: &str) -> String {
@@ -54,21 +54,21 @@ pub(super) async fn lists(stage: &Stage) -> Option<Vec<Value>> {
     Some(listed["syncs"].as_array().cloned().unwrap_or_default())
 }
 
-fn settings(meta: &AdPlatform) -> String {
+pub(super) fn settings(meta: &AdPlatform) -> String {
     format!("[delivery.providers.meta]\n{}", meta.settings())
 }
 
-fn to_meta(fields: &str) -> String {
+pub(super) fn to_meta(fields: &str) -> String {
     documents(&format!("to: meta, list: '{AUDIENCE}', {fields}"))
 }
 
-async fn start(meta: &AdPlatform) -> Stage {
+pub(super) async fn start(meta: &AdPlatform) -> Stage {
     let stage = Stage::start(1, &[], &settings(meta)).await;
     stage.operator.applies(&to_meta(BY_EMAIL)).await;
     stage
 }
 
-async fn holds(meta: &AdPlatform, names: &str) {
+pub(super) async fn holds(meta: &AdPlatform, names: &str) {
     let expected: BTreeSet<_> = names.split_whitespace().map(|name| hashed(&format!("{name}@example.org"))).collect();
     eventually(&format!("the audience is `{names:.80}`"), async || (meta.members() == expected).then_some(())).await;
 }
@@ -186,8 +186,11 @@ async fn mistakes_are_reported_and_a_new_key_replaces_the_old_one() {
     stage.operator.applies(&to_meta("fields: {phone: customer.traits.phone}")).await;
     eventually("the number is added", async || (meta.members() == [hashed("4915112345678")].into()).then_some(()))
         .await;
-    assert_eq!(lists(&stage).await.unwrap().len(), 1);
-    assert_eq!(meta.uploads.lock().unwrap().last().unwrap().schema, "PHONE_SHA256");
+    eventually("the former list is gone", async || lists(&stage).await.filter(|lists| lists.len() == 1)).await;
+    eventually("the numbers are sent last", async || {
+        meta.uploads.lock().unwrap().last().cloned().filter(|last| last.schema == "PHONE_SHA256")
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -237,4 +240,7 @@ async fn a_restored_cluster_removes_an_erased_member_and_scrubs_the_address() {
         files_with(new.file("data").as_ref(), &[ERASED]).is_empty().then_some(())
     };
     eventually("no file has the address", is_scrubbed).await;
+    assert!(new.does("sync list").await.contains("unverified"));
+    new.does("sync resync fans").await;
+    eventually("it is verified", async || new.does("sync list").await.contains("synced").then_some(())).await;
 }

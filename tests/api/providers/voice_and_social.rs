@@ -91,3 +91,25 @@ async fn only_the_profile_of_the_account_can_post() {
     stage.meet("ada", mastodon, &json!({"chat_id": "ada@social.example"})).await;
     assert_eq!((fate(&stage.send("ada", "mastodon").await).as_str(), mastodon.asked().len()), ("failed provider", 0));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_call_has_valid_xml_and_waits_for_a_free_line() {
+    let accounts = [Account::of("twilio-voice").await];
+    let stage = Stage::start(1, &accounts, "").await;
+    stage.operator.applies("{kind: Template, id: tea, text: '{{ customer.traits.name }}', vars: {cups: {}}}").await;
+    stage.meet("ada", &accounts[0], &json!({"name": "Ada\u{b}King"})).await;
+    accounts[0].script([super::account::told(&json!({"status": 400, "body": {"code": 10004, "message": "busy"}}))]);
+    assert_eq!(fate(&stage.send("ada", "twilio-voice").await), "accepted");
+    assert!(body(&accounts[0].asked()[1]).to_string().contains("Ada King"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pressed_button_is_a_reply_with_its_payload() {
+    let accounts = [Account::of("twilio").await];
+    let stage = Stage::start(1, &accounts, "").await;
+    stage.meet("ada", &accounts[0], &json!({})).await;
+    let pressed =
+        json!({"MessageSid": "SM9", "SmsStatus": "received", "From": NUMBER, "Body": "Yes", "ButtonPayload": "slot-3"});
+    Webhook::signed(&accounts[0], "", &pressed).tell(&stage).await;
+    assert_eq!(stage.replies("ada").await[0]["payload"], "slot-3");
+}

@@ -41,3 +41,18 @@ async fn their_events_are_taken_and_decided_in_order_after_the_mend() {
     };
     assert_eq!(eventually("they are decided", seen).await, [2, 3, 4, 5]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stored_event_that_is_rejected_later_leaves_a_notice() {
+    let shop = Shop::start(1, "").await;
+    shop.operator.applies(&journeys("Asked")).await;
+    shop.operator.client().ingest(["1", "2", "3"].map(|id| track("ada", id, "Asked", &json!({}))).into()).await;
+    for name in ["a", "b", "c"] {
+        let call = json!({"userId": "ada", "messageId": name, "traits": {name: "x".repeat(25_000)}});
+        assert_eq!(shop.post("/v1/identify", &call).await.status, 200);
+    }
+    shop.operator.applies(&journeys("Never")).await;
+    let notice = async || shop.events("ada").await.into_iter().find(|event| event["name"] == "Event Rejected");
+    let properties = &eventually("the notice", notice).await["properties"];
+    assert_eq!([&properties["message_id"], &properties["reason"]], ["c", "customer_too_large"]);
+}

@@ -4,7 +4,7 @@ use async_nats::jetstream::stream::{self, RetentionPolicy};
 use tests::broker::{PASSWORD, Server};
 use tests::waiting::eventually;
 
-use super::{Kind, Shop, of_ada, start_broker};
+use super::{Kind, LINE, Shop, of_ada, start_broker};
 use crate::Skipped;
 
 /// A work queue forgets what is acknowledged. A message whose event cannot be durable stays in it.
@@ -15,6 +15,10 @@ pub(crate) async fn a_work_queue_is_emptied() -> Result<String, Skipped> {
     let context = server.jetstream().await;
     let state = async || context.get_stream("orders").await.unwrap().cached_info().state.clone();
     server.produce(of_ada(0..3)).await;
+    shop.operator
+        .applies(&format!("{{kind: Source, id: orders, {}, events: [{LINE}]}}", server.origin("start: latest")))
+        .await;
+    shop.until("it is refused", |status| status.problems.iter().any(|problem| problem.contains("unread"))).await;
     shop.reads(&server, "").await;
     eventually("it is empty", async || (state().await.messages == 0).then_some(())).await;
 
@@ -28,6 +32,8 @@ pub(crate) async fn a_work_queue_is_emptied() -> Result<String, Skipped> {
     eventually("it is empty again", async || (state().await.messages == 0).then_some(())).await;
     assert!(shop.orders("ada").await.into_iter().eq(0..6));
     assert_eq!(state().await.consumer_count, 1);
+    shop.operator.does("delete source orders").await;
+    eventually("the consumer is deleted", async || (state().await.consumer_count == 0).then_some(())).await;
     Ok("a message goes once its event is durable".to_owned())
 }
 
@@ -118,26 +124,15 @@ pub(crate) async fn a_limit_on_pending_messages_is_followed() -> Result<String, 
     Ok("100 messages, 5 at a time".to_owned())
 }
 
-pub(crate) async fn a_header_that_is_not_utf8_is_reported() -> Result<String, Skipped> {
+pub(crate) async fn a_header_that_is_not_utf8_blocks_nothing() -> Result<String, Skipped> {
     let server = start_broker(Kind::Nats, stream::Config::default()).await?;
     let shop = Shop::start(1, &server.connection()).await;
-    let other = stream::Config { name: "other".to_owned(), ..stream::Config::default() };
-    server.jetstream().await.create_stream(other).await.unwrap();
-    let source =
-        "{kind: Source, id: other, nats: {connection: shop, stream: other}, events: [{customer: key, event: Seen}]}";
-    shop.operator.applies(source).await;
     server.produce_with_header(b"ce-subject: Zo\xeb").await;
-    server.produce(of_ada(0..1)).await;
+    server.produce(of_ada(0..3)).await;
     shop.reads(&server, "").await;
-    let is_advice =
-        |problem: &String| problem.contains("sequence 1 of stream `orders`") && problem.contains("not UTF-8");
-    shop.until("it fails", |status| status.problems.iter().any(is_advice)).await;
-    let log = std::fs::read_to_string(shop.cluster.node(1).log()).unwrap();
-    let first = log.lines().find(|line| line.contains("the connection")).unwrap();
-    assert!(!first.contains("UTF-8"), "one loss blames no message: {first}");
-    let other = shop.operator.does("source show other").await;
-    assert!(other.contains("working"), "{other}");
-    server.jetstream().await.get_stream("orders").await.unwrap().delete_message(1).await.unwrap();
-    shop.until("the rest is read", |status| status.events == 1).await;
-    Ok("reading continues once the message is deleted".to_owned())
+    shop.until("all is read", |status| status.payloads == 4).await;
+    server.produce(of_ada(3..6)).await;
+    shop.until("it reads on", |status| status.payloads == 7 && status.problems.is_empty()).await;
+    assert!(shop.orders("ada").await.into_iter().eq(0..6));
+    Ok("the messages after it are read".to_owned())
 }

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import random
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Generator, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import cast
 
 import grpc
 
+from baton._changes import follow
 from baton._channel import FailoverChannel
 from baton._delivery import Delivery
 from baton._nodes import BACKOFF_SECONDS_MAX, BACKOFF_SECONDS_MIN, CALL_SECONDS_MAX, RETRY_SECONDS, Nodes
 from baton.v1.event_pb2 import Event, EventResult, IngestRequest, Unknown
 from baton.v1.event_pb2_grpc import EventServiceStub
+from baton.v1.feed_pb2 import ChangeBatch
 
 # After any other status, another attempt or another node may succeed.
 PERMANENT = {
@@ -80,6 +82,16 @@ class Client:
                 raise error from failure
             time.sleep(wait)
         return delivery.results
+
+    def changes(self, consumer: str, *, cursor: str = "") -> Generator[ChangeBatch, None, None]:
+        """Follows the change feed after `cursor`, or else after the cursor that the consumer has acknowledged.
+
+        Requesting the next batch acknowledges the previous one. Batches may be empty.
+
+        Raises:
+            grpc.RpcError: No node has responded for a minute, or the consumer must be reset (`FAILED_PRECONDITION`).
+        """
+        return follow(self._nodes, consumer, cursor)
 
     def close(self) -> None:
         """Closes all connections."""

@@ -28,6 +28,8 @@ CHANNEL_OPTIONS = [
     # Pings replace a connection whose node has vanished behind a load balancer.
     ("grpc.keepalive_time_ms", 5000),
     ("grpc.http2.ping_timeout_ms", 5000),
+    # By default, pings stop after two while a stream only receives.
+    ("grpc.http2.max_pings_without_data", 0),
 ]
 
 

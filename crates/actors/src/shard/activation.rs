@@ -61,6 +61,7 @@ struct Known {
     caught_up_at: Option<jiff::Timestamp>,
     indexed: Option<Indexed>,
     is_converted: bool,
+    writes_feed: bool,
     figures: (Option<records::Counting>, records::JournalPlace),
 }
 
@@ -77,6 +78,7 @@ impl Known {
             caught_up_at: records::caught_up_at(rows)?,
             is_converted: records::is_converted(rows)?,
             indexed: records::indexed(rows)?,
+            writes_feed: records::feed::state(rows)?.is_on,
             figures: (records::counting(rows)?, records::journal_place(rows)?),
         })
     }
@@ -241,8 +243,18 @@ impl ShardActor {
     }
 
     fn open(&mut self, epoch: Epoch, library: Arc<Library>, known: Known, ctx: &mut Context<Self>) {
-        let Known { counts, adoption, backlogs, erasures, requests, caught_up_at, indexed, is_converted, figures } =
-            known;
+        let Known {
+            counts,
+            adoption,
+            backlogs,
+            erasures,
+            requests,
+            caught_up_at,
+            indexed,
+            is_converted,
+            writes_feed,
+            figures,
+        } = known;
         let at = self.ports.replica.gate().at;
         let (ports, attempts) = (self.ports.clone(), Rc::clone(&self.deliveries.attempts));
         let context = ShardContext::new(self.shard, epoch, ports, library, at, attempts, ctx.address());
@@ -254,6 +266,7 @@ impl ShardActor {
         self.catching_up = CatchingUp::new(caught_up_at);
         tracing::info!(shard = %self.shard, %epoch, "the shard is active on this node");
         // Before anything is decided.
+        context.writes_feed.set(writes_feed);
         if is_converted {
             context.conversion.set(Conversion::Done);
         }

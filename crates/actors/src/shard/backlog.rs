@@ -205,7 +205,15 @@ impl ShardActor {
         let fates = Rc::new(RefCell::new(vec![None; events.len()]));
         for (place, Deferred { received_at, event }) in events.into_iter().enumerate() {
             let (fates, sent_in, customer) = (Rc::clone(&fates), Rc::clone(context), id.clone());
-            let reply: Reply = Box::new(move |actor, _, fate| {
+            let stored = event.clone();
+            let reply: Reply = Box::new(move |actor, ctx, fate| {
+                if let Fate::Applied(Answer::Ingest(IngestAnswer::Rejected(rejection)), _) = &fate
+                    && let Some(notice) = rejection.notice(&stored)
+                    && actor.leads_with(&sent_in)
+                {
+                    let command = Command::Ingest(Box::new(Event { timestamp: None, ..notice }));
+                    actor.send_at(&sent_in, &customer, (command, Some(received_at)), Box::new(|_, _, _| {}), ctx);
+                }
                 fates.borrow_mut()[place] = Some(fate);
                 if fates.borrow().iter().all(Option::is_some) && actor.leads_with(&sent_in) {
                     actor.released_some(&customer, fates.take().into_iter().flatten());

@@ -222,11 +222,14 @@ impl ShardActor {
     fn stepped(&mut self, context: &Rc<ShardContext>, mut job: Job, fate: Fate, ctx: &mut Context<Self>) {
         match fate {
             Fate::Applied(Answer::Ingest(answer), _) => {
-                if let IngestAnswer::Rejected(Rejection { reason, field, .. }) = answer {
+                let event = job.events.pop_front();
+                if let IngestAnswer::Rejected(rejection @ Rejection { reason, field, .. }) = &answer {
+                    if let Some(notice) = event.and_then(|event| rejection.notice(&event)) {
+                        job.events.push_front(notice);
+                    }
                     let (customer, reason) = (job.customer.pseudonym(), reason.as_str());
                     tracing::warn!(%customer, reason, field, "an event that was stored during the catch-up was rejected");
                 }
-                job.events.pop_front();
                 (job.steps, job.tries) = (0, 0);
             }
             Fate::Applied(Answer::Unknown, _) | Fate::Retry(RetryReason::CustomerParked) => return self.end_job(&job),

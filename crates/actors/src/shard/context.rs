@@ -57,6 +57,8 @@ pub(crate) struct ShardContext {
     pub(crate) conversion: Cell<Conversion>,
     /// Decisions are counted in the figures.
     pub(crate) counts: Cell<bool>,
+    /// Decisions add entries to the change feed.
+    pub(crate) writes_feed: Cell<bool>,
     actor: Addr<ShardActor>,
 }
 
@@ -99,6 +101,7 @@ impl ShardContext {
             keeps_index: Cell::new(false),
             conversion: Cell::new(Conversion::NotStarted),
             counts: Cell::new(false),
+            writes_feed: Cell::new(false),
             actor,
         })
     }

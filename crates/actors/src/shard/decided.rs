@@ -14,6 +14,7 @@ use baton_ports::events::{Position, RetryReason};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::Fact;
 use baton_storage::records;
+use baton_storage::records::feed::customers::CustomerEntry;
 use baton_telemetry::trace::Span;
 
 use crate::customer::BusyGuard;
@@ -36,6 +37,8 @@ pub(crate) struct Decided {
     pub(crate) changes: Vec<Change>,
     /// What it adds to the figures.
     pub(crate) facts: Vec<Fact>,
+    /// The entries for the change feed.
+    pub(crate) feed: Vec<CustomerEntry>,
     /// Timers to arm and disarm.
     pub(crate) timers: Vec<TimerChange>,
     /// Sends to release and withdraw.
@@ -67,6 +70,7 @@ impl Decided {
             requests,
             answer,
             settles: None,
+            feed: Vec::new(),
             permits,
             commit,
         }
@@ -74,11 +78,12 @@ impl Decided {
 
     /// Takes the permit of a send that this released into the same write. A row that both write is written once.
     pub(crate) fn permit(&mut self, send: SendId, decision: Decision, written: Written) {
-        let Written { writes, outbox, facts } = written;
+        let Written { writes, outbox, facts, feed } = written;
         self.writes.retain(|row| writes.iter().all(|newer| newer.key != row.key));
         self.writes.extend(writes);
         self.changes.extend(changes(&decision));
         self.facts.extend(facts);
+        self.feed.extend(feed);
         self.timers.extend(decision.timers);
         self.outbox.extend(outbox);
         self.permits.push((send, decision.answer));
@@ -93,6 +98,8 @@ pub(crate) struct Written {
     pub(crate) outbox: Vec<QueueChange>,
     /// What they add to the figures.
     pub(crate) facts: Vec<Fact>,
+    /// The entries for the change feed.
+    pub(crate) feed: Vec<CustomerEntry>,
 }
 
 impl Written {
@@ -105,7 +112,12 @@ impl Written {
             OutboxChange::Withdraw(send) => QueueChange::Withdraw(send),
         };
         let outbox = decision.outbox.iter().map(queued).collect();
-        Self { writes: records::decision_writes(customer, decision, format), outbox, facts: Vec::new() }
+        Self {
+            writes: records::decision_writes(customer, decision, format),
+            outbox,
+            facts: Vec::new(),
+            feed: Vec::new(),
+        }
     }
 
     /// Adds the figures of the decision, and its row of the index of attention.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
 use baton_customer::{Answer, TimerChange};
+use baton_model::feed::FeedPosition;
 use baton_model::ids::{Epoch, Seq};
 use baton_ports::clock::MachineTime;
 use baton_ports::events::RetryReason;
@@ -18,6 +19,7 @@ use baton_shard_protocol::entry::{Applied, Batch, Entry, RowWrite};
 use baton_shard_protocol::outcome::{Outcome, Told};
 use baton_shard_protocol::past::Past;
 use baton_stats::Fact;
+use baton_storage::records::feed::customers::{self as feed, CustomerEntry};
 
 use super::counts::Change;
 use crate::config::ActorsConfig;
@@ -67,6 +69,13 @@ impl Item {
     fn take_facts(&mut self) -> Vec<Fact> {
         match self {
             Self::Decision(decided) => std::mem::take(&mut decided.facts),
+            Self::Own(_) => Vec::new(),
+        }
+    }
+
+    fn take_feed(&mut self) -> Vec<CustomerEntry> {
+        match self {
+            Self::Decision(decided) => std::mem::take(&mut decided.feed),
             Self::Own(_) => Vec::new(),
         }
     }
@@ -155,7 +164,7 @@ impl ShardActor {
         }
     }
 
-    fn take_decided(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+    pub(super) fn take_decided(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let Some(chain) = &mut self.writer.chain else { return };
         let mut spent = Vec::new();
         for mut decided in context.take_queue() {
@@ -209,6 +218,15 @@ impl ShardActor {
         batch.writes.extend(self.journal.entry(items.flat_map(Item::take_facts)));
         let items = self.writer.chain.iter_mut().flat_map(|chain| chain.items_mut(seq));
         batch.writes.extend(self.writer.counts.add(items.flat_map(Item::take_changes), &context.library.borrow()));
+        if context.writes_feed.get() {
+            let items = self.writer.chain.iter_mut().flat_map(|chain| chain.items_mut(seq));
+            let entries = items.flat_map(Item::take_feed).collect();
+            batch.writes.extend(feed::batch_writes(
+                FeedPosition::of_batch(batch.epoch, seq),
+                self.ports.clock.wall_now(),
+                entries,
+            ));
+        }
         let items = self.writer.chain.iter().flat_map(|chain| chain.items(seq));
         let mut decisions = 0;
         for item in items {

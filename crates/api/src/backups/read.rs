@@ -10,8 +10,8 @@ use baton_ports::record_store::Rows;
 use baton_ports::replica::read_rows;
 use baton_rpc::status::Failure;
 use baton_shard_protocol::gate::Gate;
-use baton_storage::records::suppression_list::backed_up_rows;
-use baton_storage::records::{keyring_rows, offset_rows, shard_rows, shared_rows, syncs};
+use baton_storage::records::suppression_list::backed_up_group_rows;
+use baton_storage::records::{keyring_rows, offset_rows, shard_rows, shared_rows};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use futures::stream::{StreamExt, once};
@@ -75,8 +75,10 @@ impl BackupService {
             return Ok(None);
         }
         self.list.catch_up().await.or_else(|error| if survivors { Ok(()) } else { Err(error) })?;
-        let rows = self.list.read(|all, _| Ok(all.range(backed_up_rows()).chain(all.range(syncs::backed_up_rows()))));
-        Ok(Some(Box::new(rows.await?)))
+        let rows = self
+            .list
+            .read(|all, _| Ok(backed_up_group_rows().into_iter().map(|range| all.range(range)).collect::<Vec<_>>()));
+        Ok(Some(Box::new(rows.await?.into_iter().flatten())))
     }
 }
 

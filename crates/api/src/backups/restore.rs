@@ -26,10 +26,10 @@ use baton_storage::records::archive::event_name_rows;
 use baton_storage::records::resharding::Share;
 use baton_storage::records::suppression_list::{self, backed_up_rows};
 use baton_storage::records::{
-    LinkKey, ReadError, counting_write, has_customers, indexed_write, keyring_in, offset_rows, restored,
-    restored_write, shard_rows, shared_rows, syncs, take_kill_switches, take_link_key, take_opt_outs, take_restoration,
+    LinkKey, ReadError, counting_write, has_customers, indexed_write, keyring_in, merges, offset_rows, restored,
+    restored_write, shard_rows, shared_rows, supplement, take_kill_switches, take_link_key, take_opt_outs,
+    take_restoration,
 };
-use baton_storage::records::{merges, supplement};
 use baton_wire::pb::admin::v1 as pb;
 use jiff::SignedDuration;
 
@@ -57,7 +57,7 @@ impl BackupService {
         } else {
             vec![shard_rows(), offset_rows(), event_name_rows()]
         };
-        let list_ranges = [backed_up_rows(), syncs::backed_up_rows()];
+        let list_ranges = suppression_list::backed_up_group_rows();
         let of_list: Vec<RowWrite> = rows
             .extract_if(.., |row| {
                 piece.part == Part::Documents && list_ranges.iter().any(|range| range.contains(&row.key))

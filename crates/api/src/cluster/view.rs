@@ -93,9 +93,15 @@ impl ClusterService {
             obstacles,
             event_warnings: self.warnings.told(),
             failing_providers: self.providers.failing().into_iter().map(failing_to_pb).collect(),
-            delivery_problems: self.providers.problems(&self.list),
-            delivery_warnings: [self.providers.warnings(), self.definitions.newest().current().rebuild_warnings()]
+            delivery_problems: [self.providers.problems(&self.list), self.syncs.problems(), self.feed.problems()]
                 .concat(),
+            delivery_warnings: [
+                self.providers.warnings(),
+                self.syncs.warnings(),
+                self.feed.warnings(),
+                self.definitions.newest().current().rebuild_warnings(),
+            ]
+            .concat(),
             failing_jobs: self
                 .readiness
                 .jobs

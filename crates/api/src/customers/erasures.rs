@@ -1,6 +1,7 @@
 //! Lists erasures in the order of their slots, so a list continues across a split. A page token has the id after which the page begins,
 //! and one of the cluster's initial shards, which is all that earlier releases route by.
 
+use baton_consensus::group::Group;
 use baton_control::suppression::Hasher;
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::format::Format;
@@ -75,7 +76,7 @@ impl CustomerService {
     pub(super) fn erasure_view(&self) -> Result<ErasureView, Failure> {
         self.system.check_format(Format::ERASURES)?;
         let hasher = self.list.hasher().map_err(ClusterError::from)?;
-        Ok(ErasureView { hasher, scrubs: self.system.topology().scrubs.clone() })
+        Ok(ErasureView { hasher, list: self.list.group(), scrubs: self.system.topology().scrubs.clone() })
     }
 }
 
@@ -125,12 +126,18 @@ fn read_page(
 /// What is needed to find and show erasures.
 pub(super) struct ErasureView {
     pub(super) hasher: Hasher,
+    list: Option<Group>,
     scrubs: Scrubs,
 }
 
 impl ErasureView {
     pub(super) fn to_pb(&self, records: &dyn Records, tombstone: &Tombstone) -> Result<pb::Erasure, ReadError> {
-        let (allowed, removed_at) = (tombstone.allowed.as_ref(), receipts::removed_at(records, tombstone)?);
+        let allowed = tombstone.allowed.as_ref();
+        let outstanding_removals = match &self.list {
+            Some(list) => list.read_blocking(|list| baton_jobs::syncs::outstanding_removals(list, tombstone))??,
+            None => Vec::new(),
+        };
+        let removed_at = receipts::removed_at(records, tombstone)?.filter(|_| outstanding_removals.is_empty());
         Ok(pb::Erasure {
             id: tombstone.id.to_string(),
             erase_time: Some(instant::to_pb(tombstone.erased_at)),
@@ -141,6 +148,7 @@ impl ErasureView {
             allowed_by: text(allowed.map(|(_, by)| by)),
             secret_id: self.hasher.secret_id(),
             record: format!("{:x}", erasures::encode(tombstone)),
+            outstanding_removals,
             removal_time: removed_at.map(instant::to_pb),
             removal_deadline_time: removed_at
                 .is_none()

@@ -19,8 +19,8 @@ use baton_worker::customers::no_customer;
 
 use super::CustomerService;
 use super::timeline::read_timeline;
+use crate::inboxes;
 use crate::messages::list::{MessageFilter, SendView, matching, parse_filter, views};
-use crate::{inboxes, suppressions};
 
 /// The messages, and the timeline entries or events, of one page. Even the largest then fit into a response.
 const MESSAGES_AT_ONCE: usize = 25;
@@ -134,7 +134,7 @@ impl CustomerService {
         let found = self.list.read(move |records, hasher| {
             destinations.iter().map(|one| hasher.records(records, one)).collect::<Result<Vec<_>, _>>()
         });
-        Ok(found.await?.into_iter().flatten().flat_map(suppressions::list::to_pb).collect())
+        Ok(found.await?.into_iter().flatten().flat_map(baton_wire::suppression::to_pb).collect())
     }
 }
 

@@ -6,23 +6,19 @@
 //! Callers name the shards that the cluster was initialised with, so their positions outlive a split. Each descendant of such a shard reads
 //! a part of the page, and the page ends where the first part does.
 
+mod part;
 mod rows;
+mod state;
 
-use std::collections::BTreeMap;
-
-use baton_control::suppression::Hasher;
 use baton_control::system::topology::Topology;
 use baton_model::ids::ShardId;
-use baton_model::redaction::SignedLinks;
 use baton_model::slots::initial_slots;
-use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace, customer, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::unread::{self, Entry, Position};
-use baton_storage::records::{ReadError, restored};
+use baton_storage::records::restored;
 use baton_wire::instant;
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::peer::v1 as peer;
@@ -30,25 +26,15 @@ use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use futures::future::try_join_all;
-use jiff::Timestamp;
 use tonic::{Request, Response, Status};
 
+use self::part::PartReader;
+use self::state::StateReader;
 use super::CustomerService;
 use crate::audit::audit_export;
 
 /// A page ends when it has read or produced this many bytes, so that it fits into a response and arrives soon.
 const PAGE_BYTES: usize = 1 << 20;
-
-/// What each of several parts may read at least.
-const PART_BYTES_MIN: usize = 128 << 10;
-const PART_CUSTOMERS_MIN: usize = 16;
-
-/// What the caller has read.
-struct Progress {
-    after: Option<CustomerId>,
-    start: Option<(CustomerId, Position)>,
-    known: BTreeMap<CustomerId, Position>,
-}
 
 impl CustomerService {
     pub(super) async fn histories(
@@ -74,23 +60,32 @@ impl CustomerService {
     }
 
     pub(crate) async fn history_part(&self, query: peer::HistoryQuery) -> Result<peer::HistoryPart, Failure> {
-        let position = |given: &pb::HistoryPosition| {
-            let pb::HistoryPosition { input, input_time_ms, record, .. } = *given;
-            customer(&given.customer_id).map(|id| (id, Position { input, input_time_ms, record }))
-        };
-        let progress = Progress {
-            after: query.after.parse().ok(),
-            start: query.start.as_ref().map(position).transpose()?,
-            known: query.known.iter().map(position).collect::<Result<_, _>>()?,
-        };
+        if query.with_state {
+            self.list.catch_up().await.map_err(ClusterError::from)?;
+        }
+        let served = self.customers.served(ShardId(query.shard))?;
         let now = self.clock.now();
         let links = self.links.clone();
-        let hasher = self.list.hasher().map_err(ClusterError::from)?;
+        let list = std::sync::Arc::clone(&self.list);
+        let hasher = list.hasher().map_err(ClusterError::from)?;
+        let library = self.definitions.newest();
         let read = move |records: &dyn Records| {
-            let histories = read_part(records, progress, query.parts.max(1) as usize, now, &links, &hasher)?;
+            let reader = PartReader { records, query: &query, now, links: &links, hasher: &hasher, state: None };
+            let histories = match list.group().filter(|_| query.with_state) {
+                Some(group) => group.read_blocking(|list_records| {
+                    let state = Some(StateReader {
+                        list: &list,
+                        list_records,
+                        hasher: &hasher,
+                        taxonomy: &library.current().taxonomy,
+                    });
+                    PartReader { state, ..reader }.read()
+                })??,
+                None => reader.read()?,
+            };
             Ok(peer::HistoryPart { histories, backup: restored(records)?.unwrap_or_default() })
         };
-        Ok(self.customers.served(ShardId(query.shard))?.walk(read).await?)
+        Ok(served.walk(read).await?)
     }
 
     fn history_page(&self, parts: Vec<peer::HistoryPart>) -> Result<pb::ReadHistoriesResponse, Failure> {
@@ -118,7 +113,7 @@ impl CustomerService {
 
 /// One query for each shard that has customers of the requested one.
 fn queries(request: &pb::ReadHistoriesRequest, topology: &Topology) -> Result<Vec<peer::HistoryQuery>, RequestError> {
-    let pb::ReadHistoriesRequest { workspace, shard, start, known } = request;
+    let pb::ReadHistoriesRequest { workspace, shard, start, known, with_state, only_known, only_erasures } = request;
     let shard_count = topology.initial_shard_count();
     check_workspace(*workspace)?;
     if *shard >= shard_count {
@@ -138,6 +133,9 @@ fn queries(request: &pb::ReadHistoriesRequest, topology: &Topology) -> Result<Ve
             shard: shard.0,
             after: crate::text(start.as_ref().map(|start| &start.customer_id)),
             parts: u32::try_from(shards.len()).unwrap_or(u32::MAX),
+            with_state: *with_state,
+            only_known: *only_known || *only_erasures,
+            only_erasures: *only_erasures,
             ..Default::default()
         })
         .collect();
@@ -176,45 +174,4 @@ fn merge(parts: Vec<peer::HistoryPart>) -> pb::ReadHistoriesResponse {
         page.positions.extend((position.input > 0).then_some(position));
     }
     page
-}
-
-fn read_part(
-    records: &dyn Records,
-    Progress { mut after, mut start, mut known }: Progress,
-    parts: usize,
-    now: Timestamp,
-    links: &SignedLinks,
-    hasher: &Hasher,
-) -> Result<Vec<peer::History>, ReadError> {
-    let bytes_max = (PAGE_BYTES / parts).max(PART_BYTES_MIN);
-    let customers_max = (PAGE_SIZE_MAX / parts).max(PART_CUSTOMERS_MIN);
-    let mut histories: Vec<peer::History> = Vec::new();
-    let mut bytes = 0;
-    while histories.last().is_none_or(|last| !last.is_cut) {
-        let (id, position) = if let Some(start) = start.take() {
-            start
-        } else {
-            let stored = unread::next_customer(records, after.as_ref())?;
-            let Some(id) = stored.into_iter().chain(known.keys().next().cloned()).min() else { break };
-            known.remove_entry(&id).unwrap_or((id, Position::default()))
-        };
-        let ids = (&id, hasher.erasure_id(&id));
-        let mut history = peer::History::default();
-        let Position { input, input_time_ms, record } = unread::read(records, ids, position, |entry, stored_bytes| {
-            if let Entry::Gap { inputs, records } = entry {
-                history.missed_count += inputs + records;
-            }
-            bytes += stored_bytes;
-            if let Some((dataset, line)) = rows::line(&id, &entry, now, links) {
-                bytes += line.len().saturating_sub(stored_bytes);
-                history.rows.entry(dataset.to_owned()).or_default().push_str(&line);
-            }
-            bytes < bytes_max
-        })?;
-        history.position = Some(pb::HistoryPosition { customer_id: id.to_string(), input, input_time_ms, record });
-        history.is_cut = bytes >= bytes_max || histories.len() + 1 == customers_max;
-        histories.push(history);
-        after = Some(id);
-    }
-    Ok(histories)
 }

@@ -14,7 +14,7 @@ use baton_rpc::{method, page};
 use baton_storage::records::{ReadError, decision_records, has_customer, inputs};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
-use baton_wire::{decision, fields, instant, stored_event, summary};
+use baton_wire::{decision, instant, stored_event, summary};
 use baton_worker::customers::{Aged, no_customer};
 use tonic::Request;
 
@@ -165,11 +165,9 @@ fn merge_step(step: &MergeStep) -> String {
 }
 
 fn of_event(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::TimelineEntry {
-    let (traits_pb, traits_json) = ((!traits.is_empty()).then(|| fields::to_pb(traits)), fields::exact_text(traits));
-    let said = pb::Event { traits: traits_pb, traits_json, ..stored_event::to_pb(customer, event) };
     let sent_as = origin(&event.context).map(|id| format!(" (as {id})")).unwrap_or_default();
     pb::TimelineEntry {
-        event: Some(said),
+        event: Some(stored_event::with_traits(customer, event, traits)),
         summary: summary::event(event, traits) + &sent_as,
         event_details: summary::event_values(event, traits) + &sent_as,
         ..Default::default()

@@ -151,7 +151,7 @@ impl MessageService {
         }
         let from = match &message {
             Rendered::Email(email) => email.from.clone().or(sender),
-            Rendered::Note(_) | Rendered::Request(_) | Rendered::List(_) => None,
+            Rendered::Note(_) | Rendered::Request(_) | Rendered::List(_) | Rendered::Feed(_) => None,
         };
         Ok(to_pb(message, from, attempted_at))
     }
@@ -179,7 +179,7 @@ fn to_pb(message: Rendered, from: Option<String>, attempted_at: Option<Timestamp
             let (subject, held) = (title.unwrap_or_default(), held.map(held_template::to_pb));
             with_data(&data, pb::MessageContent { to, subject, text: body, held, ..whole })
         }
-        Rendered::List(_) => whole,
+        Rendered::List(_) | Rendered::Feed(_) => whole,
         // Its headers are for the service alone: there may be a login among them.
         Rendered::Request(Request { method, url, body, .. }) => {
             with_data(&body, pb::MessageContent { to: format!("{method} {url}"), ..whole })

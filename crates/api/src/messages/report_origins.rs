@@ -77,7 +77,17 @@ impl MessageService {
         send: &Send,
     ) -> Result<Option<OutcomeReport>, AskError> {
         let at = report.at.unwrap_or_else(|| self.clock.now());
-        let is_machine = report.origin.looks_automatic(at.duration_since(send.counted_at().unwrap_or(send.decided_at)));
+        let mut is_machine =
+            report.origin.looks_automatic(at.duration_since(send.counted_at().unwrap_or(send.decided_at)));
+        // A provider reports clicks later and in batches, with their times. Only Baton's own links arrive as they are followed.
+        if !is_machine
+            && report.status == MessageStatus::Clicked
+            && report.at.is_none()
+            && report.origin.user_agent.is_some()
+        {
+            report.at = Some(at);
+            is_machine = self.clicks.includes(send.id, &report.detail).await;
+        }
         let mark = MACHINE_MARKS.into_iter().find(|(status, _)| is_machine && *status == report.status);
         let Some((_, mark)) = mark else { return Ok(Some(report)) };
         report.detail.push_str(mark);

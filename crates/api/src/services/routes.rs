@@ -14,6 +14,7 @@ use baton_wire::pb::v1::customer_service_server::{self, CustomerServiceServer};
 use baton_wire::pb::v1::definition_service_server::{self, DefinitionServiceServer};
 use baton_wire::pb::v1::draft_service_server::{self, DraftServiceServer};
 use baton_wire::pb::v1::event_service_server;
+use baton_wire::pb::v1::feed_service_server::{self, FeedServiceServer};
 use baton_wire::pb::v1::image_service_server::{self, ImageServiceServer};
 use baton_wire::pb::v1::inbox_service_server::{self, InboxServiceServer};
 use baton_wire::pb::v1::insight_service_server::{self, InsightServiceServer};
@@ -29,9 +30,11 @@ use super::Api;
 use crate::broadcasts::BroadcastService;
 use crate::contacts::ContactService;
 use crate::drafts::DraftService;
+use crate::feed::FeedService;
 use crate::images::ImageService;
 use crate::inboxes;
 use crate::insights::InsightService;
+use crate::syncs::SyncService;
 
 impl Api {
     /// Adds the services in the table of roles to the routes of a port.
@@ -69,7 +72,13 @@ impl Api {
                 }
                 source_service_server::SERVICE_NAME => add!(SourceServiceServer, self.sources(port)),
                 sync_service_server::SERVICE_NAME => {
-                    add!(SyncServiceServer, crate::syncs::SyncService(self.syncs(port)));
+                    add!(SyncServiceServer, SyncService { syncs: self.syncs(), leader: self.list_leader(port) });
+                }
+                feed_service_server::SERVICE_NAME => {
+                    add!(
+                        FeedServiceServer,
+                        FeedService { feed: self.feed(), leader: self.list_leader(port), ending: routes.ending() }
+                    );
                 }
                 backup_service_server::SERVICE_NAME => add!(BackupServiceServer, self.backups(port)),
                 access_service_server::SERVICE_NAME => add!(AccessServiceServer, self.access(port)),

@@ -45,6 +45,7 @@ impl SourceService {
             Some(id) => named(&definitions, &id)?,
             None => only_one(&definitions, &source_ids(&files))?,
         });
+        let source = definitions.event_source(source.id.as_str()).unwrap_or(source);
         let name = Scheme::name_of(None, Signed { url: "", headers: &payload.headers, body: &payload.body });
         let (id, mut waiting) = (source.id.clone(), VecDeque::from([Payload { name, ..payload }]));
         let format = self.system.format();

@@ -1,6 +1,6 @@
 //! Pages of the suppression list, in the order of its keys.
 
-use baton_model::suppression::{Cause, Entry, Record};
+use baton_model::suppression::{Cause, Record};
 use baton_model::taxonomy::ChannelKind;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
@@ -10,8 +10,8 @@ use baton_rpc::request::check_workspace;
 use baton_rpc::status::Failure;
 use baton_storage::records::ReadError;
 use baton_storage::records::suppression_list::{self as rows, ListKey};
-use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
+use baton_wire::suppression::to_pb;
 
 use super::{SuppressionService, WrittenAddress, parse_cause, parse_kind, written};
 
@@ -97,18 +97,4 @@ fn matching(mut record: Record, filter: Filter) -> Option<Record> {
     });
     let is_of_kind = filter.kind.is_none_or(|kind| record.address.as_ref().is_some_and(|address| address.kind == kind));
     (is_of_kind && !record.entries.is_empty()).then_some(record)
-}
-
-pub(crate) fn to_pb(Record { address, entries, .. }: Record) -> impl Iterator<Item = pb::Suppression> {
-    entries.into_iter().map(move |Entry { cause, scope, is_active, at, id, by, detail, .. }| pb::Suppression {
-        address: address.as_ref().map(|address| address.text.clone()).unwrap_or_default(),
-        channel_type: address.as_ref().map(|address| address.kind.name().to_owned()).unwrap_or_default(),
-        cause: cause.name().to_owned(),
-        scope: scope.to_string(),
-        time: Some(instant::to_pb(at)),
-        id,
-        by,
-        detail,
-        lifted: !is_active,
-    })
 }

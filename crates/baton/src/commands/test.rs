@@ -142,6 +142,6 @@ fn render(customer: &CustomerId, mut permitted: Permitted, library: &Library) ->
             body: email.text.into_iter().chain(email.html).collect::<Vec<_>>().join("\n"),
         },
         Rendered::Note(note) => Content { subject: note.title.unwrap_or_default(), body: note.body },
-        Rendered::Request(_) | Rendered::List(_) => Content::default(),
+        Rendered::Request(_) | Rendered::List(_) | Rendered::Feed(_) => Content::default(),
     })
 }

@@ -102,6 +102,14 @@ impl Predecessors {
     }
 }
 
+/// Deletes all consumers that a cluster has for a source.
+pub(super) async fn delete_own(stream: &Stream, cluster: &str, source: &str) -> Result<(), BrokerError> {
+    let mut names: Vec<String> =
+        stream.consumer_names().try_collect().await.map_err(|error| failed("consumers", error))?;
+    names.retain(|name| cluster_and_epoch(name, source).is_some_and(|(owner, _)| owner == cluster));
+    delete(stream, &names).await
+}
+
 pub(super) async fn delete(stream: &Stream, consumers: &[String]) -> Result<(), BrokerError> {
     for name in consumers {
         stream

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use async_nats::Client;
 use async_nats::jetstream::Message;
@@ -34,10 +34,19 @@ pub(super) struct NatsPartition {
     client: Client,
     /// How often the client had connected when the reading began.
     connects: u64,
-    /// The sequence number that this source expected when it last lost its connection.
-    lost_at: Arc<AtomicU64>,
+
+    losses: Arc<Losses>,
     /// Tasks that end with the reading.
     pub(super) background: JoinSet<()>,
+}
+
+/// The connections that a source has lost.
+#[derive(Default)]
+pub(super) struct Losses {
+    /// The sequence number that it expected the last time.
+    last_at: AtomicU64,
+    /// It was the same before, so a message may be the cause.
+    pub(super) is_repeated: AtomicBool,
 }
 
 impl NatsPartition {
@@ -47,7 +56,7 @@ impl NatsPartition {
         messages: pull::Stream,
         from: u64,
         window: usize,
-        lost_at: Arc<AtomicU64>,
+        losses: Arc<Losses>,
     ) -> Self {
         let connects = client.statistics().connects.load(Ordering::Relaxed);
         let (unacknowledged, background) = (VecDeque::new(), JoinSet::new());
@@ -60,7 +69,7 @@ impl NatsPartition {
             window,
             client,
             connects,
-            lost_at,
+            losses,
             background,
         }
     }
@@ -69,7 +78,9 @@ impl NatsPartition {
         let (mut records, mut bytes, expected) = (Vec::new(), 0, self.next);
         // The client drops its connection when it cannot parse a message, and tells no reader.
         if self.client.statistics().connects.load(Ordering::Relaxed) != self.connects {
-            return Err(self.connection_lost().await);
+            let is_repeated = self.losses.last_at.swap(self.next, Ordering::Relaxed) == self.next;
+            self.losses.is_repeated.store(is_repeated, Ordering::Relaxed);
+            return Err(BrokerError("the connection was lost".to_owned()));
         }
         // An empty fetch makes the reader acknowledge what it has.
         let is_full = self.unacknowledged.len() >= self.window;
@@ -96,23 +107,6 @@ impl NatsPartition {
         Ok(Fetched { records, next: self.next, has_reconnected: false })
     }
 
-    /// Blames a message only if there is one, and the connection was lost before it twice in a row.
-    async fn connection_lost(&mut self) -> BrokerError {
-        let next = self.next;
-        let is_repeat = self.lost_at.swap(next, Ordering::Relaxed) == next;
-        if is_repeat
-            && let Ok(info) = self.stream.info().await
-            && info.state.last_sequence >= next
-        {
-            return BrokerError(format!(
-                "the connection keeps dropping at sequence {next} of stream `{}`: if a message at or after that \
-                 sequence has headers that are not UTF-8, delete it",
-                info.config.name
-            ));
-        }
-        BrokerError("the connection was lost".to_owned())
-    }
-
     /// The record of a message; `None` for one of a work queue that was taken before and not acknowledged.
     fn take(&mut self, message: Message) -> Result<Option<Payload>, BrokerError> {
         let info = message.info().map_err(|error| failed("received a message without stream metadata", error))?;
@@ -121,7 +115,7 @@ impl NatsPartition {
             return Err(BrokerError("a message was lost in transit".to_owned()));
         }
         let (offset, nanos) = (info.stream_sequence, info.published.unix_timestamp_nanos());
-        let name = format!("{}:{offset}@{}", info.stream, nanos / 1_000_000);
+        let name = super::record_name(info.stream, offset, nanos);
         let (message, acker) = message.split();
         self.unacknowledged.push_back((offset, acker));
         if offset < self.next {

@@ -99,7 +99,7 @@ fn sync(sync: &pb::SyncStatus) -> Markup {
                 @if sync.segment.is_empty() { bdi { (sync.id) } } @else { a href=(Address::editor("Sync", &sync.id)) { bdi { (sync.id) } } }
                 " " bdi.hint { (sync.provider) " · " (sync.list) }
             }
-            span.pill.good[sync.state == "synced"].bad[sync.state == "failing"] { (sync.state) }
+            span.pill.good[sync.state == "synced"].bad[["failing", "braked"].contains(&sync.state.as_str())] { (sync.state) }
         }
         @if !sync.error.is_empty() { p.finding.bad { (prose(&sync.error)) } }
         (strip(&[(number(sync.size), "on the list"), (number(sync.pending), "queued"), (number(sync.refused), "refused"), (lag, "lag")]))

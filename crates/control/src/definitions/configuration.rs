@@ -46,6 +46,17 @@ impl DefinitionStore {
                 }
             }
         }
+        for (id, sync) in definitions.syncs.iter().filter(|(_, sync)| !self.providers.contains(&sync.target.provider)) {
+            warn(
+                Kind::Sync,
+                id.as_str(),
+                format!(
+                    "sync `{id}` will fail, because provider `{}` is not configured: add it to `delivery.providers`, or set `to` to one of `{}`",
+                    sync.target.provider,
+                    self.providers.join("`, `")
+                ),
+            );
+        }
         for (id, source) in &definitions.event_sources {
             if let Some(message) = self.credentials.warning(source) {
                 warn(Kind::Source, id.as_str(), message);

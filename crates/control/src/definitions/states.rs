@@ -1,4 +1,4 @@
-//! The states of broadcasts and segments. A publish works them out from the previous version, and stores their changes
+//! The states of broadcasts, segments and sources. A publish works them out from the previous version, and stores their changes
 //! beside its documents. So they are versioned, replicated and backed up with those.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use baton_journey::document::Kind;
 use baton_journey::rebuild::Rebuild;
 use baton_journey::references::Name;
 use baton_model::text_id::JourneyId;
-use baton_storage::records::{BROADCAST_STATE, PublishedDocument, SEGMENT_STATE};
+use baton_storage::records::{BROADCAST_STATE, PublishedDocument, SEGMENT_STATE, SOURCE_STATE};
 use jiff::Timestamp;
 
 use super::requests::{ApplyRequest, BroadcastAction};
@@ -27,6 +27,11 @@ pub(super) fn advance(
     now: Timestamp,
 ) -> Vec<JourneyId> {
     next.set_rebuilds(next.rebuilds_after(before));
+    next.entry_numbers = next
+        .event_sources
+        .iter()
+        .filter_map(|(id, source)| Some((id.clone(), source.numbers_after(&*before.event_source(id.as_str())?)?)))
+        .collect();
     let mut cancelled = Vec::new();
     for (id, journey) in &before.journeys {
         let Some(broadcast) = journey.entry.broadcast() else { continue };
@@ -77,6 +82,15 @@ pub(super) fn read(set: &mut Definitions, kind: &str, id: &str, row: Option<&Pub
             set.rebuilds
                 .insert(id.parse().ok()?, if row.text == "frozen" { Rebuild::Frozen } else { Rebuild::Unbuilt });
         }
+        (SOURCE_STATE, None) => {
+            set.entry_numbers.remove(id);
+        }
+        (SOURCE_STATE, Some(row)) => {
+            set.entry_numbers.insert(
+                id.parse().ok()?,
+                row.text.split(' ').map(|number| number.parse().ok()).collect::<Option<_>>()?,
+            );
+        }
         _ => {}
     }
     Some(())
@@ -94,7 +108,10 @@ fn texts(set: &Definitions) -> BTreeMap<(&'static str, &str), String> {
         };
         ((SEGMENT_STATE, id.as_str()), state.to_owned())
     });
-    broadcasts.chain(segments).collect()
+    let sources = set.entry_numbers.iter().map(|(id, numbers)| {
+        ((SOURCE_STATE, id.as_str()), numbers.iter().map(usize::to_string).collect::<Vec<_>>().join(" "))
+    });
+    broadcasts.chain(segments).chain(sources).collect()
 }
 
 #[cfg(test)]

@@ -134,7 +134,15 @@ impl SuppressionList {
     async fn write_batch(&self, writer: &SoleWriter, changes: Vec<Change>) -> Result<Vec<Effect>, ListError> {
         let (mut writer, now) = (writer.lock().await.map_err(ListError::of)?, self.clock.now());
         let format = self.system.format();
-        let (writes, effects) = self.read(move |records, _| rows::apply(records, changes, now, format)).await?;
+        let position = writer.feed_position();
+        let wall_now = self.clock.wall_now();
+        let applied = self.read(move |records, _| {
+            let (mut writes, effects) = rows::apply(records, changes, now, format)?;
+            let entries = rows::feed::entries_of(records, &writes, now)?;
+            writes.extend(rows::feed::batch_write(position, wall_now, entries));
+            Ok((writes, effects))
+        });
+        let (writes, effects) = applied.await?;
         // Also without rows: only a committed batch proves that the rows which were read are the newest.
         writer.write(writes, writer.version()).await.map_err(ListError::of)?;
         Ok(effects)

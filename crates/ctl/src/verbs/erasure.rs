@@ -106,6 +106,10 @@ fn listed(erasures: &[pb::Erasure]) -> String {
             if suppress_time.is_some() { "yes" } else { "no" }.to_owned(),
             when(allow_time),
             match erasure.removal_time {
+                None if !erasure.outstanding_removals.is_empty() => format!(
+                    "not yet: {}",
+                    erasure.outstanding_removals.iter().map(outstanding).collect::<Vec<_>>().join("; ")
+                ),
                 None => format!("not yet, due by {}", when(erasure.removal_deadline_time)),
                 time => when(time),
             },
@@ -115,4 +119,10 @@ fn listed(erasures: &[pb::Erasure]) -> String {
         ["ID", "ERASED", "BY", "REASON", "SUPPRESSED", "ALLOWED AGAIN", "REMOVED FROM DISK"],
         erasures.iter().map(row),
     )
+}
+
+fn outstanding(pb::OutstandingRemoval { sync, provider, list, state, reason }: &pb::OutstandingRemoval) -> String {
+    format!("the removal from {provider}/{list} (sync {sync}) is {state}: {reason}")
+        .trim_end_matches([':', ' '])
+        .to_owned()
 }

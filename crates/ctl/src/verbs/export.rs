@@ -1,8 +1,10 @@
 //! `baton export`
 //!
 //! A *pass* visits all customers in order of shard and id, and continues each history from the position at which the
-//! previous pass left it. It is written in *parts*. Memory holds one part, and the positions of one older part.
+//! previous pass left it. It is written in *parts*. Memory holds one part, and the positions of one older part. The cluster reads
+//! only the customers whom the [change feed](changed) names. If it names nobody, a large export needs no pass.
 
+mod changed;
 mod checkpoint;
 mod destination;
 mod known;
@@ -10,23 +12,27 @@ mod known;
 use std::collections::BTreeMap;
 use std::io::Write;
 
+use baton_backup::{Address, Place};
+use baton_client::Node;
 use baton_model::plural::counted;
+use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
+use flate2::write::GzEncoder;
 use indicatif::ProgressBar;
 use serde_json::json;
 
+use self::changed::Changed;
 use self::checkpoint::{Checkpoint, Position, gzip};
 use self::destination::{DATASETS, Destination};
 use self::known::Known;
 use super::backup::bar;
 use crate::backup::ServerOption;
 use crate::{Answer, Connection, Exit, Failure, Surroundings};
-use baton_backup::{Address, Place};
 
 /// What a position counts towards the size of a part, beside its id. Parts therefore also end among idle customers.
 const POSITION_BYTES: usize = 200;
 
-/// Export events, decisions and outcomes.
+/// Export events, decisions, messages, profiles and permissions.
 #[derive(Debug, clap::Args)]
 pub struct Export {
     /// Directory or `s3://bucket/path` to write to; use the same one for every run
@@ -35,6 +41,9 @@ pub struct Export {
     /// Uncompressed size in MiB after which files are written and progress is saved
     #[arg(long, value_name = "MIB", default_value = "64", value_parser = clap::value_parser!(u16).range(1..=1024))]
     part_mib: u16,
+    /// Location that was used before a restore; its customers who have since been erased are listed in `changes`
+    #[arg(long, value_name = "LOCATION")]
+    previous: Option<Address>,
     #[command(flatten)]
     server: ServerOption,
 }
@@ -43,21 +52,47 @@ impl Export {
     pub(super) async fn run(self, connection: &Connection, surroundings: &Surroundings) -> Result<Answer, Failure> {
         let destination = Destination::new(Place::make(&self.to, &self.server.with(surroundings)).await?);
         let mut checkpoint = destination.resume().await?;
+        let header =
+            read_histories(connection, pb::ReadHistoriesRequest { only_known: true, ..Default::default() }).await?;
+        destination.check_origin(&mut checkpoint, 0, &header.origin)?;
+        let (feed, changed) = changed::read(connection, checkpoint.feed.as_ref(), header.shard_count).await?;
+        if feed
+            .as_ref()
+            .zip(checkpoint.feed.as_ref())
+            .is_some_and(|(now, before)| now.incarnation != before.incarnation)
+        {
+            return Err(destination.other_cluster());
+        }
         let mut run = Run {
             connection,
             destination: &destination,
             part_bytes: usize::from(self.part_mib) << 20,
-            bar: bar(0, "{bar:30} {pos}/{len} shards {elapsed}"),
+            bar: bar(header.shard_count.into(), "{bar:30} {pos}/{len} shards {elapsed}"),
             rows: DATASETS.map(|dataset| (dataset, 0)).into(),
+            files: BTreeMap::new(),
+            has_feed: feed.is_some(),
+            header,
         };
-        if checkpoint.shard.is_some() {
-            // The interrupted pass may continue with a shard whose origin is not recorded yet.
-            run.page(&mut checkpoint, pb::ReadHistoriesRequest::default()).await?;
-            // Its first shards were read before this run began, so a full pass follows.
-            run.finish_pass(&mut checkpoint).await?;
+        // The first shards of an interrupted pass were read before this run began, so another pass follows.
+        run.finish_pass(&mut checkpoint, None).await?;
+        if let Some(previous) = &self.previous {
+            run.add_erasures(
+                &mut checkpoint,
+                &Destination::new(Place::open(previous, &self.server.with(surroundings)).await?),
+            )
+            .await?;
         }
-        checkpoint.begin_pass();
-        run.finish_pass(&mut checkpoint).await?;
+        checkpoint.feed = feed;
+        if checkpoint.is_large() && changed.as_ref().is_some_and(Changed::is_empty) {
+            checkpoint.confirm_pass(&run.header);
+        } else {
+            checkpoint.begin_pass();
+            run.finish_pass(&mut checkpoint, changed.as_ref()).await?;
+        }
+        if checkpoint.is_large() {
+            checkpoint.begin_part();
+            run.commit(&mut checkpoint).await?;
+        }
         run.bar.finish_and_clear();
         Ok(self.answer(&run.rows, &checkpoint))
     }
@@ -80,7 +115,14 @@ impl Export {
                            export more often than `visitor_days` and `silent_days`";
             lines.push(warning.to_owned());
         }
-        let exit = if gaps.missed > 0 || gaps.may_lack_customers { Exit::Incomplete } else { Exit::Done };
+        for file in &gaps.lost_files {
+            lines.push(format!("warning: {file} of an interrupted run is missing or damaged: unless you have loaded it, export to a new location"));
+        }
+        let exit = if gaps.missed > 0 || !gaps.lost_files.is_empty() || gaps.may_lack_customers {
+            Exit::Incomplete
+        } else {
+            Exit::Done
+        };
         let value = json!({"place": self.to.to_string(), "rows": rows, "gaps": gaps});
         Answer { exit, ..Answer::new(value, lines.join("\n")) }
     }
@@ -93,53 +135,123 @@ struct Run<'a> {
     bar: ProgressBar,
     /// The number of rows that this run has written, by dataset.
     rows: BTreeMap<&'static str, usize>,
+    /// The files of the current part.
+    files: BTreeMap<&'static str, GzEncoder<Vec<u8>>>,
+    /// Every node can export state.
+    has_feed: bool,
+    /// The first response, for what it says about the cluster.
+    header: pb::ReadHistoriesResponse,
 }
 
 impl Run<'_> {
-    async fn finish_pass(&mut self, checkpoint: &mut Checkpoint) -> Result<(), Failure> {
+    async fn finish_pass(&mut self, checkpoint: &mut Checkpoint, changed: Option<&Changed>) -> Result<(), Failure> {
         let mut known = Known::new(self.destination, checkpoint.previous_pass.clone());
         while checkpoint.shard.is_some() {
             checkpoint.begin_part();
-            let files = self.read_part(checkpoint, &mut known).await?;
-            self.destination.commit(checkpoint, files).await?;
+            let mut bytes = 0;
+            while let Some(shard) = checkpoint.shard.filter(|_| bytes < self.part_bytes) {
+                let start = checkpoint.start.as_ref().map(Position::to_pb);
+                let known = known.after(shard, start.as_ref().map_or("", |start| &start.customer_id)).await?;
+                let request =
+                    pb::ReadHistoriesRequest { shard, start, known, with_state: self.has_feed, ..Default::default() };
+                let page = self.page(checkpoint, request, changed).await?;
+                bytes += self.add_rows(&page);
+                bytes +=
+                    page.positions.iter().map(|position| POSITION_BYTES + position.customer_id.len()).sum::<usize>();
+                self.bar.set_position(shard.into());
+                checkpoint.advance(shard, page);
+            }
+            self.commit(checkpoint).await?;
         }
         Ok(())
     }
 
+    /// The response to a request, of which the cluster reads only the customers who have changed.
     async fn page(
         &self,
         checkpoint: &mut Checkpoint,
-        request: pb::ReadHistoriesRequest,
+        mut request: pb::ReadHistoriesRequest,
+        changed: Option<&Changed>,
     ) -> Result<pb::ReadHistoriesResponse, Failure> {
         let shard = request.shard;
-        let call = async |node: baton_client::Node, request| node.customers().read_histories(request).await;
-        let page = self.connection.client().ask(request, call).await?;
-        self.destination.check_origin(checkpoint, shard, &page.origin)?;
+        let (mut unchanged, next) = changed.map(|changed| changed.narrow(&mut request)).unwrap_or_default();
+        let mut page = self.header.clone();
+        if !request.only_known || !request.known.is_empty() {
+            page = read_histories(self.connection, request).await?;
+            self.destination.check_origin(checkpoint, shard, &page.origin)?;
+        }
+        page.next = page.next.or(next);
+        unchanged.retain(|position| {
+            position.input > 0 && page.next.as_ref().is_none_or(|next| position.customer_id < next.customer_id)
+        });
+        page.positions.extend(unchanged);
+        page.positions.sort_by(|one, other| one.customer_id.cmp(&other.customer_id));
         Ok(page)
     }
 
-    /// Moves the checkpoint to the end of a part, and returns its compressed files by dataset.
-    async fn read_part(
-        &mut self,
-        checkpoint: &mut Checkpoint,
-        known: &mut Known<'_>,
-    ) -> Result<Vec<(&'static str, Vec<u8>)>, Failure> {
-        let (mut files, mut bytes) = (BTreeMap::new(), 0);
-        while let Some(shard) = checkpoint.shard.filter(|_| bytes < self.part_bytes) {
-            let start = checkpoint.start.as_ref().map(Position::to_pb);
-            let known = known.after(shard, start.as_ref().map_or("", |start| &start.customer_id)).await?;
-            let page = self.page(checkpoint, pb::ReadHistoriesRequest { workspace: 0, shard, start, known }).await?;
-            for (dataset, count) in &mut self.rows {
-                let Some(lines) = page.rows.get(*dataset) else { continue };
-                files.entry(*dataset).or_insert_with(gzip).write_all(lines.as_bytes()).expect("it writes to memory");
-                *count += lines.lines().count();
-                bytes += lines.len();
-            }
-            bytes += page.positions.iter().map(|position| POSITION_BYTES + position.customer_id.len()).sum::<usize>();
-            self.bar.set_length(page.shard_count.into());
-            self.bar.set_position(shard.into());
-            checkpoint.advance(shard, page);
+    /// Writes a part that lists the erased customers of an export from before a restore, which may have had other shards.
+    async fn add_erasures(&mut self, checkpoint: &mut Checkpoint, previous: &Destination) -> Result<(), Failure> {
+        if !self.has_feed {
+            return Err(Failure::new(Exit::Refused, "`--previous` needs data format 9", "upgrade all nodes first"));
         }
-        Ok(files.into_iter().map(|(dataset, file)| (dataset, file.finish().expect("it writes to memory"))).collect())
+        let newest = previous.newest().await?;
+        for part in (newest.previous_pass.start..newest.current_pass.end).filter(|part| newest.needs(*part)) {
+            let mut by_shard = BTreeMap::<_, BTreeMap<_, _>>::new();
+            for position in previous.checkpoint(part).await?.positions.iter().chain(&newest.start).map(Position::to_pb)
+            {
+                let shard =
+                    changed::slot_of(&position.customer_id).map_or(0, |slot| slot.shard(self.header.shard_count).0);
+                by_shard.entry(shard).or_default().insert(position.customer_id.clone(), position);
+            }
+            for (shard, mut rest) in by_shard {
+                while !rest.is_empty() {
+                    let known: Vec<_> = rest.values().take(PAGE_SIZE_MAX).cloned().collect();
+                    let last = known.last().cloned();
+                    let page = read_histories(
+                        self.connection,
+                        pb::ReadHistoriesRequest { shard, known, only_erasures: true, ..Default::default() },
+                    )
+                    .await?;
+                    self.add_rows(&page);
+                    rest = rest.split_off(&page.next.or(last).unwrap_or_default().customer_id);
+                    rest.pop_first();
+                }
+            }
+        }
+        checkpoint.begin_part();
+        self.commit(checkpoint).await
     }
+
+    /// Returns their uncompressed size.
+    fn add_rows(&mut self, page: &pb::ReadHistoriesResponse) -> usize {
+        let mut bytes = 0;
+        for (dataset, count) in &mut self.rows {
+            let Some(lines) = page.rows.get(*dataset) else { continue };
+            self.files.entry(*dataset).or_insert_with(gzip).write_all(lines.as_bytes()).expect("it writes to memory");
+            *count += lines.lines().count();
+            bytes += lines.len();
+        }
+        bytes
+    }
+
+    async fn commit(&mut self, checkpoint: &mut Checkpoint) -> Result<(), Failure> {
+        let files = std::mem::take(&mut self.files)
+            .into_iter()
+            .map(|(dataset, file)| (dataset, file.finish().expect("it writes to memory")));
+        self.destination.commit(checkpoint, files.collect()).await
+    }
+}
+
+async fn read_histories(
+    connection: &Connection,
+    mut request: pb::ReadHistoriesRequest,
+) -> Result<pb::ReadHistoriesResponse, Failure> {
+    // They would count towards the limit on the entries of a request.
+    for position in &mut request.known {
+        position.address_tags.clear();
+    }
+    Ok(connection
+        .client()
+        .ask(request, async |node: Node, request| node.customers().read_histories(request).await)
+        .await?)
 }

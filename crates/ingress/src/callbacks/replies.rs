@@ -154,6 +154,7 @@ fn event(provider: &str, kind: ChannelKind, reply: &Reply, keyword: Option<Keywo
         ("provider", Some(provider.to_owned())),
         ("text", Some(cut(&reply.text, TEXT_BYTES_MAX))),
         ("subject", reply.subject.as_ref().map(|subject| cut(subject, SUBJECT_BYTES_MAX))),
+        ("payload", reply.payload.as_ref().map(|payload| cut(payload, TEXT_BYTES_MAX))),
         ("keyword", keyword.map(|keyword| keyword.name().to_owned())),
     ];
     Event {

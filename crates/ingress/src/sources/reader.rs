@@ -101,14 +101,23 @@ impl Reader {
             self.see(known);
         }
         let extent = self.extent().await?;
+        if known.is_none()
+            && self.start == Start::Latest
+            && broker.deletes_skipped(&topic.name).await.map_err(|error| error.0)?
+        {
+            return Err(format!(
+                "`{}` is a work queue, so `start: latest` would delete its messages unread: use `start: earliest`, and purge the stream first if they are not needed",
+                topic.name
+            ));
+        }
         let rows = Rows { progress: self.within(known.clone(), &extent).await?, leftovers };
         if known.as_ref() != Some(&rows.progress) {
             self.write(&rows, false).await?;
         }
         self.seen(|seen| seen.end = Some(extent.end));
-        let cluster = self.sources().customers.cluster.to_string();
+
         let reading = Reading {
-            cluster: cluster[cluster.len().saturating_sub(8)..].to_owned(),
+            cluster: self.sources().short_cluster_id(),
             source: self.id.source.clone(),
             is_restored,
             epoch: self.epoch,
@@ -192,11 +201,11 @@ impl Reader {
         let version = pinned.unwrap_or(library.current().version);
         let definitions =
             library.version(version).ok_or_else(|| format!("this node does not have version {version} yet"))?;
-        let reads_it = |source: &&Arc<Source>| {
+        let reads_it = |source: &Arc<Source>| {
             !source.is_paused && matches!(&source.origin, Origin::Topic(topic) if topic.path() == self.id.topic)
         };
-        let source = definitions.event_sources.get(&self.id.source).filter(reads_it);
-        Ok((version, Arc::clone(source.ok_or("the source has just changed")?)))
+        let source = definitions.event_source(self.id.source.as_str()).filter(reads_it);
+        Ok((version, source.ok_or("the source has just changed")?))
     }
 
     /// The last scrub that has deleted all leftovers, or `None` while one is doing so. A reader must not write its copy of them back.

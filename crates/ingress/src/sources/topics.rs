@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_journey::definitions::Definitions;
+use baton_model::format::Format;
 use baton_model::ids::Epoch;
 use baton_model::source::{Loss, PartitionId};
 use baton_model::text_id::SourceId;
@@ -13,6 +15,7 @@ use baton_source::{Origin, Source, Start, Topic};
 use baton_telemetry::SourceState;
 use jiff::SignedDuration;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -28,15 +31,32 @@ const ASK_EVERY: Duration = Duration::from_secs(3);
 /// For how long lost records raise an alarm.
 const LOSS_TOLD_FOR: SignedDuration = SignedDuration::from_hours(24);
 
+/// How long the other nodes get to stop reading a topic, and how often the broker is then asked to release it. The wait doubles each
+/// time, so the attempts span more than a day.
+const RELEASE_AFTER: Duration = Duration::from_secs(2);
+const RELEASE_ATTEMPTS: u32 = 16;
+
+/// The name under which the system group records how many partitions a topic had when its source started.
+const FIRST_START: &str = "source-start";
+
 impl Sources {
     /// Reads the topics of the published sources, and keeps their metrics, until the node stops.
     pub async fn read_topics(self: Arc<Self>) {
         let mut read = BTreeMap::<(SourceId, Topic), AbortOnDropHandle<()>>::new();
+        let mut releases = JoinSet::new();
         let mut measured = Arc::clone(self.customers.definitions.newest().current());
         loop {
             let definitions = Arc::clone(self.customers.definitions.newest().current());
             for deleted in measured.event_sources.keys().filter(|id| !definitions.event_sources.contains_key(*id)) {
                 self.metrics.sources.set(deleted, SourceState::default());
+            }
+            while releases.try_join_next().is_some() {}
+            for source in measured.event_sources.values() {
+                if let Origin::Topic(topic) = &source.origin
+                    && !names_topic(&definitions, &source.id, topic)
+                {
+                    releases.spawn(Arc::clone(&self).release(source.id.clone(), topic.clone()));
+                }
             }
             measured = Arc::clone(&definitions);
             let mut before = std::mem::take(&mut read);
@@ -64,6 +84,21 @@ impl Sources {
         }
     }
 
+    /// Has the broker forget a source that was deleted or reads another topic. Its consumer would block a work queue.
+    async fn release(self: Arc<Self>, source: SourceId, topic: Topic) {
+        let Ok(broker) = self.credentials.broker(&topic) else { return };
+        for attempt in 0..RELEASE_ATTEMPTS {
+            sleep(RELEASE_AFTER * 2_u32.pow(attempt)).await;
+            if names_topic(self.customers.definitions.newest().current(), &source, &topic)
+                || self.customers.system.topology().restore_source.is_rehearsal
+            {
+                return;
+            }
+            let Err(error) = broker.release(&topic.name, &self.short_cluster_id(), &source).await else { return };
+            tracing::warn!(%source, %error, "cannot delete the broker's consumer of a former source");
+        }
+    }
+
     fn topic_of(&self, source: &Source) -> Option<(Topic, Arc<dyn Broker>)> {
         let Origin::Topic(topic) = &source.origin else { return None };
         let is_rehearsal = self.customers.system.topology().restore_source.is_rehearsal;
@@ -87,6 +122,13 @@ impl Sources {
     }
 }
 
+fn names_topic(definitions: &Definitions, source: &SourceId, topic: &Topic) -> bool {
+    definitions
+        .event_sources
+        .get(source)
+        .is_some_and(|source| matches!(&source.origin, Origin::Topic(named) if named.name == topic.name))
+}
+
 /// One topic, as one source reads it.
 #[derive(Clone)]
 pub(super) struct TopicReading {
@@ -96,7 +138,7 @@ pub(super) struct TopicReading {
     pub(super) broker: Arc<dyn Broker>,
 }
 
-/// How many partitions a topic had when this node first heard of it, and how many it has.
+/// How many partitions a topic had when its source started, and how many it has.
 #[derive(Clone, Copy)]
 struct Partitions {
     at_first: u32,
@@ -119,9 +161,11 @@ impl TopicReading {
             {
                 tracing::warn!(source = %self.source, problem, "cannot read the topic of a source");
             }
-            if let Ok(now) = counted {
+            if let Ok(now) = counted
+                && let Some(first) = self.first_count(now).await
+            {
                 partitions.send_modify(|known| {
-                    *known = Some(Partitions { at_first: known.map_or(now, |known| known.at_first), now });
+                    *known = Some(Partitions { at_first: known.map_or(first, |known| known.at_first), now });
                 });
                 for number in seen.with(&self.source, |seen| seen.partitions.keys().copied().collect::<Vec<_>>()) {
                     let end = self.broker.extent(&self.topic.name, number).await.ok().map(|extent| extent.end);
@@ -130,6 +174,19 @@ impl TopicReading {
             }
             sleep(ASK_EVERY).await;
         }
+    }
+
+    /// The number of partitions to which `start: latest` applies. It is stored, because a node that was down cannot tell which are new.
+    async fn first_count(&self, now: u32) -> Option<u32> {
+        let system = &self.sources.customers.system;
+        if self.topic.start == Start::Earliest || system.format() < Format::JOB_RUNS {
+            return Some(now);
+        }
+        let instance = format!("{} {}", self.source, self.topic.path());
+        if let Some(first) = system.topology().job_run(FIRST_START, &instance) {
+            return first.occasion.parse().ok();
+        }
+        system.record_job_run(FIRST_START, &instance, &now.to_string()).await.ok().map(|()| now)
     }
 
     /// Has one reader for each partition whose shard decides here, and a new one with each epoch.

@@ -46,7 +46,7 @@ impl Webhooks for Sources {
 
 impl Sources {
     fn webhook(&self, id: &str) -> Result<Arc<Source>, WebhookError> {
-        let source = self.customers.definitions.newest().current().event_sources.get(id).cloned();
+        let source = self.customers.definitions.newest().current().event_source(id);
         source.filter(|source| matches!(source.origin, Origin::Webhook(_))).ok_or(WebhookError::NoSource)
     }
 

@@ -1,16 +1,40 @@
-//! Compares the members of a segment with what was sent to a list, and selects the changes of one pass.
+//! Compares who holds some keys with what was sent for them, and selects the changes of one pass.
+//!
+//! A plan covers all keys of a list, or only those that are *open*: everything but accepted members who need no further request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::sync::{MemberState, Response, Sent};
-use baton_wire::pb::peer::v1::{SyncMember, SyncMembers};
+use baton_model::erasure::ErasureId;
+use baton_model::sync::{ExternalList, KeyHolder, MemberState, Response, Sent};
+use baton_model::text_id::CustomerId;
+use baton_storage::records::ReadError;
+use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
-/// Every node stores each member, and the leader holds a whole list in memory. Further members are not added, and the sync fails.
-pub(super) const MEMBERS_MAX: usize = 1_000_000;
+/// Every node stores each member, and a full pass holds a whole list in memory. Further members are not added, and the sync fails.
+pub(super) const MEMBERS_MAX: u64 = 1_000_000;
 
 /// The most changes of one queue that a pass holds in memory. The rest waits for the next pass, which follows at once.
-const QUEUE_MAX: usize = 200_000;
+pub(super) const QUEUE_MAX: usize = 200_000;
+
+const EXAMPLES_MAX: usize = 10;
+
+/// What is known of the keys that a plan covers.
+#[derive(Default)]
+pub(super) struct Planner {
+    keys: BTreeMap<String, KeyState>,
+    is_partial: bool,
+    is_full: bool,
+}
+
+#[derive(Default)]
+struct KeyState {
+    sent: Option<Sent>,
+    /// Of customers who share the key, the one with the lowest id provides the fields. This is their id and hash.
+    holder: Option<(CustomerId, u64)>,
+    former_holders: Vec<ErasureId>,
+    is_urgent: bool,
+}
 
 /// The work of one pass.
 #[derive(Default)]
@@ -18,31 +42,53 @@ pub(super) struct Plan {
     pub(super) queues: BTreeMap<Queue, Vec<Change>>,
     /// The keys of members whose rows can be deleted.
     pub(super) finished: Vec<String>,
+    /// The former keys that each holder no longer needs.
+    pub(super) released: BTreeMap<ErasureId, Vec<String>>,
+    /// The keys that the next plan must cover, up to [`QUEUE_MAX`].
+    pub(super) open: BTreeSet<String>,
+    /// The number of the other members.
+    pub(super) closed: u64,
     pub(super) counts: Counts,
+    pub(super) preview: Preview,
     /// The list has reached [`MEMBERS_MAX`].
     pub(super) is_full: bool,
-    /// Members that this pass has not met in the segment yet have their record here, and the others `None`.
-    unmatched: BTreeMap<String, Option<Sent>>,
-    now: Timestamp,
 }
 
 /// Queues are sent in this order. Changes that have failed before come last, so that they delay nobody else.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Queue {
-    pub(super) is_retry: bool,
-    pub(super) is_addition: bool,
+    pub(super) attempt: Attempt,
+    pub(super) action: Action,
+    /// One request has keys of one field.
+    pub(super) is_second_key: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Attempt {
+    First,
+    AfterFailure,
+    AfterRefusal,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Action {
+    /// A removal that nothing holds back: of a person who may have opted out or been erased, or one that has already begun.
+    UrgentRemoval,
+    Removal,
+    Addition,
 }
 
 /// A member that needs a request.
 pub(super) struct Change {
     pub(super) key: String,
-    /// The shard and id of the customer whose fields are sent; `None` for a removal.
-    pub(super) customer: Option<(u32, String)>,
+    /// The customer whose fields are sent; `None` for a removal.
+    pub(super) customer: Option<CustomerId>,
+    pub(super) former_holders: Vec<ErasureId>,
     pub(super) wanted: MemberState,
     pub(super) sent: Option<Sent>,
 }
 
-/// The counts of `baton.v1.SyncStatus`.
+/// The counts of `baton.v1.SyncStatus`, and those of the brake.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Counts {
     pub(super) size: u64,
@@ -51,62 +97,140 @@ pub(super) struct Counts {
     pub(super) refused_removals: u64,
     pub(super) without_consent: u64,
     pub(super) invalid: u64,
+    /// The members that the provider had when the plan was made.
+    pub(super) at_provider: u64,
+    /// The removals that are not urgent.
+    pub(super) optional_removals: u64,
     removed: u64,
 }
 
+#[derive(Clone, Default)]
+pub(super) struct Preview {
+    pub(super) additions: pb::PlannedChanges,
+    pub(super) updates: pb::PlannedChanges,
+    pub(super) removals: pb::PlannedChanges,
+}
+
+impl Planner {
+    /// For all keys, starting with those that were sent.
+    pub(super) fn of_all(sent: impl Iterator<Item = Result<(String, Sent), ReadError>>) -> Result<Self, ReadError> {
+        let keys = sent.map(|row| row.map(|(key, sent)| (key, KeyState { sent: Some(sent), ..KeyState::default() })));
+        Ok(Self { keys: keys.collect::<Result<_, _>>()?, ..Self::default() })
+    }
+
+    /// For only these keys.
+    pub(super) fn of_some(sent: Vec<(String, Option<Sent>)>) -> Self {
+        let keys = sent.into_iter().map(|(key, sent)| (key, KeyState { sent, ..KeyState::default() })).collect();
+        Self { keys, is_partial: true, is_full: false }
+    }
+
+    /// Takes a customer who belongs on the list.
+    pub(super) fn add_member(&mut self, key: &str, customer: &CustomerId, digest: u64) {
+        if let Some(state) = self.state_of(key)
+            && state.holder.as_ref().is_none_or(|(known, _)| customer < known)
+        {
+            state.holder = Some((customer.clone(), digest));
+        }
+    }
+
+    /// Takes a stored holder. Taking one twice is harmless.
+    pub(super) fn add_holder(&mut self, id: ErasureId, holder: &KeyHolder) {
+        for (key, customer) in holder.keys.iter().zip(holder.customer.iter().cycle()) {
+            self.add_member(key, customer, holder.digest);
+        }
+        for former in &holder.former_keys {
+            if let Some(state) = self.state_of(&former.key) {
+                state.former_holders.push(id);
+                state.is_urgent |= former.is_urgent;
+            }
+        }
+    }
+
+    fn state_of(&mut self, key: &str) -> Option<&mut KeyState> {
+        if !self.is_partial && !self.keys.contains_key(key) {
+            self.is_full |= self.keys.len() as u64 >= MEMBERS_MAX;
+            self.keys.extend((!self.is_full).then(|| (key.to_owned(), KeyState::default())));
+        }
+        self.keys.get_mut(key)
+    }
+
+    /// `closed` is the number of accepted members that it does not cover.
+    pub(super) fn finish(self, target: &ExternalList, closed: u64, generation: u64, now: Timestamp) -> Plan {
+        let mut plan = Plan {
+            closed,
+            is_full: self.is_full,
+            counts: Counts { size: closed, at_provider: closed, ..Counts::default() },
+            ..Plan::default()
+        };
+        for (key, KeyState { sent, holder, former_holders, is_urgent }) in self.keys {
+            let (customer, wanted) = holder.map(|(customer, digest)| (customer, digest ^ generation)).unzip();
+            let is_second_key = target.field_of(&key) != target.key;
+            plan.consider(Change { key, customer, former_holders, wanted, sent }, is_urgent, is_second_key, now);
+        }
+        // Retries that have waited longest come first. The rest is shuffled, so that a run of similar bad keys does not look like a
+        // provider that refuses everybody.
+        for (queue, changes) in &mut plan.queues {
+            changes.sort_by_cached_key(|change| {
+                (
+                    change.sent.filter(|_| queue.attempt != Attempt::First).map(|sent| sent.settles_at),
+                    xxhash_rust::xxh3::xxh3_64(change.key.as_bytes()),
+                )
+            });
+        }
+        plan
+    }
+}
+
 impl Plan {
-    pub(super) fn new(sent: BTreeMap<String, Option<Sent>>, now: Timestamp) -> Self {
-        Self { unmatched: sent, now, ..Self::default() }
-    }
-
-    /// Takes a page of the segment. Of customers who share a key, the first provides the fields.
-    pub(super) fn add(&mut self, shard: u32, page: SyncMembers) {
-        self.counts.without_consent += page.without_consent;
-        self.counts.invalid += page.invalid;
-        for SyncMember { customer, key, digest, .. } in page.members {
-            if self.unmatched.len() >= MEMBERS_MAX && !self.unmatched.contains_key(&key) {
-                self.is_full = true;
-                continue;
-            }
-            let known = self.unmatched.insert(key.clone(), None);
-            if known != Some(None) {
-                self.consider(Change {
-                    key,
-                    customer: Some((shard, customer)),
-                    wanted: Some(digest),
-                    sent: known.flatten(),
-                });
-            }
+    fn consider(&mut self, change: Change, is_urgent: bool, is_second_key: bool, now: Timestamp) {
+        let Change { key, wanted, sent, former_holders, .. } = &change;
+        let response = sent.filter(|sent| sent.state == *wanted).map(|sent| sent.response);
+        let is_gone = wanted.is_none() && sent.is_none_or(|sent| sent.is_finished(now));
+        let is_listed = wanted.is_some() && response == Some(Response::Accepted);
+        for holder in former_holders.iter().filter(|_| is_gone || is_listed) {
+            self.released.entry(*holder).or_default().push(key.clone());
         }
-    }
-
-    /// Plans the removal of every member that no page had, and puts the retries first that have waited longest.
-    pub(super) fn finish(mut self) -> Self {
-        for (key, sent) in std::mem::take(&mut self.unmatched) {
-            match sent {
-                Some(sent) if sent.is_finished(self.now) => self.finished.push(key),
-                Some(_) => self.consider(Change { key, customer: None, wanted: None, sent }),
-                None => {}
-            }
+        if is_gone {
+            return self.finished.extend(sent.map(|_| key.clone()));
         }
-        for (_, retries) in self.queues.iter_mut().filter(|(queue, _)| queue.is_retry) {
-            retries.sort_by_key(|change| change.sent.map(|sent| sent.settles_at));
+        if is_listed && sent.is_some_and(|sent| sent.repeat_at.is_none()) {
+            self.closed += 1;
+        } else if self.open.len() < QUEUE_MAX {
+            self.open.insert(key.clone());
         }
-        self
-    }
-
-    fn consider(&mut self, change: Change) {
+        let is_at_provider = sent.is_some_and(|sent| sent.state.is_some() && !sent.was_never_added);
+        let action = match wanted {
+            Some(_) => Action::Addition,
+            None if is_at_provider && !is_urgent && !former_holders.is_empty() => Action::Removal,
+            None => Action::UrgentRemoval,
+        };
         *self.counts.of(&change) += 1;
-        if change.sent.is_some_and(|sent| !sent.is_due(change.wanted, self.now)) {
-            return;
+        self.counts.at_provider += u64::from(is_at_provider);
+        self.counts.optional_removals += u64::from(action == Action::Removal);
+        if response != Some(Response::Accepted) {
+            self.preview.add(&change, is_at_provider);
         }
-        let is_retry =
-            change.sent.is_some_and(|sent| sent.state == change.wanted && sent.response != Response::Accepted);
-        let queue = Queue { is_retry, is_addition: change.wanted.is_some() };
-        let queue = self.queues.entry(queue).or_default();
-        if queue.len() < QUEUE_MAX {
-            queue.push(change);
+        if sent.is_none_or(|sent| sent.is_due(*wanted, now)) {
+            let attempt = match response {
+                None | Some(Response::Accepted) => Attempt::First,
+                Some(Response::Unknown) => Attempt::AfterFailure,
+                Some(Response::Refused) => Attempt::AfterRefusal,
+            };
+            let queue = self.queues.entry(Queue { attempt, action, is_second_key }).or_default();
+            queue.extend((queue.len() < QUEUE_MAX).then_some(change));
         }
+    }
+}
+
+impl Preview {
+    fn add(&mut self, change: &Change, is_at_provider: bool) {
+        let planned = match change.wanted {
+            Some(_) if is_at_provider => &mut self.updates,
+            Some(_) => &mut self.additions,
+            None => &mut self.removals,
+        };
+        planned.count += 1;
+        planned.examples.extend((planned.examples.len() < EXAMPLES_MAX).then(|| change.key.clone()));
     }
 }
 
@@ -120,6 +244,10 @@ impl Counts {
             (Some(Response::Refused), Some(_)) => &mut self.refused_additions,
             (Some(Response::Refused), None) => &mut self.refused_removals,
         }
+    }
+
+    pub(super) fn refused(&self) -> u64 {
+        self.refused_additions + self.refused_removals
     }
 
     /// Refused additions do not count, because a provider may never take some addresses.
@@ -136,12 +264,14 @@ mod tests {
     fn a_full_list_takes_no_new_member_but_still_removes() {
         let now = Timestamp::UNIX_EPOCH;
         let sent = Sent { response: Response::Accepted, ..Sent::next(None, Some(0), now, now) };
-        let mut plan = Plan::new((0..MEMBERS_MAX).map(|number| (format!("{number:07}"), Some(sent))).collect(), now);
-        let members = ["new", "0000007"].map(|key| SyncMember { key: key.to_owned(), ..Default::default() }).to_vec();
-        plan.add(0, SyncMembers { members, ..Default::default() });
-        let plan = plan.finish();
-        let queues: Vec<_> = plan.queues.iter().map(|(queue, changes)| (queue.is_addition, changes.len())).collect();
-        assert_eq!(queues, [(false, QUEUE_MAX)]);
+        let mut planner = Planner::of_all((0..MEMBERS_MAX).map(|number| Ok((format!("{number:07}"), sent)))).unwrap();
+        for key in ["new", "0000007"] {
+            planner.add_member(key, &key.parse().unwrap(), 0);
+        }
+        let target = ExternalList { provider: "crm".to_owned(), list: "fans".to_owned(), key: "id".to_owned() };
+        let plan = planner.finish(&target, 0, 0, now);
+        let queues: Vec<_> = plan.queues.iter().map(|(queue, changes)| (queue.action, changes.len())).collect();
+        assert_eq!(queues, [(Action::UrgentRemoval, QUEUE_MAX)]);
         assert_eq!((plan.is_full, plan.counts.size, plan.counts.pending), (true, 1, 999_999));
     }
 }

@@ -11,13 +11,18 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
 use super::pass::{self, Ending};
-use super::{List, Syncs};
+use super::{List, Report, Syncs};
 
 /// How often the leader looks for lists that are due.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// The pause after the first failed pass. It doubles with each further one, up to the default of `every`.
 const RETRY_FIRST: Duration = Duration::from_secs(1);
+
+/// How often a list looks at the change feed between its due passes. One with many open keys spends at most a fifth of its time on that.
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+const CHECK_PAUSE_FACTOR: u32 = 4;
+const CHECK_PAUSE_MAX: Duration = Duration::from_secs(15);
 
 impl Syncs {
     /// The job that starts another one for each list.
@@ -62,22 +67,20 @@ impl Syncs {
         }
     }
 
-    /// Makes passes until the list is gone. A publish that changes its sync ends a pause.
+    /// Makes passes until the list is gone. A publish that changes its sync, or an operator's request, makes one due.
     async fn follow(self, target: ExternalList, term: u64) {
-        let instructions = || {
-            let library = self.definitions.newest();
-            let sync = library.current().syncs.values().find(|sync| sync.target == target);
-            let is_abandoned = self.progress.update(&target, |report| {
-                report.is_abandoned &= sync.is_none();
-                report.is_abandoned
-            });
-            (sync.map(|sync| (sync.digest, sync.every)), is_abandoned)
-        };
+        let report = || self.progress.update(&target, |report| report.clone());
+        let mut memory = pass::Memory::default();
         let mut retry = RETRY_FIRST;
+        let mut due = Instant::now();
         loop {
-            let before @ (sync, is_abandoned) = instructions();
-            let ended = pass::run(&self, &target, term, is_abandoned).await;
-            let earlier = self.progress.update(&target, |it| std::mem::replace(&mut it.error, ended.clone().err()));
+            let before = self.instructions(&target);
+            let Report { previews_requested, error: earlier, .. } = report();
+            let is_due = Instant::now() >= due;
+            let ended = pass::run(&self, &target, term, is_due, &mut memory).await;
+            if is_due || ended.is_err() {
+                self.progress.update(&target, |report| report.error = ended.clone().err());
+            }
             if ended.is_err() && earlier.is_none() {
                 tracing::warn!(
                     provider = target.provider,
@@ -86,20 +89,52 @@ impl Syncs {
                 );
             }
             retry = if ended.is_err() && earlier.is_some() { EVERY.min(retry * 2) } else { RETRY_FIRST };
-            let pause = match ended {
-                Ok(Ending::ListIsGone) => return,
-                Ok(Ending::NextIn(pause)) => pause,
-                Err(_) => sync.map_or(retry, |(_, every)| retry.min(every)),
-            };
-            let due = Instant::now() + pause;
-            while Instant::now() < due && instructions() == before {
+            let next = Instant::now()
+                + match ended {
+                    Ok(Ending::ListIsGone) => return,
+                    Ok(Ending::NextIn(pause)) => pause,
+                    Err(_) => retry.min(before.every),
+                };
+            due = if is_due { next } else { due.min(next) };
+            let check = Instant::now() + (report().check_time * CHECK_PAUSE_FACTOR).clamp(CHECK_EVERY, CHECK_PAUSE_MAX);
+            let wake = if ended.is_ok() && memory.tracker.is_incremental() { due.min(check) } else { due };
+            while Instant::now() < wake
+                && self.instructions(&target) == before
+                && report().previews_requested == previews_requested
+            {
                 sleep(LOOK_EVERY).await;
             }
-            if instructions() != before {
+            if self.instructions(&target) != before {
                 retry = RETRY_FIRST;
+                due = Instant::now();
+                memory.back_offs.clear();
             }
         }
     }
+
+    fn instructions(&self, target: &ExternalList) -> Instructions {
+        let library = self.definitions.newest();
+        let sync = library.current().syncs.values().find(|sync| sync.target == *target);
+        let revision = sync.map(|sync| sync.revision(library.current()));
+        self.progress.update(target, |report| {
+            report.is_abandoned &= sync.is_none();
+            Instructions {
+                revision,
+                every: sync.map_or(EVERY, |sync| sync.every),
+                is_abandoned: report.is_abandoned,
+                requests: report.requests,
+            }
+        })
+    }
+}
+
+/// What authors and operators want of a list.
+#[derive(PartialEq)]
+struct Instructions {
+    revision: Option<u64>,
+    every: Duration,
+    is_abandoned: bool,
+    requests: u64,
 }
 
 /// What this node reports about syncs. It is withdrawn when the node no longer leads.
@@ -114,7 +149,9 @@ impl Reports<'_> {
         let Self { syncs, lags } = self;
         syncs.progress.reports().retain(|target, _| lists.contains_key(target));
         lags.retain(|_, lag| lag.take().is_some());
-        for status in lists.values().map(|list| syncs.status(list)) {
+        let statuses: Vec<_> = lists.values().map(|list| syncs.status(list)).collect();
+        crate::lock(&syncs.progress.statuses).clone_from(&statuses);
+        for status in statuses {
             let lag = lags.entry(status.id).or_default();
             *lag = Some(status.lag_seconds).max(*lag);
         }

@@ -34,11 +34,14 @@ pub struct SyncDocument {
     /// The field that identifies a member. Defaults to the only field, or else to `email`.
     #[serde(default)]
     pub key: Option<String>,
-    /// How often the list is compared with the segment, from `1s` to `1d`. Defaults to `1m`.
+    /// How often changes are sent, from `1s` to `1d`. Opt-outs and erasures do not wait for it. Defaults to `1m`.
     #[serde(default)]
     pub every: Option<Span>,
     /// The longest time that the provider may take to apply a request, from `1s` to `1d`. If a member changes twice
     /// within it, the second change is repeated afterwards. Defaults to `15m`.
     #[serde(default)]
     pub repeat_after: Option<Span>,
+    /// If `false`, an edit may remove most of the list without `baton sync confirm`. Defaults to `true`.
+    #[serde(default)]
+    pub brake: Option<bool>,
 }

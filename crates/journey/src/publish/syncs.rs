@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::format::Format;
 use baton_model::span::Span;
 use baton_model::sync::ExternalList;
 use baton_model::text_id::{PurposeId, SegmentId, SyncId};
@@ -17,7 +18,7 @@ use crate::error::{Faults, Reporter};
 use crate::sync::{EVERY, ListSync, REPEAT_AFTER};
 use crate::text::path::Path;
 
-/// Each sync regularly reads its whole segment and computes all fields, so more are refused.
+/// Each sync reads every changed profile and computes all fields, so more are refused.
 const SYNCS_MAX: usize = 50;
 const FIELDS_MAX: usize = 50;
 
@@ -31,6 +32,7 @@ pub(super) fn compile(
         let Body::Sync(body) = &document.body else { continue };
         let (mut reporter, root) = (reporter(document, faults), Path::root());
         check_names(body, names, &mut reporter);
+        reporter.require(Format::FEED, &root, &["brake"]);
         let sync = ListSync {
             id: body.id.clone(),
             digest: Digest::of(std::slice::from_ref(document)),
@@ -39,6 +41,7 @@ pub(super) fn compile(
             every: duration("every", body.every, &mut reporter).unwrap_or(EVERY),
             repeat_after: duration("repeat_after", body.repeat_after, &mut reporter).unwrap_or(REPEAT_AFTER),
             purpose: body.purpose.clone(),
+            has_brake: body.brake.unwrap_or(true),
             fields: fields(body, &mut reporter),
         };
         if let Some(other) = syncs.values().find(|other| other.target.overlaps(&sync.target)) {

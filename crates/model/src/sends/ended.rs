@@ -94,6 +94,18 @@ impl EndedSends {
         recent.filter_map(|send| Some((send.counted_at()?, send)))
     }
 
+    /// The sends that may differ from an earlier state. The others are not decoded.
+    pub(super) fn rewritten_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = Send> {
+        let mut old = earlier.ended().map(|(_, ended)| ended).peekable();
+        self.ended().filter_map(move |(_, new)| {
+            while old.next_if(|old| old.id < new.id).is_some() {}
+            let is_same = old
+                .peek()
+                .is_some_and(|old| (old.id, old.tag, old.at, old.rest) == (new.id, new.tag, new.at, new.rest));
+            if is_same { None } else { new.read(&self.kinds).ok() }
+        })
+    }
+
     /// Whether one on that channel does not say where it went.
     pub(super) fn lack_address(&self, channel: &ChannelId) -> bool {
         let kinds: Vec<bool> = self.kinds.iter().map(|kind| kind.channel == *channel).collect();

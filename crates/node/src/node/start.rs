@@ -91,7 +91,13 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     let clocks = context.clocks.compare(&system, &disk.readiness, &context.jobs);
     context.clocks.follow(&system, &context.jobs);
     let has_links = context.config.public.url.is_some();
-    let definitions = DefinitionStore::new(Arc::clone(&system), context.clock(), has_links, Arc::clone(&credentials));
+    let definitions = DefinitionStore::new(
+        Arc::clone(&system),
+        context.clock(),
+        has_links,
+        context.config.delivery.providers.keys().cloned().collect(),
+        Arc::clone(&credentials),
+    );
     definitions.load().await?;
 
     let list = suppression_list::open(&context, &disk, &raft, &system).await?;

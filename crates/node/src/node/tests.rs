@@ -48,7 +48,7 @@ async fn documents_are_compiled_for_the_history_of_the_cluster_before_the_node_k
     let system =
         SystemGroup::new(group, clock.clone(), node.leadership.system.node(), node.leadership.system.local().clone());
     assert_eq!(system.topology().cluster, None);
-    let definitions = DefinitionStore::new(system, clock, false, Arc::default());
+    let definitions = DefinitionStore::new(system, clock, false, Vec::new(), Arc::default());
     let sources = vec![DocumentFile { name: "long.yaml".to_owned(), text: LONG.to_owned() }];
     let applied = definitions.apply(&ApplyRequest { sources, ..ApplyRequest::default() }).await.unwrap();
     assert_eq!(applied.version, definitions.version());

@@ -13,7 +13,7 @@ pub struct ListChange {
     pub key: String,
     /// Otherwise the members are added or updated.
     pub is_removal: bool,
-    /// The key and the fields of each member. A removal has no fields.
+    /// The key and the fields of each member. A removal has no fields. A field that has lost its value is null.
     pub members: Vec<(String, Fields)>,
 }
 

@@ -99,6 +99,7 @@ impl Compiler<'_> {
             id: self.optional(document.id.as_ref(), &path.field("id")),
             text: self.several(document.text.as_ref().map_or(&[], |text| &text.0), &path.field("text")),
             subject: self.optional(document.subject.as_ref(), &path.field("subject")),
+            payload: self.optional(document.payload.as_ref(), &path.field("payload")),
             at: self.optional(document.at.as_ref(), &path.field("at")),
             confirmed: document
                 .confirmed

@@ -85,7 +85,8 @@ impl Variables {
             text.parse::<Mailbox>().map_err(|_| for_good(format!("{field} `{text}` is not a valid email address")))
         };
         // Parsed, so that a trait with a comma in it does not reach two.
-        self.text("to", mailbox("to", &to)?.email.to_string());
+        let to = mailbox("to", &to)?.email.to_string();
+        self.text("to_lowercase", to.to_lowercase()).text("to", to);
         if let Some(from) = from.as_deref().or_else(|| account.value("from")) {
             let from = mailbox("from", from)?;
             let default = account.value("from").and_then(|default| default.parse::<Mailbox>().ok());
@@ -142,10 +143,14 @@ impl Variables {
     fn list(&mut self, change: &ListChange) {
         let ListChange { list, key, is_removal, members } = change;
         let member = |(key, fields): &(String, Fields)| {
-            let (mut member, mut properties) = (Self::default(), texts(fields));
-            properties.insert(list.clone(), Value::String((!is_removal).to_string()));
-            member.text("key", key.clone()).value("fields", Value::Map(fields.clone()));
-            member.value("properties", Value::Map(properties));
+            let filled = crate::payload::with_values(fields);
+            let flat = fields.iter().map(|(name, value)| (name.clone(), Value::String(flattened(value)))).collect();
+            let mut member = Self::default();
+            for (name, mut properties) in [("properties", texts(&filled)), ("flat_properties", flat)] {
+                properties.insert(list.clone(), Value::String((!is_removal).to_string()));
+                member.value(name, Value::Map(properties));
+            }
+            member.text("key", key.clone()).value("fields", Value::Map(filled));
             Value::Map(member.0)
         };
         let hash = |(text, _): &(String, Fields)| {
@@ -183,8 +188,23 @@ fn texts(fields: &Fields) -> Fields {
     fields.iter().map(|(name, value)| (name.clone(), as_text(value))).collect()
 }
 
+/// A value as CRMs take it: an empty string clears a property, and semicolons separate the options of a multiple choice.
+fn flattened(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        // HubSpot would append to the stored options after a leading semicolon.
+        Value::List(items) => {
+            items.iter().map(flattened).collect::<Vec<_>>().join(";").trim_start_matches(';').to_owned()
+        }
+        other => other.to_string(),
+    }
+}
+
+/// Text for XML 1.0, which cannot represent most control characters at all.
 fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+    let is_forbidden = |character| matches!(character, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}');
+    text.replace(is_forbidden, " ").replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 fn as_html(text: &str) -> String {

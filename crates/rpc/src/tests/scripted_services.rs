@@ -178,6 +178,8 @@ service! {
     merge(peer::MergeCall) -> peer::MergeReply;
     draw_budget(peer::BudgetDraw) -> peer::BudgetGrant;
     read_sync_members(peer::SyncQuery) -> peer::SyncMembers;
+    read_feed(peer::FeedQuery) -> peer::FeedPage;
+    requeue_erasures(peer::ErasureRequeue) -> peer::ErasureRequeueResponse;
     borrow_rates(peer::BorrowRatesRequest) -> peer::BorrowRatesResponse;
     read_history_part(peer::HistoryQuery) -> peer::HistoryPart;
     audit(peer::SupportAction) -> peer::AuditResponse;

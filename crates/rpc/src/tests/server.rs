@@ -79,6 +79,7 @@ async fn reflection_knows_every_service() {
         "baton.v1.DefinitionService",
         "baton.v1.DraftService",
         "baton.v1.EventService",
+        "baton.v1.FeedService",
         "baton.v1.ImageService",
         "baton.v1.InboxService",
         "baton.v1.InsightService",

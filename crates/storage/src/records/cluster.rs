@@ -154,9 +154,15 @@ pub(super) fn one<T: Layout>(
     kind: key::Kind,
     name: &'static str,
 ) -> Result<Option<T>, ReadError> {
-    let key = key::prefix(kind);
-    let row = records.get(&key)?;
-    row.map(|value| layout::read_row(VERSION, &value).map_err(|cause| ReadError::row(name, &key, cause))).transpose()
+    get(records, &key::prefix(kind), name)
+}
+
+/// The value of one row.
+pub(super) fn get<T: Layout>(records: &dyn Records, key: &[u8], name: &'static str) -> Result<Option<T>, ReadError> {
+    records
+        .get(key)?
+        .map(|value| layout::read_row(VERSION, &value).map_err(|cause| ReadError::row(name, key, cause)))
+        .transpose()
 }
 
 pub(super) fn list<T: Layout>(records: &dyn Records, kind: key::Kind, name: &'static str) -> Result<Vec<T>, ReadError> {

@@ -28,6 +28,9 @@ pub const BROADCAST_STATE: &str = "BroadcastState";
 /// The kind of the rows that say `frozen` or `unbuilt` of a segment that waits for a fit. A row without text ends that.
 pub const SEGMENT_STATE: &str = "SegmentState";
 
+/// The kind of the rows with the numbers of a source's entries, separated by spaces. Without text, they are the positions.
+pub const SOURCE_STATE: &str = "SourceState";
+
 /// One published form of one document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishedDocument {
@@ -57,7 +60,7 @@ impl PublishedDocument {
 
     /// Whether this row has the text of a document.
     pub fn is_document(&self) -> bool {
-        !self.is_deletion() && ![BROADCAST_STATE, SEGMENT_STATE].contains(&self.kind.as_str())
+        !self.is_deletion() && ![BROADCAST_STATE, SEGMENT_STATE, SOURCE_STATE].contains(&self.kind.as_str())
     }
 }
 

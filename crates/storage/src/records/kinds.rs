@@ -170,6 +170,26 @@ SlotTable = 0x6d,
 CopyProgress = 0x6e,
 /// An uploaded image or its description, in the system group.
 Image = 0x6f,
+    /// The entries that a batch adds to the change feed, in a shard or in the suppression list.
+    Feed = 0x70,
+    /// Whether that feed is on, and where it begins.
+    FeedState = 0x71,
+    /// Up to where a shard's feed has entries of an erased customer.
+    FeedErasure = 0x72,
+    /// The random number of this cluster. This kind and the following are in the group of the suppression list.
+    Incarnation = 0x73,
+    /// A consumer of the change feed.
+    FeedConsumer = 0x74,
+    /// The brake and the resyncs of an external list.
+    ListControl = 0x75,
+    /// The syncs that are paused.
+    PausedSyncs = 0x76,
+    /// A customer who has or had a key of an external list.
+    KeyHolder = 0x77,
+    /// Such a customer, by the tag of a key or an address.
+    KeyHolderTag = 0x78,
+    /// Why a provider refused a member.
+    MemberRefusal = 0x79,
 }
 
 /// What happens to the rows of one kind.
@@ -243,7 +263,7 @@ pub enum Erasure {
     Concealed,
     /// They name a person only by a keyed hash or a pseudonym.
     Hashed,
-    /// They are deleted once their contents have been passed on. The receipt does not wait for that.
+    /// They are deleted once their contents have been passed on. A sync then has the erasure scrubbed again.
     Forwarded,
 }
 
@@ -310,9 +330,15 @@ impl Kind {
             Self::Audit => personal(Backup::Omitted, Merge::Kept, Export::Unattributed, Erasure::Hashed),
             Self::OptOut => personal(Backup::System, Merge::Kept, Export::Redundant, Erasure::Forwarded),
             Self::Suppression => personal(Backup::List, Merge::Kept, Export::Included, Erasure::Concealed),
-            Self::NationalNumber => personal(Backup::List, Merge::Kept, Export::Redundant, Erasure::Hashed),
+            Self::NationalNumber | Self::KeyHolderTag => {
+                personal(Backup::List, Merge::Kept, Export::Redundant, Erasure::Hashed)
+            }
             Self::TokenOwner => personal(Backup::List, Merge::Moved, Export::Redundant, Erasure::Owner),
-            Self::SyncedMember => personal(Backup::List, Merge::Kept, Export::Unattributed, Erasure::Forwarded),
+            Self::Feed | Self::FeedErasure => personal(Backup::Omitted, Merge::Kept, Export::Redundant, Erasure::Owner),
+
+            Self::SyncedMember | Self::KeyHolder | Self::MemberRefusal => {
+                personal(Backup::List, Merge::Kept, Export::Unattributed, Erasure::Forwarded)
+            }
             Self::SegmentSize | Self::Tally => impersonal(Backup::Shard),
             Self::LinkKey => impersonal(Backup::SystemFirst),
             Self::Document
@@ -324,7 +350,9 @@ impl Kind {
             | Self::Image
             | Self::Draft => impersonal(Backup::System),
             Self::Restoration | Self::KillSwitches => impersonal(Backup::SystemLast),
-            Self::CopiedShard | Self::SyncedList => impersonal(Backup::List),
+            Self::CopiedShard | Self::SyncedList | Self::FeedConsumer | Self::ListControl | Self::PausedSyncs => {
+                impersonal(Backup::List)
+            }
             Self::Keyring => impersonal(Backup::Keys),
             Self::Restored
             | Self::Counting
@@ -346,6 +374,8 @@ impl Kind {
             | Self::ArchiveRound
             | Self::Split
             | Self::SlotTable
+            | Self::FeedState
+            | Self::Incarnation
             | Self::RestoreSource => impersonal(Backup::Omitted),
             Self::Cluster | Self::Scrubs | Self::MergeSettings | Self::Retention | Self::EventNames => {
                 impersonal(Backup::ArchiveOnly)
@@ -363,6 +393,7 @@ impl Kind {
             | Self::Deferred
             | Self::PendingErasure
             | Self::Request
+            | Self::FeedErasure
             | Self::Approval => Inheritance::Owner(OwnerField::KeyStart),
             Self::Member | Self::Address | Self::Attention => Inheritance::Owner(OwnerField::KeyEnd),
             Self::Tombstone | Self::Receipt => Inheritance::Owner(OwnerField::KeySlot),
@@ -370,9 +401,14 @@ impl Kind {
             Self::Outbox => Inheritance::Owner(OwnerField::OutboxValue),
             Self::ProviderId => Inheritance::Owner(OwnerField::SendValue),
             Self::Tally | Self::Figures | Self::EventNames | Self::Progress | Self::Leftovers => Inheritance::First,
-            Self::Restored | Self::Adoption | Self::Indexed | Self::Swept | Self::CaughtUp | Self::Converted => {
-                Inheritance::Both
-            }
+            Self::Restored
+            | Self::Adoption
+            | Self::Indexed
+            | Self::Swept
+            | Self::CaughtUp
+            | Self::Feed
+            | Self::FeedState
+            | Self::Converted => Inheritance::Both,
             Self::SegmentSize | Self::Counting | Self::CopyProgress => Inheritance::Neither,
             Self::Document
             | Self::Cluster
@@ -414,6 +450,13 @@ impl Kind {
             | Self::ArchiveRound
             | Self::RestoreSource
             | Self::Split
+            | Self::Incarnation
+            | Self::FeedConsumer
+            | Self::ListControl
+            | Self::PausedSyncs
+            | Self::KeyHolder
+            | Self::KeyHolderTag
+            | Self::MemberRefusal
             | Self::SlotTable => Inheritance::NotInShard,
         }
     }
@@ -440,13 +483,13 @@ mod tests {
     use bytes::Bytes;
 
     use super::{Backup, Kind};
-    use crate::records::{key, keyring_rows, offset_rows, shard_rows, suppression_list, syncs};
+    use crate::records::{key, keyring_rows, offset_rows, shard_rows, suppression_list};
 
     #[test]
     fn backups_read_the_kinds_that_the_table_says() {
         let parts = [
             (Backup::Shard, vec![shard_rows(), offset_rows()]),
-            (Backup::List, vec![suppression_list::backed_up_rows(), syncs::backed_up_rows()]),
+            (Backup::List, suppression_list::backed_up_group_rows()),
             (Backup::Keys, vec![keyring_rows()]),
         ];
         for (part, ranges) in parts {

@@ -8,6 +8,7 @@ use std::ops::Range;
 use baton_customer::{
     Customer, EventAtRest, EventsOnDisk, Head, HistoryRow, Seen, StateRows, Stored, StoredRules, StoredSections,
 };
+use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row};
 
@@ -83,6 +84,15 @@ pub fn load_events(records: &dyn Records, id: &CustomerId, inputs: Range<u64>) -
         Ok(input.event)
     };
     records.range(range).filter_map(|row| event(row).transpose()).collect()
+}
+
+/// One input of a customer, unless it was removed.
+pub fn input(records: &dyn Records, id: &CustomerId, number: InputNumber) -> Result<Option<HistoryRow>, ReadError> {
+    let key = key::input(id, number.0);
+    records
+        .get(&key)?
+        .map(|value| read_row(history::VERSION, &value).map_err(|cause| ReadError::row("input", &key, cause)))
+        .transpose()
 }
 
 /// The inputs of a customer, newest first: at most `limit` older than number `before`.

@@ -4,6 +4,7 @@
 //! is never removed: an older opt-out may arrive late. That of a token goes when its provider says that the token has ended, or
 //! when it is old and its owner no longer has it.
 
+pub mod feed;
 mod record;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use jiff::Timestamp;
 
 use super::cluster::{VERSION, one, write};
 use super::key::{self, Kind, MalformedKey};
+use super::kinds::Backup;
 use super::layout::{Layout, Malformed, layout_enum, layout_struct, layout_words, read_row, row};
 use super::{NodeRecord, ReadError};
 
@@ -111,6 +113,13 @@ layout_enum!(Action { 1 => Suppress(cause, scope), 2 => Lift(causes, scope) });
 layout_struct!(CanonicalAddress { kind, text });
 layout_struct!(Statement { address, action, at, id, by, detail });
 
+impl ListKey {
+    /// A short form, by which exports and syncs find the customers whom a change of the list may concern.
+    pub fn tag(self) -> u32 {
+        (self.0 >> 96) as u32
+    }
+}
+
 impl From<RowWrite> for Change {
     fn from(RowWrite { key, value }: RowWrite) -> Self {
         Self::Row { key: key.into(), value: value.map(Vec::from) }
@@ -130,6 +139,12 @@ pub fn group(records: &dyn Records) -> Result<Option<ListGroup>, ReadError> {
 /// The rows that a backup holds. Of those that say what was copied, it has only the one about all shards.
 pub fn backed_up_rows() -> KeyRange {
     KeyRange::between(key::prefix(Kind::Suppression), copied_write(Some(ShardId(0))).key)
+}
+
+/// Those, and the other rows of the list's Raft group that a backup holds.
+pub fn backed_up_group_rows() -> Vec<KeyRange> {
+    let others = Kind::backed_up_in(Backup::List).skip_while(|kind| *kind != Kind::SyncedList);
+    std::iter::once(backed_up_rows()).chain(others.map(|kind| KeyRange::prefix(key::prefix(kind)))).collect()
 }
 
 /// What the list holds for an address.

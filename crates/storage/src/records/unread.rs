@@ -45,9 +45,12 @@ pub enum Entry<'a> {
     Record(&'a DecisionRecord),
 }
 
-/// The first id after that one that has rows.
-pub fn next_customer(records: &dyn Records, after: Option<&CustomerId>) -> Result<Option<CustomerId>, ReadError> {
-    CustomerIds::new(records, after).next().transpose()
+/// The ids after that one that have rows.
+pub fn customers_after<'a>(
+    records: &'a dyn Records,
+    after: Option<&CustomerId>,
+) -> impl Iterator<Item = Result<CustomerId, ReadError>> + use<'a> {
+    CustomerIds::new(records, after)
 }
 
 /// Passes what follows `position` to `take`, inputs first, and returns the new position. `take` also gets the stored

@@ -44,6 +44,7 @@ fn used() -> Metrics {
     metrics.sources.count(&source, baton_model::source::SourceCounts { events: 4, ..Default::default() }, 1);
     metrics.sources.set(&source, SourceState { is_failing: true, lag: 7, lost: 2 });
     metrics.syncs.set_lag("ads", Some(9));
+    metrics.syncs.set_consumer_lag("crm", Some(4));
     assert_eq!([2, 3].map(|total| metrics.recipes.set_unread("twilio", total)), [2, 1]);
     metrics.recipes.set_paused("twilio", true);
     metrics.recipes.count("twilio", "report", 4);
@@ -77,7 +78,7 @@ fn state() -> NodeState {
 }
 
 /// Family, type, unit, help, and one line that it has after [`used`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 71] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 72] = [
     (
         "access_refusals",
         "counter",
@@ -136,6 +137,13 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 71] = [
         "",
         "How long changes of an external list have been waiting.",
         "sync_lag_seconds{sync=\"ads\"} 9",
+    ),
+    (
+        "feed_lag_seconds",
+        "gauge",
+        "",
+        "Age of the oldest change that a consumer has not acknowledged.",
+        "feed_lag_seconds{consumer=\"crm\"} 4",
     ),
     (
         "provider_unread_answers",

@@ -1,18 +1,21 @@
 //! What the leader of a shard writes for a scrub. All writes of one sweep are in one epoch.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use baton_control::suppression::SuppressionList;
 use baton_journey::definitions::Definitions;
-use baton_model::ids::Epoch;
+use baton_model::feed::FeedPosition;
+use baton_model::ids::{Epoch, Slot};
 use baton_model::source::Progress;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::feed::customers::{marker_deletions, redact};
 use baton_storage::records::kinds::{Erasure, Kind};
 use baton_storage::records::scrubs::ScrubId;
 use baton_storage::records::sweep::{Page, Pass, is_in_a_cursor, is_in_a_request, swept_write};
-use baton_storage::records::{all_progress, progress_write};
+use baton_storage::records::{all_progress, feed, progress_write};
 use jiff::Timestamp;
 use tokio::time::sleep;
 
@@ -21,6 +24,9 @@ use crate::shards::ServedShard;
 /// The pause while the shard cannot change its statistics.
 const RETRY_AFTER: Duration = Duration::from_millis(20);
 
+/// How long the change feed keeps the ids of the newest erasures, so that consumers without a backlog get them.
+const FEED_GRACE: Duration = Duration::from_secs(3);
+
 const INTERRUPTED: &str = "its leader changed or was busy, so it starts again";
 
 /// Deletes the rows that still name erased customers. An error says why the sweep must be repeated.
@@ -28,6 +34,7 @@ pub(super) async fn sweep(
     served: &ServedShard,
     list: &SuppressionList,
     documents: &Definitions,
+    slots: Range<Slot>,
     scrub: ScrubId,
 ) -> Result<(), String> {
     let epoch = served.handle.status().epoch;
@@ -35,6 +42,7 @@ pub(super) async fn sweep(
     for kind in Kind::erased_by(Erasure::Scan).collect::<Vec<_>>() {
         run(served, epoch, Pass::Rows(kind)).await?;
     }
+    redact_feed(served, epoch, list, slots).await?;
     let partitions = served.read(all_progress).await.map_err(|error| error.to_string())?;
     write(served, epoch, forget_lookups(partitions, documents)).await?;
     let shard = [(served.shard, Arc::clone(&served.replica))];
@@ -58,6 +66,38 @@ pub(super) async fn sweep(
 /// Issues the receipts of a scrub that all nodes had finished by that time.
 pub(super) async fn confirm(served: &ServedShard, scrub: ScrubId, at: Timestamp) -> Result<(), String> {
     run(served, served.handle.status().epoch, Pass::Confirm(scrub, at)).await
+}
+
+async fn redact_feed(
+    served: &ServedShard,
+    epoch: Epoch,
+    list: &SuppressionList,
+    slots: Range<Slot>,
+) -> Result<(), String> {
+    let hasher = list.hasher().map_err(|error| error.to_string())?;
+    let end = served.read(feed::end).await.map_err(|error| error.to_string())?;
+    let markers =
+        async || served.read(move |records| marker_deletions(records, end)).await.map_err(|error| error.to_string());
+    if !markers().await?.is_empty() {
+        sleep(FEED_GRACE).await;
+    }
+    let mut next = FeedPosition::default();
+    while next < end {
+        let _lock = served.feed_lock.lock().await;
+        let hasher = hasher.clone();
+        let slots = slots.clone();
+        let step = served.read(move |records| redact(records, &(next..end), &slots, |id| hasher.erasure_id(id)));
+        let writes;
+        (writes, next) = step.await.map_err(|error| error.to_string())?;
+        write(served, epoch, writes).await?;
+    }
+    loop {
+        let deletions = markers().await?;
+        if deletions.is_empty() {
+            return Ok(());
+        }
+        write(served, epoch, deletions).await?;
+    }
 }
 
 /// A source that was paused or deleted within a batch has saved whom its addresses belong to. If it resumes, it looks them up again.

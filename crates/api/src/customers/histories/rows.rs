@@ -3,16 +3,13 @@
 //! Every row has every column of its dataset, no value is null, and nested values are JSON in a string. A reader that
 //! infers a schema from a sample therefore finds the same columns in every file.
 
-use baton_customer::{AttemptOutcome, HistoryRow, Input, MergeStep, goal_value};
+use baton_customer::{HistoryRow, Input, MergeStep, MessageReport, goal_value};
 use baton_model::decision::{DecisionRecord, Verdict};
 use baton_model::history::StoredEvent;
-use baton_model::ids::SendId;
-use baton_model::reason::ReasonCode;
 use baton_model::redaction::SignedLinks;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::CustomerId;
 use baton_model::time::from_millis;
-use baton_model::tracking::MACHINE_MARKS;
 use baton_model::value::Fields;
 use baton_storage::records::unread::Entry;
 use baton_wire::decision;
@@ -30,20 +27,30 @@ pub(super) fn line(
     now: Timestamp,
     links: &SignedLinks,
 ) -> Option<(&'static str, String)> {
-    let ((dataset, mut row), number, at) = match entry {
+    let ((dataset, row), number, at) = match entry {
         Entry::Erased(last) => (change("erased", "", 0, 0), last.input, from_millis(last.input_time_ms)),
         Entry::Gap { inputs, records } => (change("gap", "", *inputs, *records), 0, now),
         Entry::Input(row) => (of_input(row)?, row.number.0, row.at),
         Entry::Record(record) => (of_record(record), record.number, record.at),
     };
+    Some((dataset, finish(row, customer, number, at, links)))
+}
+
+/// Adds the columns that every dataset has.
+pub(super) fn finish(mut row: Value, customer: &CustomerId, number: u64, at: Timestamp, links: &SignedLinks) -> String {
     hide_links(&mut row, links);
-    for nested in row.as_object_mut()?.values_mut().filter(|value| value.is_object() || value.is_array()) {
+    for nested in row
+        .as_object_mut()
+        .into_iter()
+        .flat_map(serde_json::Map::values_mut)
+        .filter(|value| value.is_object() || value.is_array())
+    {
         *nested = nested.to_string().into();
     }
     row["customer_id"] = customer.as_str().into();
     row["number"] = number.into();
     row["time"] = time(at).into();
-    Some((dataset, row.to_string() + "\n"))
+    row.to_string() + "\n"
 }
 
 /// The filter on all responses would miss a link that is wrapped over two lines, once that is escaped as JSON.
@@ -57,18 +64,14 @@ fn hide_links(value: &mut Value, links: &SignedLinks) {
 }
 
 fn of_input(row: &HistoryRow) -> Option<Row> {
+    if let Some(report) = row.report() {
+        return Some(outcome(report));
+    }
     Some(match &row.input {
         Input::Event { event, traits, .. } => of_event(event, traits, "received"),
         Input::Emitted { event } => of_event(event, &Fields::new(), "emitted"),
         Input::SetAside { event: Some(event), .. } => of_event(event, &Fields::new(), "set_aside"),
-        Input::Report { send, status, reported_at, detail } => outcome(*send, *status, *reported_at, detail),
-        // The statistics count an address that the provider rejects as a bounce.
-        Input::Outcome { send, outcome: AttemptOutcome::Refused(reason) }
-        | Input::Attempted { send, outcome: AttemptOutcome::Refused(reason), only_noted: false, .. }
-            if reason.code == ReasonCode::Unreachable =>
-        {
-            outcome(*send, MessageStatus::Bounced, row.at, &reason.detail)
-        }
+
         Input::Merge(step) => match &**step {
             MergeStep::Absorb(piece) if piece.state.is_some() => change("merged", piece.secondary.as_str(), 0, 0),
             _ => return None,
@@ -126,14 +129,13 @@ fn of_record(record: &DecisionRecord) -> Row {
     ("decisions", row)
 }
 
-fn outcome(send: SendId, status: MessageStatus, occurred_at: Timestamp, detail: &str) -> Row {
-    let by_machine = MACHINE_MARKS.iter().find_map(|(status, mark)| Some((*status, detail.strip_suffix(mark)?)));
+fn outcome(report: MessageReport<'_>) -> Row {
     let row = json!({
-        "message_id": send.to_string(),
-        "status": status.name(),
-        "machine": by_machine.map_or("", |(status, _)| status.name()),
-        "occurred_at": time(occurred_at),
-        "detail": by_machine.map_or(detail, |(_, detail)| detail),
+        "message_id": report.send.to_string(),
+        "status": report.status.name(),
+        "machine": report.by_machine.map_or("", MessageStatus::name),
+        "occurred_at": time(report.occurred_at),
+        "detail": report.detail,
     });
     ("outcomes", row)
 }
@@ -142,6 +144,6 @@ fn change(kind: &str, alias: &str, entries: u64, decisions: u64) -> Row {
     ("changes", json!({"kind": kind, "alias": alias, "missed_entries": entries, "missed_decisions": decisions}))
 }
 
-fn time(at: Timestamp) -> String {
+pub(super) fn time(at: Timestamp) -> String {
     format!("{at:.3}")
 }

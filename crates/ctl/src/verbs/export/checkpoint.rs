@@ -10,8 +10,8 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
 
-/// The layout that this release reads and writes.
-const LAYOUT: u32 = 1;
+/// The layout that this release writes. Layout 1 lacks the fields that have defaults.
+const LAYOUT: u32 = 2;
 
 const DAY_SECONDS: i64 = 24 * 60 * 60;
 
@@ -24,8 +24,20 @@ pub(super) struct Checkpoint {
     pub(super) part: u64,
     /// Tells the staged files of this part from those of other attempts to write it.
     pub(super) attempt: String,
-    /// The parts of the previous pass. The current pass begins at their end.
+    /// The parts of the previous pass.
     pub(super) previous_pass: Range<u64>,
+    /// Those of the current pass. If it is [large](Self::is_large), a run ends with a part that belongs to no pass.
+    #[serde(default)]
+    pub(super) current_pass: Range<u64>,
+    /// The number of its positions.
+    #[serde(default)]
+    position_count: usize,
+    /// Where the change feed was when the current pass began.
+    #[serde(default)]
+    pub(super) feed: Option<FeedProgress>,
+    /// The sizes of this part's files, by dataset.
+    #[serde(default)]
+    pub(super) files: BTreeMap<String, u64>,
     /// When the previous and the current pass began, in seconds by the cluster's clock.
     previous_began: Option<i64>,
     began: Option<i64>,
@@ -38,6 +50,14 @@ pub(super) struct Checkpoint {
     pub(super) positions: Vec<Position>,
 }
 
+/// Some fields of a [`pb::ListChangedResponse`].
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct FeedProgress {
+    pub(super) cursor: String,
+    pub(super) incarnation: String,
+    pub(super) rules_digest: String,
+}
+
 /// What could not be exported. It is stored so that the run that completes an interrupted pass reports it.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Gaps {
@@ -47,11 +67,14 @@ pub(super) struct Gaps {
     pub(super) missed: u64,
     /// Two passes were so far apart that a customer could be created and erased for inactivity between them.
     pub(super) may_lack_customers: bool,
+    /// Files of an interrupted run that are missing or have another size.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) lost_files: Vec<String>,
 }
 
 /// A shard and the fields of a [`pb::HistoryPosition`]. There is one for each customer, so it is stored without names.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Position(u32, String, u64, i64, u64);
+pub(super) struct Position(u32, String, u64, i64, u64, #[serde(default)] (u64, u64, u64, Vec<u32>));
 
 impl Position {
     pub(super) fn order(&self) -> (u32, &str) {
@@ -59,31 +82,66 @@ impl Position {
     }
 
     pub(super) fn to_pb(&self) -> pb::HistoryPosition {
-        pb::HistoryPosition { customer_id: self.1.clone(), input: self.2, input_time_ms: self.3, record: self.4 }
+        let (revision, profile_hash, permissions_hash, address_tags) = self.5.clone();
+        pb::HistoryPosition {
+            customer_id: self.1.clone(),
+            input: self.2,
+            input_time_ms: self.3,
+            record: self.4,
+            revision,
+            profile_hash,
+            permissions_hash,
+            address_tags,
+        }
     }
 }
 
 impl Checkpoint {
     /// The state before the first run: a complete pass without parts.
     pub(super) fn new() -> Self {
-        Self { layout: LAYOUT, previous_pass: 1..1, ..Self::default() }
+        Self { layout: LAYOUT, ..Self::default() }
+    }
+
+    /// Whether a run with nothing new should not have to read and write the positions.
+    pub(super) fn is_large(&self) -> bool {
+        self.position_count > 5_000
     }
 
     pub(super) fn begin_pass(&mut self) {
-        self.previous_pass = self.previous_pass.end..self.part + 1;
+        self.previous_pass = std::mem::replace(&mut self.current_pass, self.part + 1..self.part + 1);
         self.previous_began = self.began.take();
         self.shard = Some(0);
+        self.position_count = 0;
     }
 
     pub(super) fn begin_part(&mut self) {
         self.part += 1;
         self.attempt = uuid::Uuid::new_v4().simple().to_string();
         self.positions.clear();
+        self.files.clear();
+        if self.shard.is_some() {
+            self.current_pass.end = self.part + 1;
+        }
+    }
+
+    /// Notes that nothing had changed by the time of that page, so the last pass is still current.
+    pub(super) fn confirm_pass(&mut self, page: &pb::ReadHistoriesResponse) {
+        self.began = page.time.map(|time| time.seconds);
     }
 
     /// Moves past a page of that shard.
     pub(super) fn advance(&mut self, shard: u32, page: pb::ReadHistoriesResponse) {
-        let position = |it: pb::HistoryPosition| Position(shard, it.customer_id, it.input, it.input_time_ms, it.record);
+        let position = |it: pb::HistoryPosition| {
+            Position(
+                shard,
+                it.customer_id,
+                it.input,
+                it.input_time_ms,
+                it.record,
+                (it.revision, it.profile_hash, it.permissions_hash, it.address_tags),
+            )
+        };
+        self.position_count += page.positions.len();
         self.positions.extend(page.positions.into_iter().map(position));
         self.start = page.next.map(position);
         self.shard = Some(shard + u32::from(self.start.is_none())).filter(|next| *next < page.shard_count);
@@ -98,13 +156,15 @@ impl Checkpoint {
         }
     }
 
-    /// The oldest part whose positions are still needed.
-    pub(super) fn oldest_needed(&self) -> u64 {
-        if self.shard.is_some() { self.previous_pass.start } else { self.previous_pass.end }
+    /// Whether the checkpoint of a part is still needed.
+    pub(super) fn needs(&self, part: u64) -> bool {
+        part >= self.part
+            || self.current_pass.contains(&part)
+            || (self.shard.is_some() && self.previous_pass.contains(&part))
     }
 
     pub(super) fn encode(&self) -> io::Result<Vec<u8>> {
-        let mut file = BufWriter::new(gzip());
+        let mut file = BufWriter::new(GzEncoder::new(Vec::new(), Compression::fast()));
         serde_json::to_writer(&mut file, self)?;
         file.into_inner()?.finish()
     }
@@ -112,6 +172,9 @@ impl Checkpoint {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
         match serde_json::from_reader::<_, Self>(BufReader::new(GzDecoder::new(bytes))) {
             Ok(checkpoint) if checkpoint.layout == LAYOUT => Ok(checkpoint),
+            Ok(old) if old.layout == 1 => {
+                Ok(Self { layout: LAYOUT, current_pass: old.previous_pass.end..old.part + 1, ..old })
+            }
             Ok(_) => Err("it needs a newer version of Baton".to_owned()),
             Err(error) => Err(format!("it is damaged: {error}")),
         }

@@ -3,19 +3,26 @@
 //! A part's files are staged in `_state` under names that are unique to the attempt. Creating the part's checkpoint
 //! commits them, and succeeds for only one writer. They are then renamed into their datasets, by the next run if this
 //! one is killed. A visible file therefore never changes, and no row is in two files.
+//!
+//! A staged file is read back before the commit. The checkpoint lists the files with their sizes, which are checked after the renaming.
+
+use std::collections::BTreeMap;
 
 use super::checkpoint::{Checkpoint, Gaps, gzip};
 use crate::{Exit, Failure};
 use baton_backup::{Address, Place};
 
 /// Each is a directory.
-pub(super) const DATASETS: [&str; 5] = ["events", "merged_events", "decisions", "outcomes", "changes"];
+pub(super) const DATASETS: [&str; 8] =
+    ["events", "merged_events", "decisions", "outcomes", "changes", "profiles", "permissions", "messages"];
 
 /// The directory of checkpoints and staged files. Each name begins with the number of its part and a dot.
 const STATE: &str = "_state";
 
 /// Each dataset has this empty file, because a pattern that matches no file is an error in `DuckDB`.
 const EMPTY: &str = "0000000000.jsonl.gz";
+
+const VIEWS: &str = "duckdb.sql";
 
 const START_AGAIN: &str = "export to a new, empty location";
 
@@ -41,8 +48,12 @@ impl Destination {
         let (files, mut checkpoint) = (self.state.files().await?, Checkpoint::new());
         if let Some(part) = newest_part(&files) {
             checkpoint = self.checkpoint(part).await?;
-            // A run that was interrupted has not reported its gaps.
-            if !self.publish(&checkpoint).await? && checkpoint.shard.is_none() {
+            // A run that was interrupted has not checked its files or reported its gaps. After any other, they may have been deleted.
+            if self.publish(&checkpoint).await? || checkpoint.shard.is_some() {
+                for dataset in self.unpublished(&checkpoint).await? {
+                    checkpoint.gaps.lost_files.push(published_name(checkpoint.part, &dataset));
+                }
+            } else {
                 checkpoint.gaps = Gaps::default();
             }
         } else if let Some(dataset) = with_data {
@@ -52,8 +63,20 @@ impl Destination {
         for dataset in DATASETS {
             self.root.within(dataset).create(EMPTY, gzip().finish().expect("it writes to memory")).await?;
         }
-        self.root.create("duckdb.sql", self.views()?.into()).await?;
+        self.write_views().await?;
         Ok(checkpoint)
+    }
+
+    /// The newest checkpoint of an export that is only read.
+    pub(super) async fn newest(&self) -> Result<Checkpoint, Failure> {
+        let part = newest_part(&self.state.files().await?).ok_or_else(|| {
+            Failure::new(
+                Exit::NotFound,
+                format!("{} has no export", self.root.address()),
+                "name the location that was used before the restore",
+            )
+        })?;
+        self.checkpoint(part).await
     }
 
     /// Records the origin of a shard's first page, and refuses a later page that has another.
@@ -61,8 +84,17 @@ impl Destination {
         if checkpoint.origins.entry(shard).or_insert_with(|| origin.to_owned()) == origin {
             return Ok(());
         }
-        let message = format!("{} is an export of another cluster, or from before a restore", self.root.address());
-        Err(Failure::new(Exit::Refused, message, format!("check `--endpoint`; after a restore, {START_AGAIN}")))
+        Err(self.other_cluster())
+    }
+
+    pub(super) fn other_cluster(&self) -> Failure {
+        let address = self.root.address();
+        let message = format!("{address} is an export of another cluster, or from before a restore");
+        Failure::new(
+            Exit::Refused,
+            message,
+            format!("check `--endpoint`; after a restore, {START_AGAIN}, with `--previous {address}`"),
+        )
     }
 
     pub(super) async fn checkpoint(&self, part: u64) -> Result<Checkpoint, Failure> {
@@ -77,14 +109,18 @@ impl Destination {
         })
     }
 
-    pub(super) async fn commit(&self, checkpoint: &Checkpoint, files: Vec<(&str, Vec<u8>)>) -> Result<(), Failure> {
+    pub(super) async fn commit(
+        &self,
+        checkpoint: &mut Checkpoint,
+        files: BTreeMap<&str, Vec<u8>>,
+    ) -> Result<(), Failure> {
+        checkpoint.files = files.iter().map(|(dataset, bytes)| ((*dataset).to_owned(), bytes.len() as u64)).collect();
         let created = async {
-            for (dataset, bytes) in files {
-                // If it exists, this very request was retried.
-                self.state.create(&staged_name(checkpoint, dataset), bytes).await?;
+            for (dataset, bytes) in &files {
+                write_verified(&self.state, &staged_name(checkpoint, dataset), bytes).await?;
             }
             let bytes = checkpoint.encode().expect("it writes to memory");
-            self.state.create(&checkpoint_name(checkpoint.part), bytes).await
+            Ok(self.state.create(&checkpoint_name(checkpoint.part), bytes).await?)
         };
         let created = created.await;
         let newest = newest_part(&self.state.files().await?).unwrap_or_default();
@@ -97,13 +133,31 @@ impl Destination {
             }
             // The winner deletes the files that others are still writing.
             Err(_) if newest >= checkpoint.part => false,
-            Err(failure) => return Err(failure.into()),
+            Err(failure) => return Err(failure),
         };
         if !has_won {
             let message = format!("another export is writing to {}", self.root.address());
             return Err(Failure::new(Exit::Unavailable, message, "let it finish; no row is lost or written twice"));
         }
-        self.publish(checkpoint).await.map(drop)
+        self.publish(checkpoint).await?;
+        for dataset in self.unpublished(checkpoint).await? {
+            let name = file_name(checkpoint.part);
+            let directory = self.root.within(&dataset);
+            directory.remove(&name).await?;
+            write_verified(&directory, &name, &files[dataset.as_str()]).await?;
+        }
+        Ok(())
+    }
+
+    /// The datasets whose file of this part is missing, or has another size.
+    async fn unpublished(&self, checkpoint: &Checkpoint) -> Result<Vec<String>, Failure> {
+        let mut datasets = Vec::new();
+        for (dataset, size) in &checkpoint.files {
+            if self.root.size(&published_name(checkpoint.part, dataset)).await? != Some(*size) {
+                datasets.push(dataset.clone());
+            }
+        }
+        Ok(datasets)
     }
 
     /// Moves the files of a committed part into their datasets, and deletes the state that it makes obsolete. Returns
@@ -114,13 +168,12 @@ impl Destination {
         for dataset in DATASETS {
             let name = staged_name(checkpoint, dataset);
             if files.contains(&name) {
-                let published = format!("{dataset}/{:010}.jsonl.gz", checkpoint.part);
-                self.root.rename(&format!("{STATE}/{name}"), &published).await?;
+                self.root.rename(&format!("{STATE}/{name}"), &published_name(checkpoint.part, dataset)).await?;
             }
         }
         let mut was_left = false;
         for (part, name) in numbered(&files) {
-            if part < checkpoint.oldest_needed() || (part <= checkpoint.part && *name != checkpoint_name(part)) {
+            if !checkpoint.needs(part) || (part <= checkpoint.part && *name != checkpoint_name(part)) {
                 self.state.remove(name).await?;
                 was_left = true;
             }
@@ -128,14 +181,46 @@ impl Destination {
         Ok(was_left)
     }
 
-    /// SQL that defines a typed view of each dataset.
-    fn views(&self) -> Result<String, Failure> {
+    /// Writes SQL that defines a typed view of each dataset. The file of an earlier release keeps its text, and gets the newer views.
+    async fn write_views(&self) -> Result<(), Failure> {
         let location = match self.root.address() {
             Address::Folder(path) => path.canonicalize().map_err(|it| Failure::file(path, &it))?.display().to_string(),
             bucket @ Address::Bucket { .. } => bucket.to_string(),
         };
-        Ok(include_str!("duckdb.sql").replace("LOCATION", &location.replace('\'', "''")))
+        let located = |sql: &str| sql.replace("LOCATION", &location.replace('\'', "''"));
+        let known = self.root.get(VIEWS).await?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        if known.as_ref().is_some_and(|sql| sql.contains("VIEW permissions")) {
+            return Ok(());
+        }
+        if known.is_some() {
+            self.root.remove(VIEWS).await?;
+        }
+        let sql = known.unwrap_or_else(|| located(include_str!("duckdb.sql")))
+            + "\n"
+            + &located(include_str!("duckdb_state.sql"));
+        Ok(self.root.create(VIEWS, sql.into()).await.map(drop)?)
     }
+}
+
+async fn write_verified(place: &Place, name: &str, bytes: &[u8]) -> Result<(), Failure> {
+    // If it exists, this very request was retried.
+    place.create(name, bytes.to_vec()).await?;
+    if place.get(name).await?.is_some_and(|stored| stored == bytes) {
+        return Ok(());
+    }
+    Err(Failure::new(
+        Exit::Failed,
+        format!("{}/{name} was not stored as it was written", place.address()),
+        "check the storage, and run the command again",
+    ))
+}
+
+fn file_name(part: u64) -> String {
+    format!("{part:010}.jsonl.gz")
+}
+
+fn published_name(part: u64, dataset: &str) -> String {
+    format!("{dataset}/{}", file_name(part))
 }
 
 fn checkpoint_name(part: u64) -> String {

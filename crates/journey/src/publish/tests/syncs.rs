@@ -51,7 +51,7 @@ fn syncs_and_voice_channels_wait_for_their_format() {
 fn a_member_has_only_trusted_traits_of_a_limited_size() {
     let set = publish_texts(&[("a.yaml", DOCUMENTS)]).unwrap();
     let fields =
-        |profile: &Profile| set.syncs["one"].member(&"ada".parse().unwrap(), profile, None).map(|it| it.1.len());
+        |profile: &Profile| set.syncs["one"].member(&"ada".parse().unwrap(), profile, None, false).map(|it| it.1.len());
     let with_bio = |profile: &Profile, bytes| {
         let mut changed = profile.clone();
         changed.traits.insert("bio".to_owned(), "a".repeat(bytes).as_str().into());

@@ -271,3 +271,15 @@ impl MadeUp for Ledger {
         Self::restore(sends.into_iter().collect(), cooldowns).with_resends(MadeUp::make_up(choices))
     }
 }
+
+impl MadeUp for baton_customer::MessageState {
+    fn make_up(choices: &mut Choices<'_>) -> Self {
+        Self(Box::new(MadeUp::make_up(choices)))
+    }
+}
+
+impl MadeUp for baton_customer::PermissionState {
+    fn make_up(choices: &mut Choices<'_>) -> Self {
+        Self { changed: MadeUp::make_up(choices), profile: Box::new(MadeUp::make_up(choices)) }
+    }
+}

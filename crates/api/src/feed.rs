@@ -1,0 +1,125 @@
+//! `baton.v1.FeedService`. Any node reads the feed, and the leader of the suppression list changes its consumers.
+
+use baton_jobs::feed::Feed;
+use baton_rpc::actor::Actor;
+use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::method;
+use baton_rpc::request::{RequestError, check_workspace};
+use baton_rpc::status::{Failure, answer};
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::feed_service_client::FeedServiceClient;
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
+use tokio::sync::watch;
+use tonic::{Request, Response, Status};
+
+use crate::audit::audit_export;
+use crate::list_leader::ListLeader;
+
+pub(crate) struct FeedService {
+    pub(crate) feed: Feed,
+    pub(crate) leader: ListLeader,
+    /// Becomes true when the server ends.
+    pub(crate) ending: watch::Receiver<bool>,
+}
+
+#[baton_macros::grpc_service]
+impl pb::feed_service_server::FeedService for FeedService {
+    type FollowStream = BoxStream<'static, Result<pb::ChangeBatch, Status>>;
+
+    async fn create_consumer(
+        &self,
+        request: Request<pb::CreateConsumerRequest>,
+        by: &Actor,
+    ) -> Result<Response<pb::Consumer>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here = |request: pb::CreateConsumerRequest| async move { self.feed.create(request, by).await };
+        self.leader.ask(request, here, method!(FeedServiceClient::create_consumer)).await
+    }
+
+    async fn list_consumers(
+        &self,
+        request: Request<pb::ListConsumersRequest>,
+    ) -> Result<Response<pb::ListConsumersResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here = |_| async move { Ok(pb::ListConsumersResponse { consumers: self.feed.statuses().await? }) };
+        self.leader.ask(request, here, method!(FeedServiceClient::list_consumers)).await
+    }
+
+    async fn reset_consumer(
+        &self,
+        request: Request<pb::ResetConsumerRequest>,
+        by: &Actor,
+    ) -> Result<Response<pb::Consumer>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here = |request: pb::ResetConsumerRequest| async move { self.feed.reset(request, by).await };
+        self.leader.ask(request, here, method!(FeedServiceClient::reset_consumer)).await
+    }
+
+    async fn delete_consumer(
+        &self,
+        request: Request<pb::DeleteConsumerRequest>,
+        by: &Actor,
+    ) -> Result<Response<pb::DeleteConsumerResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here = |request: pb::DeleteConsumerRequest| async move {
+            self.feed.delete(&request.name, by).await.map(|()| pb::DeleteConsumerResponse {})
+        };
+        self.leader.ask(request, here, method!(FeedServiceClient::delete_consumer)).await
+    }
+
+    async fn acknowledge(
+        &self,
+        request: Request<pb::AcknowledgeRequest>,
+    ) -> Result<Response<pb::AcknowledgeResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here = |request: pb::AcknowledgeRequest| async move {
+            self.feed.acknowledge(&request.consumer, &request.cursor).await.map(|()| pb::AcknowledgeResponse {})
+        };
+        self.leader.ask(request, here, method!(FeedServiceClient::acknowledge)).await
+    }
+
+    async fn list_changed(
+        &self,
+        request: Request<pb::ListChangedRequest>,
+    ) -> Result<Response<pb::ListChangedResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let here = |request: pb::ListChangedRequest| async move { self.feed.list_changed(&request.cursor).await };
+        self.leader.ask(request, here, method!(FeedServiceClient::list_changed)).await
+    }
+
+    async fn read(&self, request: Request<pb::ReadFeedRequest>) -> Result<Response<pb::ChangeBatch>, Status> {
+        answer(async {
+            check_workspace(request.get_ref().workspace)?;
+            let batch =
+                Deadline::of(request.metadata(), CALL_MAX)?.bound(self.feed.read(request.get_ref().clone())).await??;
+            self.audit(&request).await?;
+            Ok(batch)
+        })
+        .await
+    }
+
+    async fn follow(
+        &self,
+        request: Request<pb::ReadFeedRequest>,
+    ) -> Result<Response<BoxStream<'static, Result<pb::ChangeBatch, Status>>>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        let batches = self.feed.clone().follow(request.get_ref().clone()).await?;
+        self.audit(&request).await?;
+        let mut ending = self.ending.clone();
+        let ended = async move { drop(ending.wait_for(|ends| *ends).await) };
+        let last = stream::iter([Err(RequestError::ShuttingDown.into())]);
+        Ok(Response::new(batches.take_until(ended).chain(last).map_err(Status::from).boxed()))
+    }
+}
+
+impl FeedService {
+    async fn audit(&self, request: &Request<pb::ReadFeedRequest>) -> Result<(), Failure> {
+        audit_export(
+            &self.feed.customers.system,
+            request,
+            "feed read",
+            format!("consumer {}", request.get_ref().consumer),
+        )
+        .await
+    }
+}

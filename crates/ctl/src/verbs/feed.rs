@@ -1,0 +1,170 @@
+//! `baton feed`
+
+use std::io::{self, Write};
+
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use jiff::SignedDuration;
+
+use super::by::by;
+use super::length::length;
+use crate::{Answer, Connection, Exit, Failure, table};
+
+/// Stream changes to other systems.
+#[derive(Debug, clap::Subcommand)]
+pub enum FeedVerb {
+    /// Register a consumer, which gets the current state and then every change
+    Create(Create),
+    /// Show the state and lag of each consumer
+    List,
+    /// Print a consumer's new changes as JSON Lines, and acknowledge them
+    Read(Read),
+    /// Start a consumer again at the present, after it has fallen behind the retention or the cluster was restored
+    Reset {
+        #[command(flatten)]
+        target: Target,
+        /// Leave out the snapshot of the current state
+        #[arg(long)]
+        no_snapshot: bool,
+    },
+    /// Delete a consumer
+    Delete(Target),
+}
+
+/// The consumer to change.
+#[derive(Debug, clap::Args)]
+pub struct Target {
+    /// Name of the consumer
+    name: String,
+    /// Your name, for the audit log
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    by: String,
+}
+
+/// Register a consumer.
+#[derive(Debug, clap::Args)]
+pub struct Create {
+    #[command(flatten)]
+    target: Target,
+    /// Send the changes as signed webhooks through this provider
+    #[arg(long, value_name = "PROVIDER")]
+    to: Option<String>,
+    /// Deliver only these types of changes, separated by commas
+    #[arg(long, value_name = "TYPES", value_delimiter = ',', value_parser = baton_model::feed::CHANGE_TYPES)]
+    types: Vec<String>,
+    /// Keep changes for this long, up to 30 days
+    #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = length)]
+    retention: SignedDuration,
+    /// Leave out the snapshot of the current state
+    #[arg(long)]
+    no_snapshot: bool,
+    /// Replace all settings of an existing consumer, and keep its position
+    #[arg(long)]
+    replace: bool,
+}
+
+/// Print a consumer's changes.
+#[derive(Debug, clap::Args)]
+pub struct Read {
+    /// Name of the consumer
+    name: String,
+    /// Keep waiting for further changes
+    #[arg(long, short)]
+    follow: bool,
+    /// Do not acknowledge, so that the changes are delivered again
+    #[arg(long, conflicts_with = "follow")]
+    peek: bool,
+}
+
+impl FeedVerb {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let client = connection.client();
+        let consumer = match self {
+            Self::Read(read) => return read.run(connection).await,
+            Self::List => {
+                let found = client
+                    .ask(pb::ListConsumersRequest::default(), async |node, request| {
+                        node.feed().list_consumers(request).await
+                    })
+                    .await?;
+                return Ok(Answer::new(json::from_pb(&found), listed(found.consumers)));
+            }
+            Self::Delete(Target { name, by }) => {
+                let done = client
+                    .tell(pb::DeleteConsumerRequest { workspace: 0, name, by }, async |node, request| {
+                        node.feed().delete_consumer(request).await
+                    })
+                    .await?;
+                return Ok(Answer::new(json::from_pb(&done), "deleted"));
+            }
+            Self::Reset { target: Target { name, by }, no_snapshot } => {
+                client
+                    .ask(
+                        pb::ResetConsumerRequest { workspace: 0, name, skip_snapshot: no_snapshot, by },
+                        async |node, request| node.feed().reset_consumer(request).await,
+                    )
+                    .await?
+            }
+            Self::Create(Create { target: Target { name, by }, to, types, retention, no_snapshot, replace }) => {
+                if retention.as_secs() == 0 {
+                    return Err(Failure::usage("`--retention` is too short", "use a duration from `1s` to `30d`"));
+                }
+                let retention_seconds = retention.as_secs().try_into().unwrap_or(u32::MAX);
+                let request = pb::CreateConsumerRequest {
+                    workspace: 0,
+                    name,
+                    provider: to.unwrap_or_default(),
+                    types,
+                    retention_seconds,
+                    skip_snapshot: no_snapshot,
+                    replace,
+                    by,
+                };
+                client.ask(request, async |node, request| node.feed().create_consumer(request).await).await?
+            }
+        };
+        Ok(Answer::new(json::from_pb(&consumer), listed(vec![consumer])))
+    }
+}
+
+impl Read {
+    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let client = connection.client();
+        let mut changes = client.changes(&self.name, None);
+        let mut request = pb::ReadFeedRequest { consumer: self.name, ..Default::default() };
+        loop {
+            let batch = if self.peek {
+                client.ask(request.clone(), async |node, request| node.feed().read(request).await).await?
+            } else {
+                changes.next().await?
+            };
+            let lines: String = batch.changes.iter().map(|change| json::from_pb(change).to_string() + "\n").collect();
+            let written = io::stdout().write_all(lines.as_bytes());
+            match written {
+                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
+                Err(error) => {
+                    return Err(Failure::new(
+                        Exit::Failed,
+                        format!("cannot print the changes: {error}"),
+                        "they will be delivered again",
+                    ));
+                }
+                Ok(()) => changes.acknowledge().await?,
+            }
+            if batch.caught_up && !self.follow {
+                break;
+            }
+            request.cursor = batch.cursor;
+        }
+        Ok(Answer::new(serde_json::Value::Null, ""))
+    }
+}
+
+fn listed(consumers: Vec<pb::Consumer>) -> String {
+    let duration = |seconds: u64| format!("{:#}", SignedDuration::from_secs(seconds.cast_signed()));
+    let row = |pb::Consumer { name, provider, types, retention_seconds, state, lag_seconds, error }| {
+        let types = if types.is_empty() { "all".to_owned() } else { types.join(",") };
+        [name, provider, types, duration(retention_seconds.into()), state, duration(lag_seconds), error]
+    };
+    table(["CONSUMER", "PROVIDER", "TYPES", "RETENTION", "STATE", "LAG", "ERROR"], consumers.into_iter().map(row))
+}

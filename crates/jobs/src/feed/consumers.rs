@@ -1,0 +1,200 @@
+//! Registers consumers and stores their cursors, on the leader of the suppression list.
+
+use std::time::Duration;
+
+use baton_control::system::audit::Call;
+use baton_model::feed::{CHANGE_TYPES, FeedCursor, Interruption};
+use baton_model::format::Format;
+use baton_ports::errors::ClusterError;
+use baton_rpc::actor::Actor;
+use baton_rpc::request::{RequestError, wrong};
+use baton_rpc::status::Failure;
+use baton_storage::records::feed::consumers::{self as rows, ConsumerRecord, ConsumerSettings};
+use baton_wire::pb::v1 as pb;
+
+use super::Feed;
+
+/// Each consumer reads every shard, so further ones are refused.
+const CONSUMERS_MAX: usize = 20;
+const NAME_BYTES_MAX: usize = 64;
+
+const DAY_SECONDS: u32 = 24 * 60 * 60;
+const RETENTION_DEFAULT: u32 = 7 * DAY_SECONDS;
+const RETENTION_MAX: u32 = 30 * DAY_SECONDS;
+
+/// The consumer that keeps the feed on for all exports, and for how long. A weekly export stays within that.
+pub(super) const EXPORT: &str = "export";
+const EXPORT_RETENTION: u32 = 8 * DAY_SECONDS;
+
+/// How far the expiry of that consumer may lag, so that not every call writes.
+const RENEW_AFTER: Duration = Duration::from_hours(1);
+
+impl Feed {
+    /// Registers a consumer, or changes its settings.
+    pub async fn create(&self, request: pb::CreateConsumerRequest, by: &Actor) -> Result<pb::Consumer, Failure> {
+        let settings = self.parse(&request)?;
+        let _lock = self.progress.consumers_lock.lock().await;
+        let all = self.consumers().await?;
+        let known = all.iter().find(|known| known.settings.name == settings.name);
+        if known.is_none() && all.iter().filter(|known| known.settings.name != EXPORT).count() >= CONSUMERS_MAX {
+            return Err(
+                ClusterError::refused(format!("the feed already has {CONSUMERS_MAX} consumers: delete one")).into()
+            );
+        }
+        if known.is_some_and(|known| known.settings != settings) && !request.replace {
+            return Err(ClusterError::refused(format!(
+                "consumer `{}` exists with other settings: use another name, or `--replace` to change them",
+                settings.name
+            ))
+            .into());
+        }
+        let mut record =
+            ConsumerRecord { settings, cursor: crate::text(known.map(|known| &known.cursor)), expires_at: None };
+        if known != Some(&record) {
+            self.audit("feed create", by, &record.settings).await?;
+            self.store(&record).await?;
+        }
+        if record.cursor.is_empty() {
+            self.restart(&mut record, !request.skip_snapshot).await?;
+        }
+        Ok(self.status(record).await)
+    }
+
+    /// Starts a consumer again at the present.
+    pub async fn reset(&self, request: pb::ResetConsumerRequest, by: &Actor) -> Result<pb::Consumer, Failure> {
+        check_name(&request.name)?;
+        let _lock = self.progress.consumers_lock.lock().await;
+        let mut record = self.consumer(&request.name).await?;
+        self.audit("feed reset", by, &record.settings).await?;
+        self.restart(&mut record, !request.skip_snapshot).await?;
+        Ok(self.status(record).await)
+    }
+
+    /// Deletes a consumer.
+    pub async fn delete(&self, name: &str, by: &Actor) -> Result<(), Failure> {
+        let _lock = self.progress.consumers_lock.lock().await;
+        self.audit("feed delete", by, &self.consumer(name).await?.settings).await?;
+        Ok(self.write_list(vec![rows::consumer_write(name, None)]).await?)
+    }
+
+    /// Stores the cursor of a consumer that reads the feed itself.
+    pub async fn acknowledge(&self, name: &str, cursor: &str) -> Result<(), Failure> {
+        if let Some(provider) = self.consumer(name).await?.settings.provider {
+            return Err(ClusterError::refused(format!("Baton sends the changes of `{name}` to provider `{provider}`: create a consumer without a provider to read them")).into());
+        }
+        self.save(name, &self.decrypt(cursor).await?).await
+    }
+
+    pub(super) async fn save(&self, name: &str, cursor: &FeedCursor) -> Result<(), Failure> {
+        let _lock = self.progress.consumers_lock.lock().await;
+        let record = self.consumer(name).await?;
+        let stored = self.cursor_of(&record).await?;
+        if stored.origin != cursor.origin {
+            return Err(Failure::Feed(Interruption::Reset));
+        }
+        if stored != *cursor {
+            self.store(&ConsumerRecord { cursor: self.encrypt(cursor)?, ..record }).await?;
+        }
+        Ok(())
+    }
+
+    /// Keeps the feed on for the next export.
+    pub(super) async fn renew_export(&self) -> Result<(), ClusterError> {
+        let expires_at = self.customers.clock.wall_now() + Duration::from_secs(EXPORT_RETENTION.into());
+        if self.consumers().await?.iter().any(|known| known.expires_at > Some(expires_at - RENEW_AFTER)) {
+            return Ok(());
+        }
+        let settings = ConsumerSettings {
+            name: EXPORT.to_owned(),
+            provider: None,
+            types: Vec::new(),
+            retention_seconds: EXPORT_RETENTION,
+        };
+        self.store(&ConsumerRecord { settings, cursor: String::new(), expires_at: Some(expires_at) }).await
+    }
+
+    pub(super) async fn consumers(&self) -> Result<Vec<ConsumerRecord>, ClusterError> {
+        self.customers.system.check_format(Format::FEED).map_err(ClusterError::refused)?;
+        let mut all = self.read_list(rows::consumers).await?;
+        all.retain(|consumer| consumer.expires_at.is_none_or(|at| self.customers.clock.wall_now() < at));
+        Ok(all)
+    }
+
+    pub(super) async fn consumer(&self, name: &str) -> Result<ConsumerRecord, Failure> {
+        let all = self.consumers().await?;
+        let names: Vec<_> = all.iter().map(|known| known.settings.name.as_str()).collect();
+        Ok(all
+            .iter()
+            .find(|known| known.settings.name == name)
+            .ok_or_else(|| crate::unknown("consumer", name, &names))?
+            .clone())
+    }
+
+    /// A consumer's acknowledged cursor.
+    pub(super) async fn cursor_of(&self, record: &ConsumerRecord) -> Result<FeedCursor, Failure> {
+        check_name(&record.settings.name)?;
+        if record.cursor.is_empty() {
+            return Err(ClusterError::refused(
+                "the consumer's creation has not finished: run `baton feed create` again",
+            )
+            .into());
+        }
+        match self.decrypt(&record.cursor).await {
+            // Only a restore changes the key.
+            Err(Failure::Request(_)) => Err(Failure::Feed(Interruption::Restored)),
+            other => other,
+        }
+    }
+
+    async fn restart(&self, record: &mut ConsumerRecord, with_snapshot: bool) -> Result<(), Failure> {
+        record.cursor = self.encrypt(&self.open(with_snapshot).await?)?;
+        Ok(self.store(record).await?)
+    }
+
+    async fn store(&self, record: &ConsumerRecord) -> Result<(), ClusterError> {
+        self.write_list(vec![rows::consumer_write(&record.settings.name, Some(record))]).await
+    }
+
+    async fn audit(&self, action: &str, by: &Actor, settings: &ConsumerSettings) -> Result<(), ClusterError> {
+        let detail = settings
+            .provider
+            .as_ref()
+            .map_or_else(|| "read through the API".to_owned(), |name| format!("sent to provider {name}"));
+        self.customers.system.record_audit(Call::new(action, by), format!("consumer {}", settings.name), detail).await
+    }
+
+    fn parse(&self, request: &pb::CreateConsumerRequest) -> Result<ConsumerSettings, RequestError> {
+        check_name(&request.name)?;
+        if let Some(unknown) = request.types.iter().find(|kind| !CHANGE_TYPES.contains(&kind.as_str())) {
+            return Err(wrong(
+                "types",
+                format!("`{unknown}` is unknown: expected some of {}", CHANGE_TYPES.join(", ")),
+            ));
+        }
+        let retention_seconds = match request.retention_seconds {
+            0 => RETENTION_DEFAULT,
+            seconds @ ..=RETENTION_MAX => seconds,
+            _ => return Err(wrong("retention_seconds", "is too long: expected at most 30 days")),
+        };
+        let provider = Some(request.provider.clone()).filter(|name| !name.is_empty());
+        provider
+            .as_deref()
+            .map(|name| self.check_provider(name))
+            .transpose()
+            .map_err(|reason| wrong("provider", reason))?;
+        let types = CHANGE_TYPES.map(str::to_owned).into_iter().filter(|kind| request.types.contains(kind)).collect();
+        Ok(ConsumerSettings { name: request.name.clone(), provider, types, retention_seconds })
+    }
+}
+
+fn check_name(name: &str) -> Result<(), RequestError> {
+    if name == EXPORT {
+        return Err(wrong("name", "`export` is reserved for `baton export`: use another name"));
+    }
+    if (1..=NAME_BYTES_MAX).contains(&name.len())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+    {
+        return Ok(());
+    }
+    Err(wrong("name", format!("expected 1 to {NAME_BYTES_MAX} letters, digits, `-` and `_`")))
+}

@@ -1,0 +1,102 @@
+//! Makes and checks cursors. Their text is encrypted, because a snapshot's position is a customer id, and consumers store and log it.
+
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use baton_model::feed::{FeedCursor, FeedOrigin, FeedPosition, Interruption, PartitionCursor};
+use baton_ports::errors::{AskError, ClusterError};
+use baton_rpc::request::wrong;
+use baton_rpc::status::Failure;
+use baton_storage::records::feed::consumers::{self as rows};
+use baton_wire::pb::peer::v1::FeedMode;
+use futures::future::try_join_all;
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use ring::hmac;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::Feed;
+
+impl Feed {
+    /// Turns the feed on, and returns a cursor at its end. Only the leader of the suppression list can.
+    ///
+    /// A consumer or a sync must exist by then, or the feed is turned off again.
+    pub(crate) async fn open(&self, with_snapshot: bool) -> Result<FeedCursor, Failure> {
+        let origin = FeedOrigin {
+            incarnation: self.ensure_incarnation().await?,
+            recovery: self.recovery(),
+            generation: crate::random(),
+        };
+        let topology = self.customers.system.topology();
+        let mut opening = Vec::new();
+        for slots in std::iter::once(None).chain(topology.slots.ranges().map(|(_, slots)| Some(slots))) {
+            let start = PartitionCursor {
+                slots,
+                position: FeedPosition::default(),
+                snapshot_after: with_snapshot.then(String::new),
+            };
+            opening.push(self.read_partition(start, super::partition::query(origin, FeedMode::Open)));
+        }
+        let partitions = try_join_all(opening).await?.into_iter().map(|(cursor, _)| cursor).collect();
+        Ok(FeedCursor { origin, partitions })
+    }
+
+    /// The cluster's [incarnation](FeedOrigin::incarnation), which the first caller chooses.
+    pub(crate) async fn ensure_incarnation(&self) -> Result<u64, ClusterError> {
+        let _lock = self.progress.list_lock.lock().await;
+        if let Some(known) = self.read_list(rows::incarnation).await? {
+            return Ok(known);
+        }
+        let incarnation = crate::random();
+        self.write_list(vec![rows::incarnation_write(incarnation)]).await?;
+        Ok(incarnation)
+    }
+
+    /// See [`FeedOrigin::recovery`].
+    pub(super) fn recovery(&self) -> u64 {
+        let topology = self.customers.system.topology();
+        let rebuilt_at = topology.rebuilds.values().map(|rebuild| rebuild.catch_up.since).max();
+        xxh3_64(format!("{} {}", topology.restoration.is_some(), crate::text(rebuilt_at)).as_bytes())
+    }
+
+    /// Equal cursors have equal texts.
+    pub(super) fn encrypt(&self, cursor: &FeedCursor) -> Result<String, Failure> {
+        let (cipher, nonce_key) = self.cursor_keys()?;
+        let mut bytes = Vec::from(rows::encode_cursor(cursor));
+        let nonce = *hmac::sign(&nonce_key, &bytes).as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+        cipher
+            .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut bytes)
+            .map_err(AskError::internal)?;
+        bytes.extend(nonce);
+        Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes))
+    }
+
+    /// The cursor with today's shards, unless the cluster has lost changes since it was made.
+    pub(super) async fn decrypt(&self, text: &str) -> Result<FeedCursor, Failure> {
+        let (cipher, _) = self.cursor_keys()?;
+        let parsed = BASE64_URL_SAFE_NO_PAD.decode(text.trim()).ok().and_then(|mut bytes| {
+            let (sealed, nonce) = bytes.split_last_chunk_mut()?;
+            rows::decode_cursor(cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), sealed).ok()?)
+                .ok()
+        });
+        let mut cursor = parsed.ok_or_else(|| {
+            wrong("cursor", "is not one of this cluster: expected the `cursor` of a batch, unchanged")
+        })?;
+        if self.read_list(rows::incarnation).await? != Some(cursor.origin.incarnation)
+            || cursor.origin.recovery != self.recovery()
+        {
+            return Err(Failure::Feed(Interruption::Restored));
+        }
+        cursor.follow_splits(&self.customers.system.topology().slots);
+        Ok(cursor)
+    }
+
+    fn cursor_keys(&self) -> Result<(LessSafeKey, hmac::Key), ClusterError> {
+        let topology = self.customers.system.topology();
+        let link_key = topology
+            .link_key
+            .as_ref()
+            .ok_or_else(|| ClusterError::unavailable("the cluster has no signing key yet"))?;
+        let derive =
+            |purpose: &str| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &link_key.secret), purpose.as_bytes());
+        let cipher = UnboundKey::new(&CHACHA20_POLY1305, derive("feed cursor").as_ref()).expect("both have 32 bytes");
+        Ok((LessSafeKey::new(cipher), hmac::Key::new(hmac::HMAC_SHA256, derive("feed cursor nonce").as_ref())))
+    }
+}

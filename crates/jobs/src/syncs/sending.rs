@@ -1,0 +1,338 @@
+//! Sends the changes of a pass in batches, one request at a time.
+//!
+//! A member's row is committed before the request that names it. The next leader therefore knows everybody who may be on the list, and a
+//! node that no longer leads makes no further request.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use baton_delivery::providers::standalone_delivery;
+use baton_model::erasure::ErasureId;
+use baton_model::kill_switch::Scope;
+use baton_model::queue::Route;
+use baton_model::redaction::redacted;
+use baton_model::sync::{ExternalList, Response, Sent};
+use baton_model::text_id::CustomerId;
+use baton_model::value::{Fields, Value};
+use baton_ports::channel::{ListChange, Outcome, Rendered};
+use baton_storage::records::syncs::{self as rows, holders};
+use tokio::time::{Instant, sleep};
+
+use super::members::{field_hash, keys_of};
+use super::pass::Pass;
+use super::plan::{Action, Attempt, Change, QUEUE_MAX, Queue};
+use super::{Syncs, text};
+
+/// For how long a pass sends from one queue, so that a large upload does not delay new removals.
+const SENDING_MAX: Duration = Duration::from_secs(30);
+
+/// The members of one request to a provider without a recipe.
+const BATCH: usize = 100;
+
+/// After so many failed requests in a row, the rest of a queue waits for the next pass.
+const FAILURES_MAX: usize = 3;
+
+/// After so many refused members in a row, the cause is probably not the member, and the queue waits. All of an account's integrations
+/// share its quota. The wait doubles each time, except for people who have just opted out.
+const REFUSALS_MAX: u32 = 10;
+const BACK_OFF_FIRST: Duration = Duration::from_mins(1);
+const BACK_OFF_MAX: Duration = Duration::from_hours(1);
+
+/// The refusals of one queue since its last accepted request.
+#[derive(Default)]
+pub(super) struct BackOff {
+    refusals: u32,
+    wait: Duration,
+    until: Option<Instant>,
+}
+
+impl BackOff {
+    fn count_refusal(&mut self, queue: Queue) {
+        self.refusals += 1;
+        if self.refusals == REFUSALS_MAX {
+            let is_urgent = queue.action == Action::UrgentRemoval && queue.attempt != Attempt::AfterRefusal;
+            let wait = if is_urgent { BACK_OFF_FIRST } else { (self.wait * 2).clamp(BACK_OFF_FIRST, BACK_OFF_MAX) };
+            *self = Self { refusals: 0, wait, until: Some(Instant::now() + wait) };
+        }
+    }
+}
+
+impl Pass<'_> {
+    /// Returns whether the provider has accepted anything.
+    pub(super) async fn send_queues(&mut self, queues: BTreeMap<Queue, Vec<Change>>) -> Result<bool, String> {
+        let [add_batch, remove_batch] = self.batch_sizes()?;
+        let mut has_accepted = false;
+        let mut is_backing_off = false;
+        for (queue, mut changes) in queues {
+            has_accepted |= self
+                .send_queue(
+                    queue,
+                    &mut changes,
+                    if queue.action == Action::Addition { add_batch } else { remove_batch },
+                )
+                .await;
+        }
+        // Members who are refused again and again do not show that the provider refuses everybody.
+        for queue in self.memory.back_offs.keys().filter(|queue| queue.attempt != Attempt::AfterRefusal) {
+            is_backing_off |= self.counts.pending > 0 && self.waits(*queue);
+        }
+        self.service.progress.update(self.target(), |report| report.is_backing_off = is_backing_off);
+        Ok(has_accepted)
+    }
+
+    /// How many members one request adds, and how many it removes. Fails if the provider cannot have this list.
+    fn batch_sizes(&self) -> Result<[usize; 2], String> {
+        let (ExternalList { provider, key, .. }, providers) = (self.target(), &self.service.providers);
+        let Some(configured) = providers.courier.provider(provider) else {
+            return Err(format!(
+                "provider `{provider}` is not configured: add it to `delivery.providers` on every node"
+            ));
+        };
+        if !configured.changes_lists() {
+            return Err(format!("provider `{provider}` only sends messages: use a recipe with `add` and `remove`"));
+        }
+        match providers.accounts.get(provider).and_then(|known| known.account.recipe.list.as_ref()) {
+            Some(recipe) if !recipe.member_keys.is_empty() && !recipe.member_keys.contains(key) => {
+                let expected = recipe.member_keys.join("` or `");
+                Err(format!("provider `{provider}` cannot identify members by `{key}`: set `key` to `{expected}`"))
+            }
+            recipe => Ok(recipe.map_or([BATCH; 2], |recipe| [recipe.add_batch, recipe.remove_batch])),
+        }
+    }
+
+    fn waits(&self, queue: Queue) -> bool {
+        self.memory.back_offs.get(&queue).is_some_and(|back_off| back_off.until > Some(Instant::now()))
+    }
+
+    /// Returns whether the provider has accepted anything. Batches of retries double after a success and start again at one member after a
+    /// failure, so that a member who always fails ends up alone.
+    async fn send_queue(&mut self, queue: Queue, mut rest: &mut [Change], batch_max: usize) -> bool {
+        let batch_min = if queue.attempt == Attempt::First { batch_max } else { 1 };
+        let end = Instant::now() + SENDING_MAX;
+        let has_overflowed = rest.len() == QUEUE_MAX;
+        let mut size = batch_min;
+        let mut failures = 0;
+        let mut has_accepted = false;
+        while !rest.is_empty() && failures < FAILURES_MAX && Instant::now() < end && !self.waits(queue) {
+            if queue.action != Action::UrgentRemoval && self.is_interrupted().await {
+                break;
+            }
+            let batch;
+            (batch, rest) = rest.split_at_mut(size.min(rest.len()));
+            (size, failures) = match self.send_in_parts(queue, batch, end).await {
+                Ok(true) => {
+                    has_accepted = true;
+                    (batch_max.min(size * 2), 0)
+                }
+                Ok(false) => (batch_min, 0),
+                Err(error) => {
+                    self.error.get_or_insert(error);
+                    (batch_min, failures + 1)
+                }
+            };
+        }
+        self.is_unfinished |= (has_overflowed || !rest.is_empty() || Instant::now() >= end) && !self.waits(queue);
+        has_accepted
+    }
+
+    /// Whether the sync was paused or edited since the plan was made.
+    async fn is_interrupted(&self) -> bool {
+        let lists = self.service.lists().await.unwrap_or_default();
+        lists.get(self.target()).is_none_or(|list| list.is_paused || list.revision != self.list.revision)
+    }
+
+    /// Sends a batch, and the halves of each part that is refused, until `end`. Returns whether some part was accepted.
+    async fn send_in_parts(&mut self, queue: Queue, batch: &mut [Change], end: Instant) -> Result<bool, String> {
+        let mut has_accepted = false;
+        let mut parts = vec![batch];
+        while let Some(part) = parts.pop().filter(|_| Instant::now() < end && !self.waits(queue)) {
+            match self.send(part).await? {
+                None => {}
+                Some(Outcome::Accepted { .. }) => {
+                    has_accepted = true;
+                    self.memory.back_offs.remove(&queue);
+                }
+                Some(Outcome::Throttled { after, .. }) if Instant::now() + after < end => {
+                    sleep(after).await;
+                    parts.push(part);
+                }
+                Some(Outcome::FailedForGood { reason }) => {
+                    self.service.progress.update(self.target(), |report| report.refusal = Some(redacted(&reason)));
+                    if part.len() > 1 {
+                        let (first, second) = part.split_at_mut(part.len() / 2);
+                        parts.extend([second, first]);
+                    } else {
+                        self.memory.back_offs.entry(queue).or_default().count_refusal(queue);
+                    }
+                }
+                Some(outcome) => return Err(redacted(outcome.reason())),
+            }
+        }
+        Ok(has_accepted)
+    }
+
+    /// Makes one request; `None` if none of these members needs it any more.
+    async fn send(&mut self, changes: &mut [Change]) -> Result<Option<Outcome>, String> {
+        let Syncs { providers, system, .. } = self.service;
+        let route = crate::background_route(self.target().provider.clone());
+        let mut slot =
+            providers.courier.admit(&route, 1, SENDING_MAX).await.pop().ok_or_else(|| self.obstacle(&route))?;
+        slot.pace().await;
+        let is_removal = changes.iter().all(|change| change.customer.is_none());
+        let mut current = if is_removal { BTreeMap::new() } else { self.current_fields(changes).await? };
+        let now = system.now();
+        let mut members = BTreeMap::new();
+        let mut included = Vec::new();
+        for change in changes {
+            let (state, fields) =
+                change.customer.clone().and_then(|customer| current.remove(&(customer, change.key.clone()))).unzip();
+            if is_removal || state.is_some() {
+                members.insert(change.key.clone(), fields.unwrap_or_default());
+                included.push((Sent::next(change.sent, state, now, now + self.repeat_after()), change));
+            } else {
+                self.is_unfinished = true;
+            }
+        }
+        let Some(key) = members.keys().next().map(|first| self.target().field_of(first).to_owned()) else {
+            return Ok(None);
+        };
+        let announced: Vec<_> =
+            included.iter().map(|(sent, change)| rows::member_write(self.target(), &change.key, Some(*sent))).collect();
+        self.write(announced).await?;
+        let request = Rendered::List(ListChange {
+            list: self.target().list.clone(),
+            key,
+            is_removal,
+            members: members.into_iter().collect(),
+        });
+        let outcome = slot.deliver(standalone_delivery(request, &*providers.clock)).await.outcome;
+        drop(slot);
+        if is_removal && matches!(outcome, Outcome::Accepted { .. }) {
+            self.repeat_remaining_keys(included.iter().flat_map(|(_, change)| change.former_holders.clone()).collect())
+                .await?;
+        }
+        self.record(&outcome, included).await?;
+        Ok(Some(outcome))
+    }
+
+    async fn record(&mut self, outcome: &Outcome, included: Vec<(Sent, &mut Change)>) -> Result<(), String> {
+        let is_alone = included.len() == 1;
+        let reason = redacted(outcome.reason());
+        let has_refusals = self.service.feed.exists();
+        let mut results = Vec::new();
+        for (sent, change) in included {
+            let may_have_refusal = change.sent.is_some_and(|earlier| earlier.response != Response::Accepted);
+            *self.counts.of(change) -= 1;
+            change.wanted = sent.state;
+            change.sent = record_after(outcome, change.sent, sent, is_alone);
+            *self.counts.of(change) += 1;
+            let response = change.sent.map(|sent| sent.response);
+            let is_refused = match outcome {
+                Outcome::FailedForGood { .. } => response == Some(Response::Refused),
+                Outcome::Postponed { .. } => sent.state.is_none(),
+                _ => false,
+            };
+            if has_refusals && (is_refused || (may_have_refusal && response == Some(Response::Accepted))) {
+                results.push(rows::refusal_write(self.target(), &change.key, is_refused.then_some(&reason)));
+            }
+            results.push(rows::member_write(self.target(), &change.key, change.sent));
+        }
+        self.write(results).await?;
+        self.service.progress.update(self.target(), |report| report.counts = self.counts);
+        Ok(())
+    }
+
+    /// A provider may know that two keys are one person, and remove both. So after a removal, the keys that its customers or their
+    /// primaries still have count as not confirmed.
+    async fn repeat_remaining_keys(&mut self, former_holders: Vec<ErasureId>) -> Result<(), String> {
+        let repeated = self
+            .read(move |records, _, target| {
+                let mut repeated = BTreeMap::new();
+                for id in former_holders {
+                    let person =
+                        holders::holder(records, target, id)?.and_then(|holder| holder.merged_into).unwrap_or(id);
+                    for key in holders::holder(records, target, person)?.unwrap_or_default().keys {
+                        if let Some(sent) = rows::member(records, target, &key)?
+                            .filter(|sent| sent.state.is_some() && sent.response == Response::Accepted)
+                        {
+                            let write =
+                                rows::member_write(target, &key, Some(Sent { response: Response::Unknown, ..sent }));
+                            repeated.insert(key, write);
+                        }
+                    }
+                }
+                Ok(repeated)
+            })
+            .await?;
+        self.is_unfinished |= !repeated.is_empty();
+        self.memory.tracker.touch(repeated.keys().cloned());
+        self.write(repeated.into_values().collect::<Vec<_>>()).await
+    }
+
+    /// Reads the members again just before they are added, so that nobody is uploaded who has left since the pass began. Returns the
+    /// hash and the fields by customer and key.
+    async fn current_fields(
+        &self,
+        changes: &[Change],
+    ) -> Result<BTreeMap<(CustomerId, String), (u64, Fields)>, String> {
+        let Syncs { system, providers, feed, .. } = self.service;
+        if system.kill_switches(providers.clock.now()).iter().any(|switch| switch.scope == Scope::Everything) {
+            return Err("the kill switch for everything is on, so members are only removed".to_owned());
+        }
+        if !feed.exists() && self.namesakes.iter().any(|other| other.sync.is_none()) {
+            return Err("a former list has the same id, so nobody is added until that one is empty".to_owned());
+        }
+        let mut found = Vec::new();
+        for query in
+            self.service.queries_for(changes.iter().filter_map(|change| change.customer.clone()).collect::<Vec<_>>())
+        {
+            for member in self.service.query(&self.list, query).await?.members {
+                let fields: Fields = serde_json::from_str(&member.fields_json).map_err(text)?;
+                found.push((
+                    CustomerId::new(&member.customer).map_err(text)?,
+                    keys_of(&member),
+                    member.digest ^ self.generation,
+                    fields,
+                ));
+            }
+        }
+        let names: Vec<_> = self.list.sync.iter().flat_map(|sync| sync.field_names()).cloned().collect();
+        self.read(move |records, hasher, target| {
+            let mut current = BTreeMap::new();
+            for (customer, keys, digest, mut fields) in found {
+                if fields.len() < names.len()
+                    && let Some(holder) = holders::holder(records, target, hasher.erasure_id(&customer))?
+                {
+                    for name in names.iter().filter(|name| holder.filled_fields.contains(&field_hash(name))) {
+                        if !fields.contains_key(name) {
+                            fields.insert(name.clone(), Value::Null);
+                        }
+                    }
+                }
+                current.extend(keys.into_iter().map(|key| ((customer.clone(), key), (digest, fields.clone()))));
+            }
+            Ok(current)
+        })
+        .await
+    }
+
+    /// Why the provider takes no request. If it is failing, its last response says more than that it is paused.
+    fn obstacle(&self, route: &Route) -> String {
+        let earlier = self.service.progress.update(self.target(), |report| report.error.clone());
+        let courier = &self.service.providers.courier;
+        let is_failing = courier.broken().contains(&self.target().provider.as_str());
+        earlier.filter(|_| is_failing).unwrap_or_else(|| courier.obstacle(route).reason)
+    }
+}
+
+/// A member's record after a request, which was announced as `sent`.
+fn record_after(outcome: &Outcome, previous: Option<Sent>, sent: Sent, is_alone: bool) -> Option<Sent> {
+    match outcome {
+        Outcome::Accepted { .. } => Some(Sent { response: Response::Accepted, ..sent }),
+        Outcome::FailedForGood { .. } => Some(sent.refused(previous, is_alone)),
+        // Additions to a mistyped list must leave nobody to remove. A removal is recorded, and so retried apart from the others.
+        Outcome::Postponed { .. } if sent.state.is_some() => previous,
+        Outcome::Throttled { .. } | Outcome::OurFault { .. } => previous,
+        _ => Some(sent),
+    }
+}

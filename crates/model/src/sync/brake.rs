@@ -1,0 +1,83 @@
+//! The brake of a sync, which holds back the removals of an edit that would remove most of its list.
+
+/// What is stored of the brake.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Brake {
+    /// The revision of the documents whose removals may be sent.
+    pub accepted: Option<u64>,
+    /// The size of the list when an edit was first seen. The edit's own additions must not dilute its removals.
+    pub size_before: Option<u64>,
+    /// The revision that it holds back.
+    pub engaged: Option<u64>,
+}
+
+/// What the current revision does to a list.
+#[derive(Debug, Clone, Copy)]
+pub struct EditEffect {
+    /// The members that the provider has.
+    pub size: u64,
+    /// Those who would be removed, without opt-outs and erasures.
+    pub removals: u64,
+    /// More may follow, because the segment has not been evaluated for everybody.
+    pub is_incomplete: bool,
+}
+
+/// Whether those removals are sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum BrakeState {
+    /// They are.
+    #[default]
+    Open,
+    /// Not until their number is known.
+    Waiting,
+    /// Not until an operator confirms them.
+    Engaged,
+}
+
+impl Brake {
+    /// The brake after that revision was accepted.
+    pub fn accepting(revision: u64) -> Self {
+        Self { accepted: Some(revision), ..Self::default() }
+    }
+
+    /// Decides about the removals of a revision.
+    pub fn review(&mut self, revision: u64, effect: EditEffect) -> BrakeState {
+        if self.accepted != Some(revision) && effect.size > 0 {
+            // An edit that is taken back is reviewed too, because the segment needs time to fill again.
+            self.accepted = None;
+            let size = effect.size.min(*self.size_before.get_or_insert(effect.size));
+            let stays_engaged = self.engaged == Some(revision) && effect.removals > 0;
+            if effect.is_incomplete && !stays_engaged {
+                self.engaged = None;
+                return BrakeState::Waiting;
+            }
+            if stays_engaged || effect.removals * 2 > size {
+                self.engaged = Some(revision);
+                return BrakeState::Engaged;
+            }
+        }
+        *self = Self::accepting(revision);
+        BrakeState::Open
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::BrakeState::{Engaged, Open, Waiting};
+    use super::*;
+
+    #[test]
+    fn only_an_edit_that_removes_most_members_engages_it() {
+        let mut brake = Brake::accepting(1);
+        let mut review = |revision, size, removals, is_incomplete| {
+            brake.review(revision, EditEffect { size, removals, is_incomplete })
+        };
+        assert_eq!(review(1, 100, 100, false), Open, "customers may leave by themselves");
+        assert_eq!(review(2, 100, 50, false), Open);
+        assert_eq!(review(3, 100, 10, true), Waiting);
+        assert_eq!(review(3, 900, 51, false), Engaged, "the edit has also added members");
+        assert_eq!(review(3, 860, 11, true), Engaged, "opt-outs do not release the others");
+        assert_eq!(review(2, 860, 11, true), Waiting, "the edit was taken back");
+        assert_eq!(review(2, 60, 0, false), Open);
+    }
+}

@@ -1,0 +1,182 @@
+//! The entries of a shard's change feed, and how they stop naming an erased customer.
+//!
+//! An erasure also writes a marker: kind 0x72 and the customer, with its position. Readers hide the customer's earlier entries, whose
+//! inputs may have the same numbers as those of a customer who has returned. A scrub then redacts these entries and deletes the marker.
+
+use std::ops::Range;
+
+use baton_customer::{FeedItem, MessageState, PermissionState};
+use baton_model::erasure::ErasureId;
+use baton_model::feed::FeedPosition;
+use baton_model::format::Format;
+use baton_model::ids::{Slot, WorkspaceId};
+use baton_model::send::{Engagement, Send};
+use baton_model::text_id::CustomerId;
+use baton_ports::record_store::{KeyRange, Records};
+use baton_shard_protocol::entry::RowWrite;
+use bytes::Bytes;
+use jiff::Timestamp;
+
+use super::FeedBatch;
+use crate::records::cluster::{VERSION, get, write};
+use crate::records::key::{self, Kind};
+use crate::records::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row};
+use crate::records::{ReadError, profile};
+
+/// About how many entries one step of a scrub reads, which limits the size of its batch.
+const REDACTED_AT_ONCE: usize = 2_000;
+
+/// The changes of one decision.
+#[derive(Debug, Clone, PartialEq)]
+pub struct CustomerEntry {
+    /// Whose.
+    pub subject: FeedSubject,
+    /// The time of the decision.
+    pub at: Timestamp,
+    /// The changes.
+    pub items: Vec<FeedItem>,
+}
+
+/// The customer of an entry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FeedSubject {
+    /// By id.
+    Customer(CustomerId),
+    /// By the keyed hash, after a scrub.
+    Redacted(ErasureId),
+}
+
+layout_struct!(CustomerEntry { subject, at, items });
+layout_enum!(FeedSubject { 1 => Customer(id), 2 => Redacted(id) });
+layout_enum!(FeedItem {
+    1 => Event(input),
+    2 => Outcome(input),
+    3 => Message(state),
+    4 => Permissions(state),
+    5 => Profile,
+    6 => SegmentEntered(segment),
+    7 => SegmentLeft(segment),
+    8 => JourneyEntered(enrolled),
+    9 => JourneyExited { enrolled, reason, goal },
+    10 => Merged(index),
+    11 => MergedInto,
+    12 => Erased,
+    13 => Eligibility,
+});
+
+impl FeedSubject {
+    /// The customer's slot.
+    pub fn slot(&self) -> Slot {
+        match self {
+            Self::Customer(id) => Slot::of(WorkspaceId(0), id),
+            Self::Redacted(id) => id.slot,
+        }
+    }
+}
+
+/// The rows of a batch's entries.
+pub fn batch_writes(position: FeedPosition, written_at: Timestamp, entries: Vec<CustomerEntry>) -> Vec<RowWrite> {
+    let mut writes = Vec::new();
+    for (index, entry) in (0..).zip(&entries) {
+        if let (FeedSubject::Customer(id), [FeedItem::Erased]) = (&entry.subject, &entry.items[..]) {
+            writes.push(write(marker_key(id), &FeedPosition { index, ..position }));
+        }
+    }
+    writes.extend((!entries.is_empty()).then(|| super::batch_write(position, written_at, entries)));
+    writes
+}
+
+/// The batches from a position on. After a split they include entries of the other child's customers.
+pub fn batches(
+    records: &dyn Records,
+    from: FeedPosition,
+) -> impl Iterator<Item = Result<FeedBatch<CustomerEntry>, ReadError>> {
+    super::batches(records, from)
+}
+
+/// The position of the customer's latest erasure, until a scrub has redacted their entries.
+pub fn erased_at(records: &dyn Records, id: &CustomerId) -> Result<Option<FeedPosition>, ReadError> {
+    get(records, &marker_key(id), "feed erasure")
+}
+
+/// One step of a scrub through `positions`, for the erasures before their end. Returns the writes, and where the next step begins.
+///
+/// This shard would not learn of the erasure of a customer outside its `slots`, or of one while the feed was off, so those entries
+/// are redacted too. No reader uses them.
+pub fn redact(
+    records: &dyn Records,
+    positions: &Range<FeedPosition>,
+    slots: &Range<Slot>,
+    hash: impl Fn(&CustomerId) -> ErasureId,
+) -> Result<(Vec<RowWrite>, FeedPosition), ReadError> {
+    let state = super::state(records)?;
+    let mut writes = Vec::new();
+    let mut count = 0;
+    for batch in batches(records, positions.start.max(state.trimmed)) {
+        let FeedBatch { position, written_at, mut entries } = batch?;
+        if count >= REDACTED_AT_ONCE || position >= positions.end {
+            return Ok((writes, position));
+        }
+        count += entries.len();
+        let mut is_changed = false;
+        for (index, entry) in (0..).zip(&mut entries) {
+            let FeedSubject::Customer(id) = &entry.subject else { continue };
+            let is_covered = |erased| (FeedPosition { index, ..position }..positions.end).contains(&erased);
+            let is_unused = !state.covers(position) || !slots.contains(&entry.subject.slot());
+            if is_unused || erased_at(records, id)?.is_some_and(is_covered) {
+                entry.subject = FeedSubject::Redacted(hash(id));
+                entry.items.retain(|item| *item == FeedItem::Erased);
+                is_changed = true;
+            }
+        }
+        writes.extend(is_changed.then(|| super::batch_write(position, written_at, entries)));
+    }
+    Ok((writes, positions.end))
+}
+
+/// The next deletions of the markers of erasures before a position.
+pub fn marker_deletions(records: &dyn Records, before: FeedPosition) -> Result<Vec<RowWrite>, ReadError> {
+    let mut writes = Vec::new();
+    for row in records.range(KeyRange::prefix(key::prefix(Kind::FeedErasure))) {
+        let row = row?;
+        if read_row(VERSION, &row.value).ok() < Some(before) {
+            writes.push(RowWrite { key: row.key, value: None });
+        }
+        if writes.len() == REDACTED_AT_ONCE {
+            break;
+        }
+    }
+    Ok(writes)
+}
+
+fn marker_key(id: &CustomerId) -> Bytes {
+    key::of_customer(Kind::FeedErasure, id, &[], &[])
+}
+
+/// The layout of a send, and the two reports that it lacks.
+impl Layout for MessageState {
+    fn put(&self, out: &mut Vec<u8>) {
+        let Engagement { undelivered, unsubscribed, .. } = self.0.engagement.get();
+        self.0.put(out);
+        (undelivered, unsubscribed).put(out);
+    }
+
+    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        let mut send = Send::take(input)?;
+        let (undelivered, unsubscribed) = Layout::take(input)?;
+        send.engagement = Engagement { undelivered, unsubscribed, ..send.engagement.get() }.into();
+        Ok(Self(Box::new(send)))
+    }
+}
+
+/// What has changed, and the bytes of a profile section.
+impl Layout for PermissionState {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.changed.put(out);
+        Vec::from(profile::write(&self.profile, Format::FEED)).put(out);
+    }
+
+    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        Ok(Self { changed: Layout::take(input)?, profile: Box::new(profile::read(&Vec::take(input)?)?) })
+    }
+}
