@@ -82,7 +82,8 @@ impl Node {
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
         let (sender, webhooks) = mpsc::channel(1);
         let server =
-            StandIn::start(move |_| Told { status: sender.try_send(()).map_or(503, |()| 200), ..Told::default() }).await;
+            StandIn::start(move |_| Told { status: sender.try_send(()).map_or(503, |()| 200), ..Told::default() })
+                .await;
         let mut config = Config { folder: Some(directory.path().to_owned()), ..Config::new(&binary, 1) };
         config.every_node.settings = format!("[delivery.providers]\nads = {{type = 'file', path = '{}/ads.jsonl'}}\nhook = {{type = 'webhook', url = '{}', secret = 'whsec_{}'}}", directory.path().display(), server.origin(), "c2Vj".repeat(8)).parse()?;
         let cluster = LocalCluster::start(config).await?;

@@ -62,7 +62,7 @@ async fn a_consumer_gets_a_snapshot_and_then_every_type_of_change() {
     stage.does("customer merge ada2 ada --reason same").await;
     assert!(types(&read(&stage, "all").await).contains("merged merged_into"));
     let few = read(&stage, "few").await;
-    assert_eq!(types(&few), "permissions");
+    assert_eq!(types(&few), "merged_into permissions");
     let merged = few.iter().rfind(|change| change["customer_id"] == "ada").unwrap();
     assert_eq!(merged["permissions"]["changed"], json!(["subscription:news"]));
     assert_eq!(types(&read(&stage, "few").await), "");

@@ -59,7 +59,8 @@ fn feed_rows_are_written_and_read_as_ever() {
 
     let directory = tempfile::tempdir().unwrap();
     let read = stored(&directory, "feed-1.txt");
-    assert_eq!(customers::batches(read.as_ref(), POSITION).next().unwrap().unwrap().entries, entries);
+    let batch = customers::batches(read.as_ref(), POSITION).next().unwrap().unwrap();
+    assert_eq!(customers::batch_writes(batch.position, batch.written_at, batch.entries), rows[..2]);
     assert_eq!(consumers::consumers(read.as_ref()).unwrap(), [consumer]);
     assert_eq!(syncs::control(read.as_ref(), &target).unwrap(), Some(control));
     assert_eq!(holders::with_tag(read.as_ref(), &target, 12).unwrap(), [(id, holder)]);

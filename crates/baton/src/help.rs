@@ -74,7 +74,8 @@ mod tests {
     const VERBS: &str = "Add Advance Allow Apply Approve Back Cancel Change Check Collect Convert Count Create Delete \
                          Describe Discard Drop End Estimate Exit Explain Export Find Fit Generate Import Initialise \
                          Inspect Issue Lift List Look Manage Measure Merge Move Pause Pin Plan Preview Print Propose Publish \
-                         Finish Rebuild Record Reject Remove Render Replay Report Require Resend Restore Resume Retry Revoke Roll Rotate \
+                         Finish Read Register Stream Take Release Close \
+                         Rebuild Record Reject Remove Render Replay Report Require Resend Restore Resume Retry Revoke Roll Rotate \
                          Run Save Send Serve Set Show Split Start Stop Test Transfer Upload Validate Verify Watch Write";
 
     #[test]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use baton_governance::destination;
 use baton_model::permission::{Contact, Listed, Person, Recipient, may_contact};
+use baton_model::profile::Consent;
 use baton_model::profile::Profile;
 use baton_model::send::Category;
 use baton_model::suppression::Cause;
@@ -98,9 +99,22 @@ impl ListSync {
         Ok((keys, fields))
     }
 
-    /// The names of its fields.
-    pub fn field_names(&self) -> impl Iterator<Item = &String> {
-        self.fields.iter().map(|(name, _)| name)
+    /// The name of each field, and a hash of it and its expression. After an edit, a field counts as never filled, so a typo clears
+    /// nothing at the provider.
+    pub fn field_hashes(&self) -> impl Iterator<Item = (&String, u32)> {
+        self.fields.iter().map(|(name, formula)| {
+            (name, (xxhash_rust::xxh3::xxh3_64(format!("{name}\0{}", formula.source()).as_bytes()) >> 32) as u32)
+        })
+    }
+
+    /// Whether a customer was never asked about the purpose, and has not objected to anything else either. Only an edit of `purpose`
+    /// removes such a member.
+    pub fn was_never_asked(&self, person: Person<'_>) -> bool {
+        let Profile { consents, pause, .. } = person.profile;
+        self.purpose.as_ref().is_some_and(|purpose| !consents.contains_key(purpose))
+            && pause.is_none()
+            && consents.values().all(|stated| stated.value == Consent::Granted)
+            && self.permits(None, Some(person), Listed::default())
     }
 
     /// Changes with this sync, its segment, and the segments which that reads.
@@ -127,11 +141,15 @@ impl ListSync {
     }
 
     /// Whether a recipient permits the marketing that the list is for. A bounce does not matter, because no message is sent.
-    pub fn may_share(&self, person: Option<Person<'_>>, mut listed: Listed) -> bool {
+    pub fn may_share(&self, person: Option<Person<'_>>, listed: Listed) -> bool {
+        self.permits(self.purpose.clone(), person, listed)
+    }
+
+    fn permits(&self, purpose: Option<PurposeId>, person: Option<Person<'_>>, mut listed: Listed) -> bool {
         for record in &mut listed.own {
             record.entries.retain(|entry| entry.cause != Cause::Bounce);
         }
-        let contact = Contact { category: Category::Marketing, purpose: self.purpose.clone(), topic: None };
+        let contact = Contact { category: Category::Marketing, purpose, topic: None };
         let channel = Channel::of_kind(address_kind(&self.target.key).unwrap_or(ChannelKind::Email));
         let recipient = Recipient { channel: &channel, person, listed: &listed };
         may_contact(&contact, recipient, &Taxonomy::default(), &mut Vec::new()).is_ok()

@@ -189,7 +189,7 @@ async fn a_recipient_is_suppressed_although_the_email_had_copies() {
     assert_eq!(stage.send("ada", "resend").await.reason, "suppression_list");
 
     stage.meet("dora", postmark, &json!({"email": "Dora@example.org", "file": "a b?"})).await;
-    let message = "Message OK, but will not deliver to these inactive addresses: dora@example.org.";
+    let message = "Message OK, but will not deliver to these inactive addresses: dora@example.org. They have bounced.";
     postmark.script([super::account::told(&json!({"status": 200, "body": {"MessageID": "1", "Message": message}}))]);
     assert_eq!(stage.send("dora", "postmark").await.reason, "unsubscribed");
 }

@@ -25,7 +25,11 @@ async fn the_brake_holds_back_an_edit_but_no_opt_out() {
     stage.ingest(fans("a b c withdraws erased suppressed")).await;
     status(&stage, json!({"state": "synced", "size": 6})).await;
 
-    stage.operator.applies(&to_meta("fields: {email: customer.traits.emial}")).await;
+    let typo = to_meta("fields: {email: customer.traits.emial}");
+    let request = json!({"files": [{"name": "a", "text": typo}]}).to_string();
+    let warnings = stage.operator.post("/baton.v1.DefinitionService/Validate", &request).await.body;
+    assert!(warnings.contains("did you mean `email`"), "{warnings}");
+    stage.operator.applies(&typo).await;
     status(&stage, json!({"state": "braked", "error": "6 of 6"})).await;
     stage.crash().await;
     health_names(&stage, "is braked").await;
@@ -34,6 +38,10 @@ async fn the_brake_holds_back_an_edit_but_no_opt_out() {
     stage.operator.does("suppression add suppressed@example.org").await;
     holds(&meta, "a b c").await;
 
+    stage.operator.applies(&to_meta(BY_EMAIL)).await;
+    status(&stage, json!({"state": "synced", "size": 3})).await;
+    stage.operator.applies(&to_meta(BY_EMAIL).replace(": ads", ": new")).await;
+    status(&stage, json!({"state": "braked", "error": "3 of 3"})).await;
     stage.operator.applies(&to_meta(BY_EMAIL)).await;
     status(&stage, json!({"state": "synced", "size": 3})).await;
     assert!(stage.operator.tries("sync confirm fans").await.unwrap_err().contains("holds no removals"));

@@ -58,7 +58,7 @@ pub struct Create {
     /// Leave out the snapshot of the current state
     #[arg(long)]
     no_snapshot: bool,
-    /// Replace all settings of an existing consumer, and keep its position
+    /// Replace all settings of an existing consumer, and keep its position; added types get a snapshot only after a reset
     #[arg(long)]
     replace: bool,
 }
@@ -78,6 +78,13 @@ pub struct Read {
 
 impl FeedVerb {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        self.call(connection).await.map_err(|failure| match failure.exit {
+            Exit::NotFound | Exit::Refused => Failure { advice: "see `baton feed list`".to_owned(), ..failure },
+            _ => failure,
+        })
+    }
+
+    async fn call(self, connection: &Connection) -> Result<Answer, Failure> {
         let client = connection.client();
         let consumer = match self {
             Self::Read(read) => return read.run(connection).await,
@@ -161,7 +168,10 @@ impl Read {
 }
 
 fn listed(consumers: Vec<pb::Consumer>) -> String {
-    let duration = |seconds: u64| format!("{:#}", SignedDuration::from_secs(seconds.cast_signed()));
+    let duration = |seconds: u64| match seconds {
+        1.. if seconds.is_multiple_of(86_400) => format!("{}d", seconds / 86_400),
+        _ => format!("{:#}", SignedDuration::from_secs(seconds.cast_signed())),
+    };
     let row = |pb::Consumer { name, provider, types, retention_seconds, state, lag_seconds, error }| {
         let types = if types.is_empty() { "all".to_owned() } else { types.join(",") };
         [name, provider, types, duration(retention_seconds.into()), state, duration(lag_seconds), error]

@@ -127,8 +127,12 @@ impl ChangeReader<'_> {
         }
     }
 
+    /// Whoever keeps anything about customers must learn when an id ends, because none of its opt-outs arrive after that.
     fn wants(&self, kind: &str) -> bool {
-        !kind.is_empty() && (self.query.types.is_empty() || self.query.types.iter().any(|wanted| wanted == kind))
+        let ends_id = matches!(kind, "erased" | "merged_into");
+        let types = &self.query.types;
+        !kind.is_empty()
+            && (types.is_empty() || types.iter().any(|wanted| wanted == kind || (ends_id && wanted != "suppression")))
     }
 
     fn of_items(

@@ -35,6 +35,9 @@ const REQUEST_BYTES: usize = 64 << 10;
 /// The pause after a failure doubles up to this.
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
+/// A longer `Retry-After` is shortened, because opt-outs may be waiting.
+const REQUESTED_PAUSE_MAX: Duration = Duration::from_mins(5);
+
 impl Feed {
     /// Starts a job for each such consumer, and starts it again when the consumer is changed or reset.
     pub(super) async fn run_webhooks(self, runner: JobRunner) {
@@ -178,7 +181,7 @@ impl Webhook {
                 retry = RETRY_MAX.min(retry * 2);
                 let requested =
                     if let Outcome::RetryLater { after: Some(after), .. } = outcome { after } else { retry };
-                sleep(retry.max(requested)).await;
+                sleep(requested.clamp(retry, REQUESTED_PAUSE_MAX)).await;
                 continue;
             }
             lock(cursor).partitions[index] = next;

@@ -156,11 +156,6 @@ pub(super) fn key_tag(hasher: &Hasher, target: &ExternalList, key: &str) -> u32 
     hasher.address(address_kind(target.field_of(key)).unwrap_or(ChannelKind::Webhook), key).tag()
 }
 
-/// See [`KeyHolder::filled_fields`].
-pub(super) fn field_hash(name: &str) -> u32 {
-    (xxhash_rust::xxh3::xxh3_64(name.as_bytes()) >> 32) as u32
-}
-
 /// What to look up for the value of a field. Only `email` and `phone` are addresses.
 pub(super) fn addresses_of(store: &SuppressionList, field: &str, value: &str) -> Addresses {
     let kind = address_kind(field);
@@ -248,16 +243,19 @@ impl MemberReader {
         let is_in_segment = is_page || is_member(records, &sync.segment, id)?;
         let eligibility = match sync.member(id, profile, default_country.as_deref(), query.with_second_key) {
             _ if !is_in_segment && !has_customer(records, id)? => peer::Eligibility::Erased,
-            Err(Exclusion::NoConsent) => peer::Eligibility::Withdrawn,
+
             // A parked customer takes no events, and an unfinished merge may bring a newer statement.
             _ if identity.seal.is_some() || !identity.claims.is_empty() || is_parked(records, id)? => {
                 peer::Eligibility::Withdrawn
             }
+            Err(Exclusion::NoConsent) if sync.was_never_asked(Person { id, profile }) => peer::Eligibility::Left,
+            Err(Exclusion::NoConsent) => peer::Eligibility::Withdrawn,
             Ok((keys, fields)) if is_in_segment => {
                 let mut keys = keys.into_iter();
                 member.key = keys.next().unwrap_or_default();
                 member.second_key = keys.next().unwrap_or_default();
-                member.filled_fields = fields.keys().map(|name| field_hash(name)).collect();
+                member.filled_fields =
+                    sync.field_hashes().filter(|(name, _)| fields.contains_key(*name)).map(|(_, hash)| hash).collect();
                 let json = Value::Map(fields).to_string();
                 member.digest = u64::from_be_bytes(*Sha256::digest(&json).first_chunk().expect("a hash has 32 bytes"));
                 member.fields_json = if is_page || query.without_fields { String::new() } else { json };

@@ -88,7 +88,9 @@ impl Syncs {
                     "a sync is failing; see `baton sync list`"
                 );
             }
-            retry = if ended.is_err() && earlier.is_some() { EVERY.min(retry * 2) } else { RETRY_FIRST };
+            if is_due {
+                retry = if ended.is_err() && earlier.is_some() { EVERY.min(retry * 2) } else { RETRY_FIRST };
+            }
             let next = Instant::now()
                 + match ended {
                     Ok(Ending::ListIsGone) => return,
@@ -97,7 +99,7 @@ impl Syncs {
                 };
             due = if is_due { next } else { due.min(next) };
             let check = Instant::now() + (report().check_time * CHECK_PAUSE_FACTOR).clamp(CHECK_EVERY, CHECK_PAUSE_MAX);
-            let wake = if ended.is_ok() && memory.tracker.is_incremental() { due.min(check) } else { due };
+            let wake = if memory.tracker.is_incremental() { due.min(check) } else { due };
             while Instant::now() < wake
                 && self.instructions(&target) == before
                 && report().previews_requested == previews_requested

@@ -18,13 +18,16 @@ use baton_ports::channel::{ListChange, Outcome, Rendered};
 use baton_storage::records::syncs::{self as rows, holders};
 use tokio::time::{Instant, sleep};
 
-use super::members::{field_hash, keys_of};
+use super::members::keys_of;
 use super::pass::Pass;
 use super::plan::{Action, Attempt, Change, QUEUE_MAX, Queue};
 use super::{Syncs, text};
 
 /// For how long a pass sends from one queue, so that a large upload does not delay new removals.
 const SENDING_MAX: Duration = Duration::from_secs(30);
+
+/// If planning is quick, a queue begins no further batch after this time.
+const SENDING_MIN: Duration = Duration::from_secs(5);
 
 /// The members of one request to a provider without a recipe.
 const BATCH: usize = 100;
@@ -35,6 +38,7 @@ const FAILURES_MAX: usize = 3;
 /// After so many refused members in a row, the cause is probably not the member, and the queue waits. All of an account's integrations
 /// share its quota. The wait doubles each time, except for people who have just opted out.
 const REFUSALS_MAX: u32 = 10;
+const REFUSALS_AFTER_SUCCESS_MAX: u32 = 100;
 const BACK_OFF_FIRST: Duration = Duration::from_mins(1);
 const BACK_OFF_MAX: Duration = Duration::from_hours(1);
 
@@ -42,6 +46,7 @@ const BACK_OFF_MAX: Duration = Duration::from_hours(1);
 #[derive(Default)]
 pub(super) struct BackOff {
     refusals: u32,
+    follows_success: bool,
     wait: Duration,
     until: Option<Instant>,
 }
@@ -49,10 +54,10 @@ pub(super) struct BackOff {
 impl BackOff {
     fn count_refusal(&mut self, queue: Queue) {
         self.refusals += 1;
-        if self.refusals == REFUSALS_MAX {
+        if self.refusals == if self.follows_success { REFUSALS_AFTER_SUCCESS_MAX } else { REFUSALS_MAX } {
             let is_urgent = queue.action == Action::UrgentRemoval && queue.attempt != Attempt::AfterRefusal;
             let wait = if is_urgent { BACK_OFF_FIRST } else { (self.wait * 2).clamp(BACK_OFF_FIRST, BACK_OFF_MAX) };
-            *self = Self { refusals: 0, wait, until: Some(Instant::now() + wait) };
+            *self = Self { refusals: 0, follows_success: false, wait, until: Some(Instant::now() + wait) };
         }
     }
 }
@@ -109,11 +114,13 @@ impl Pass<'_> {
     async fn send_queue(&mut self, queue: Queue, mut rest: &mut [Change], batch_max: usize) -> bool {
         let batch_min = if queue.attempt == Attempt::First { batch_max } else { 1 };
         let end = Instant::now() + SENDING_MAX;
+        let check_time = self.service.progress.update(self.target(), |report| report.check_time);
+        let last_start = Instant::now() + (check_time * 10).clamp(SENDING_MIN, SENDING_MAX);
         let has_overflowed = rest.len() == QUEUE_MAX;
         let mut size = batch_min;
         let mut failures = 0;
         let mut has_accepted = false;
-        while !rest.is_empty() && failures < FAILURES_MAX && Instant::now() < end && !self.waits(queue) {
+        while !rest.is_empty() && failures < FAILURES_MAX && Instant::now() < last_start && !self.waits(queue) {
             if queue.action != Action::UrgentRemoval && self.is_interrupted().await {
                 break;
             }
@@ -150,7 +157,7 @@ impl Pass<'_> {
                 None => {}
                 Some(Outcome::Accepted { .. }) => {
                     has_accepted = true;
-                    self.memory.back_offs.remove(&queue);
+                    self.memory.back_offs.insert(queue, BackOff { follows_success: true, ..BackOff::default() });
                 }
                 Some(Outcome::Throttled { after, .. }) if Instant::now() + after < end => {
                     sleep(after).await;
@@ -296,14 +303,20 @@ impl Pass<'_> {
                 ));
             }
         }
-        let names: Vec<_> = self.list.sync.iter().flat_map(|sync| sync.field_names()).cloned().collect();
+        let names: Vec<_> = self
+            .list
+            .sync
+            .iter()
+            .flat_map(|sync| sync.field_hashes())
+            .map(|(name, hash)| (name.clone(), hash))
+            .collect();
         self.read(move |records, hasher, target| {
             let mut current = BTreeMap::new();
             for (customer, keys, digest, mut fields) in found {
                 if fields.len() < names.len()
                     && let Some(holder) = holders::holder(records, target, hasher.erasure_id(&customer))?
                 {
-                    for name in names.iter().filter(|name| holder.filled_fields.contains(&field_hash(name))) {
+                    for (name, _) in names.iter().filter(|(_, hash)| holder.filled_fields.contains(hash)) {
                         if !fields.contains_key(name) {
                             fields.insert(name.clone(), Value::Null);
                         }

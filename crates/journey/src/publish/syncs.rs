@@ -8,6 +8,7 @@ use baton_model::format::Format;
 use baton_model::span::Span;
 use baton_model::sync::ExternalList;
 use baton_model::text_id::{PurposeId, SegmentId, SyncId};
+use baton_rules::Referent;
 use baton_rules::{Formula, Names};
 
 use super::reporter;
@@ -109,6 +110,9 @@ fn fields(body: &SyncDocument, reporter: &mut Reporter<'_>) -> Vec<(String, Form
     }
     for (name, source) in &body.fields {
         let paths = source.split(|letter: char| !letter.is_alphanumeric() && !"_.'\"".contains(letter));
+        for read in paths.clone().filter_map(|path| path.strip_prefix("customer.traits.")?.split('.').next()) {
+            reporter.refer(&path.field(name), Referent::Trait(read.to_owned()));
+        }
         let mut read = paths.filter_map(|path| path.strip_prefix("customer.")?.split('.').next());
         if let Some(other) = read.find(|field| !["id", "traits"].contains(field)) {
             reporter.add(

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use baton_control::suppression::{Hasher, SuppressionList};
 use baton_customer::{Customer, HistoryRow, Input};
+use baton_journey::step::call::CALL;
 use baton_model::decision::Verdict;
 use baton_model::ids::SendId;
 use baton_model::permission::{Contact, Person, Recipient, may_contact};
@@ -90,7 +91,7 @@ impl StateReader<'_> {
         let pb::Customer { consents, subscriptions, .. } = baton_wire::profile::to_pb(profile);
         let stated =
             |all: &[pb::Statement]| all.iter().map(|one| (one.subject.clone(), one.value.clone())).collect::<Value>();
-        let channels = self.taxonomy.channels.values();
+        let channels = self.taxonomy.channels.values().filter(|channel| channel.id.as_str() != CALL);
         let stand_in = channels
             .clone()
             .all(|channel| channel.kind != ChannelKind::Email)
