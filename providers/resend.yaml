@@ -60,4 +60,4 @@ outcomes:
     - {when: "item.type == 'email.complained'", is: complained}
     - {when: "item.type == 'email.opened'", is: opened}
     - {when: "item.type == 'email.clicked'", is: clicked}
-  replies: {when: "item.type == 'email.received'", from: item.data.from, id: item.data.email_id, subject: item.data.subject, at: item.created_at}
+  replies: {when: "item.type == 'email.received'", from: item.data.from, id: item.data.email_id, email_id: item.data.message_id, subject: item.data.subject, at: item.created_at}

@@ -13,7 +13,7 @@ const INTENT: &str =
     "{kind: Classifier, id: intent, events: [Wrote], text: event.properties.text, exclusive: true, approve: automatic}";
 
 /// A text and its labels, separated by spaces.
-type Case = (String, String);
+pub type Case = (String, String);
 
 pub async fn run(binary: &Path, data: &Path) -> anyhow::Result<String> {
     let tone = INTENT.replace("intent", "emotion").replace("exclusive: true, ", "");
@@ -48,7 +48,7 @@ pub async fn run(binary: &Path, data: &Path) -> anyhow::Result<String> {
     Ok(lines.join("\n"))
 }
 
-fn cases(path: &Path) -> anyhow::Result<Vec<Case>> {
+pub fn cases(path: &Path) -> anyhow::Result<Vec<Case>> {
     let records = csv::Reader::from_reader(File::open(path)?).into_records();
     records.map(|record| Ok(record.map(|it| (it[0].to_owned(), it[1].to_owned()))?)).collect()
 }
@@ -61,12 +61,13 @@ async fn upload(shop: &Shop, id: &str, path: &Path) -> anyhow::Result<Duration> 
 }
 
 /// The labels that each text gets, separated by spaces.
-async fn labels(shop: &Shop, id: &str, cases: &[Case]) -> anyhow::Result<Vec<String>> {
+pub async fn labels(shop: &Shop, id: &str, cases: &[Case]) -> anyhow::Result<Vec<String>> {
     let (client, mut all) = (&shop.client, Vec::new());
     for (text, _) in cases {
         let request = pb::ClassifyRequest { workspace: 0, id: id.to_owned(), text: text.clone() };
-        let given = client.ask(request, async |node, request| node.models().classify(request).await).await?.labels;
-        all.push(given.into_iter().map(|label| label.name).collect::<Vec<_>>().join(" "));
+        let given = client.ask(request, async |node, request| node.models().classify(request).await).await?;
+        anyhow::ensure!(id == "tone" || given.fallback_reason.is_empty(), "{}", given.fallback_reason);
+        all.push(given.labels.into_iter().map(|label| label.name).collect::<Vec<_>>().join(" "));
     }
     Ok(all)
 }
@@ -84,7 +85,7 @@ async fn speed(shop: &Shop, cases: &[Case]) -> anyhow::Result<String> {
     Ok(format!("A call that labels 200 characters takes {with:.0?} (an empty text {without:.0?})"))
 }
 
-fn f1(label: &str, given: &[String], cases: &[Case]) -> f64 {
+pub fn f1(label: &str, given: &[String], cases: &[Case]) -> f64 {
     let has = |labels: &str| labels.split(' ').any(|one| one == label);
     let pairs = || given.iter().zip(cases).map(|(given, (_, truth))| (has(given), has(truth)));
     let marks = pairs().map(|(given, truth)| usize::from(given) + usize::from(truth)).sum();

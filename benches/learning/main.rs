@@ -2,6 +2,7 @@
 
 mod classifiers;
 mod drift;
+mod embeddings;
 mod recommenders;
 mod scores;
 mod send_time;
@@ -47,6 +48,9 @@ struct Options {
     /// Only time the fit of a score on so many generated customers
     #[arg(long, value_name = "CUSTOMERS", value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
     time_fit: Option<u32>,
+    /// Only compare classifiers with and without the embeddings endpoint at this URL
+    #[arg(long, value_name = "URL")]
+    embeddings: Option<String>,
     /// Given by `cargo bench`
     #[arg(long, hide = true)]
     bench: bool,
@@ -57,6 +61,9 @@ async fn main() -> anyhow::Result<()> {
     let (options, binary) =
         (Options::parse(), binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?);
     let mut out = std::io::stdout();
+    if let Some(url) = &options.embeddings {
+        return embeddings::run(&binary, &options.data, url).await;
+    }
     if let Some(customers) = options.time_fit {
         return Ok(writeln!(out, "{}", scores::time(&binary, customers).await?)?);
     }
@@ -84,8 +91,13 @@ struct Shop {
 
 impl Shop {
     async fn open(binary: &Path, documents: &str) -> anyhow::Result<Self> {
+        Self::configured(binary, documents, "").await
+    }
+
+    async fn configured(binary: &Path, documents: &str, settings: &str) -> anyhow::Result<Self> {
         let mut config = Config { shard_count: 2, ..Config::new(binary, 1) };
-        config.every_node.settings = format!("clock.test_start = '{START}'\ncluster.history_days = 3000").parse()?;
+        config.every_node.settings =
+            format!("clock.test_start = '{START}'\ncluster.history_days = 3000\n{settings}").parse()?;
         let cluster = LocalCluster::start(config).await?;
         let caller = Caller::to(cluster.node(1).endpoint());
         caller.applies(&format!("{CONTENT}{documents}")).await;

@@ -13,12 +13,13 @@ use protox::prost_reflect::prost::Message as _;
 const PROTO_ROOT: &str = "../../proto";
 
 /// Every file of the contract, from its root.
-const PROTO_FILES: [&str; 25] = [
+const PROTO_FILES: [&str; 26] = [
     "baton/v1/event.proto",
     "baton/v1/decision.proto",
     "baton/v1/definition.proto",
     "baton/v1/message.proto",
     "baton/v1/approval.proto",
+    "baton/v1/conversation.proto",
     "baton/v1/customer.proto",
     "baton/v1/stats.proto",
     "baton/v1/journey.proto",

@@ -15,6 +15,7 @@ mod by_hand;
 mod campaigns;
 mod configuration;
 mod console;
+mod conversations;
 mod crash;
 mod delivery;
 mod demo;

@@ -3,6 +3,7 @@
 mod account;
 mod admission;
 mod catalogs;
+mod conversations;
 mod credentials;
 mod email_options;
 mod feed_webhooks;

@@ -132,6 +132,7 @@ async fn a_node_describes_itself_and_says_how_it_is() {
                 "baton.v1.BroadcastService",
                 "baton.v1.CatalogService",
                 "baton.v1.ContactService",
+                "baton.v1.ConversationService",
                 "baton.v1.ImageService",
                 "baton.v1.CustomerService",
                 "baton.v1.DefinitionService",

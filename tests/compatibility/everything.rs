@@ -164,6 +164,7 @@ fn enrolments() -> Enrolments {
         is_reached: false,
     };
     Enrolments {
+        conversation: None,
         live: (1..).zip(waits).map(|(number, waiting)| enrolment(number, waiting)).collect(),
         runs: SmallMap::from_iter([(key, Runs { last: Run(2), last_entry: at(20) })]).into(),
         runs_floor: Run(1),
@@ -412,6 +413,7 @@ pub fn everything(format: Format) -> (Customer, Decision) {
         SectionSet::FAILURES,
     ];
     let decision = Decision {
+        queue: None,
         suppressed: Vec::new(),
         with_attachments: Vec::new(),
         counted: Vec::new(),

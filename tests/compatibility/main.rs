@@ -7,6 +7,7 @@
 
 mod analytics;
 mod catch_up;
+mod conversations;
 mod erasures;
 mod everything;
 mod feed;

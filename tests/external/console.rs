@@ -73,6 +73,18 @@ pub(crate) async fn a_company_starts() -> Result<String, Skipped> {
     Ok(walk(folder.path(), include_str!("console/onboarding.mjs"), &stage).await)
 }
 
+/// `console/conversations.mjs` follows an angry customer from a campaign to a survey, with the manual's documents and a real model.
+pub(crate) async fn an_agent_answers() -> Result<String, Skipped> {
+    let folder = tempfile::tempdir().unwrap();
+    let ports = [(); 5].map(|()| Port::reserve().unwrap());
+    let _server = crate::embeddings::serve(ports[4].address(), "mean").await?;
+    install(folder.path()).await?;
+    let guides = ["classifiers", "conversations"].map(|name| tests::page::read(&format!("docs/guides/{name}.md")));
+    let stage =
+        json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port()), "guides": guides});
+    Ok(walk(folder.path(), include_str!("console/conversations.mjs"), &stage).await)
+}
+
 /// `console/sign-on.mjs` tries the manual's paragraph about each identity provider.
 pub(crate) async fn each_provider_signs_users_in() -> Result<String, Skipped> {
     let folder = tempfile::tempdir().unwrap();

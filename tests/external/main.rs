@@ -10,6 +10,7 @@ mod clients;
 mod console;
 mod disk_full;
 mod duckdb;
+mod embeddings;
 mod full_disks_of_a_cluster;
 mod low_disk_of_a_leader;
 mod mail_server;
@@ -64,7 +65,7 @@ type Running = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 type Case = (&'static str, fn() -> Running);
 
 /// All there is. A case that fails panics.
-const CASES: [Case; 45] = [
+const CASES: [Case; 47] = [
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("a_leader_without_room_gives_its_leads_away", || {
         Box::pin(low_disk_of_a_leader::a_leader_without_room_gives_its_leads_away())
@@ -80,6 +81,8 @@ const CASES: [Case; 45] = [
     ("a_cluster_lost_in_a_campaign_is_restored_from_its_archive", || Box::pin(s3_server::disaster::run())),
     ("an_export_to_a_bucket_has_each_event_once", || Box::pin(s3_server::an_export_has_each_event_once())),
     ("an_export_of_the_release_continues", || Box::pin(released_export::it_continues())),
+    ("embeddings_label_texts_and_fall_back", || Box::pin(embeddings::they_label_texts_and_fall_back())),
+    ("an_agent_answers_an_angry_customer", || Box::pin(console::an_agent_answers())),
     ("duckdb_finds_the_statistics_in_an_export", || Box::pin(duckdb::its_counts_equal_the_statistics())),
     ("prometheus_takes_metrics_rules_and_dashboard", || {
         Box::pin(observability::prometheus_takes_metrics_rules_and_dashboard())

@@ -47,6 +47,7 @@ use std::sync::Arc;
 
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message};
 use baton_customer::{Command, MergeStep};
+use baton_model::conversation::AgentAction;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::events::{Position, RetryReason};
@@ -212,6 +213,9 @@ impl ShardActor {
                 | Command::EndJourney { .. }
                 | Command::Resend { .. }
                 | Command::Redeliver { .. } => reply(self, ctx, Fate::Retry(RetryReason::Predecessor)),
+                Command::Ingest(event) if AgentAction::of(&event.name, &event.context).is_some() => {
+                    reply(self, ctx, Fate::Retry(RetryReason::Predecessor));
+                }
                 _ => self.send_at(context, id, (command, Some(at)), reply, ctx),
             };
         }

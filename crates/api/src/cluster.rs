@@ -32,6 +32,8 @@ use baton_control::system::audit::Call;
 use baton_control::system::placing::Placing;
 use baton_control::system::placing::requests::{BalancerRequest, MoveRequest};
 use baton_delivery::provider_health::ProviderHealth;
+use baton_jobs::conversations::ConversationHealth;
+use baton_jobs::embeddings::Embeddings;
 use baton_jobs::feed::FeedProgress;
 use baton_jobs::syncs::SyncProgress;
 use baton_model::ids::{NodeId, ShardId};
@@ -70,6 +72,8 @@ pub(crate) struct ClusterService {
     pub(crate) waits: Arc<Waits>,
     pub(crate) syncs: Arc<SyncProgress>,
     pub(crate) feed: Arc<FeedProgress>,
+    pub(crate) conversations: Arc<ConversationHealth>,
+    pub(crate) embeddings: Arc<Embeddings>,
     pub(crate) plans: Arc<plans::ShownPlans>,
     pub(crate) vitals: Arc<Vitals>,
     pub(crate) providers: Arc<ProviderHealth>,

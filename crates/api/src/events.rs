@@ -12,7 +12,9 @@ use std::time::Duration;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
+use baton_jobs::embeddings::Embeddings;
 use baton_journey::journey::JOURNEY_STARTED;
+use baton_model::conversation::{ACTION_MARK, AgentAction};
 use baton_model::event::{Event, EventWarning, MESSAGE_RECEIVED};
 use baton_model::ids::ShardId;
 use baton_model::redaction::SignedLinks;
@@ -40,6 +42,8 @@ const DISK_FULL_AFTER: Duration = Duration::from_millis(500);
 struct Part {
     places: Vec<usize>,
     events: Vec<IngestEvent>,
+    /// They wait for the embeddings endpoint, apart from the shard's other events.
+    is_embedded: bool,
 }
 
 /// An event with warnings, by its place in the part.
@@ -62,6 +66,7 @@ pub(crate) struct LocalEvents {
     pub(crate) links: SignedLinks,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) has_archive: bool,
+    pub(crate) embeddings: Arc<Embeddings>,
 }
 
 impl Events for LocalEvents {
@@ -81,17 +86,27 @@ impl Events for LocalEvents {
             let refused = EventAnswer::Retry { reason: RetryReason::NoDocuments, after: Duration::from_secs(1) };
             return futures::future::ready(vec![refused; count]).boxed();
         }
-        let mut parts: BTreeMap<ShardId, Part> = BTreeMap::new();
+        let embedded = self.customers_to_embed(&events);
+        let mut parts: BTreeMap<(ShardId, bool), Part> = BTreeMap::new();
         for (place, mut event) in events.into_iter().enumerate() {
             if event.event.name.as_str() == MESSAGE_RECEIVED {
                 self.hide_links(&mut event.event);
             }
-            let part = parts.entry(self.customers.shard_of(&event.customer)).or_default();
+            // Only `ConversationService` may act for an agent.
+            if AgentAction::of(&event.event.name, &event.event.context).is_some() {
+                event.event.context =
+                    event.event.context.to_fields().into_iter().filter(|(name, _)| name != ACTION_MARK).collect();
+            }
+            let is_embedded = embedded.contains(&event.customer);
+            let part = parts
+                .entry((self.customers.shard_of(&event.customer), is_embedded))
+                .or_insert_with(|| Part { is_embedded, ..Part::default() });
             part.places.push(place);
             part.events.push(event);
         }
         let ingest = async move {
-            let answered = join_all(parts.into_iter().map(|(shard, part)| self.ingest_part(shard, part, parked))).await;
+            let answered =
+                join_all(parts.into_iter().map(|((shard, _), part)| self.ingest_part(shard, part, parked))).await;
             let mut answers = vec![EventAnswer::Unknown; count];
             for (place, answer) in answered.into_iter().flatten() {
                 answers[place] = answer;
@@ -104,7 +119,7 @@ impl Events for LocalEvents {
 
 impl LocalEvents {
     async fn ingest_part(&self, shard: ShardId, part: Part, parked: WhenParked) -> Vec<(usize, EventAnswer)> {
-        let Part { mut places, mut events } = part;
+        let Part { mut places, mut events, is_embedded } = part;
         let Some(served) = self.shards.get(shard) else {
             let refused = EventAnswer::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
             return places.into_iter().map(|place| (place, refused.clone())).collect();
@@ -129,7 +144,9 @@ impl LocalEvents {
         if events.is_empty() {
             return refused;
         }
-        labels::add(&self.definitions, &mut events).await;
+        if !self.definitions.newest().current().classifiers.is_empty() {
+            Box::pin(self.add_labels(&mut events, is_embedded)).await;
+        }
         let (odd, watched) = (self.odd(&events), self.list.watch(&events));
         let names: Vec<_> = events.iter().map(|one| names_of(&one.event)).collect();
         let mut answers = served.handle.ingest(events, parked).await;

@@ -14,6 +14,7 @@ mod broadcasts;
 mod catalogs;
 mod cluster;
 mod contacts;
+mod conversations;
 pub mod customers;
 mod definitions;
 mod drafts;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest};
+use baton_jobs::embeddings::Embeddings;
 use baton_jobs::models::{Backend, Model, Models};
 use baton_model::format::Format;
 use baton_ports::errors::DefinitionsError;
@@ -26,6 +27,7 @@ use crate::definitions::DefinitionService;
 pub(crate) struct ModelService {
     pub(crate) publisher: DefinitionService,
     pub(crate) models: Arc<Models>,
+    pub(crate) embeddings: Arc<Embeddings>,
 }
 
 #[baton_macros::grpc_service]

@@ -21,6 +21,8 @@ use baton_delivery::items::CatalogItems;
 use baton_delivery::links::Links;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
+use baton_jobs::conversations::ConversationHealth;
+use baton_jobs::embeddings::Embeddings;
 use baton_jobs::feed::{Feed, FeedProgress};
 use baton_jobs::models::Models;
 use baton_jobs::rebuilds::ErasureReplay;
@@ -100,6 +102,8 @@ pub struct Api {
     pub reviewing: Arc<Mutex<()>>,
     pub sync_progress: Arc<SyncProgress>,
     pub feed_progress: Arc<FeedProgress>,
+    pub conversations: Arc<ConversationHealth>,
+    pub embeddings: Arc<Embeddings>,
     pub list: Arc<SuppressionList>,
     pub courier: NodeCourier,
     pub providers: Arc<ProviderHealth>,
@@ -153,6 +157,8 @@ impl Api {
             Arc::new(ErasureReplay { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             self.reviewer().job(Box::new(self.proposals(port))),
             self.syncs().job(runner),
+            Arc::clone(&self.conversations).job(Arc::clone(&self.customers)),
+            Job::continuous("embeddings", &self.embeddings, Embeddings::keep_checking),
         ];
         jobs.extend(self.models(port).models.jobs());
         jobs.extend(self.feed().jobs(runner));
@@ -174,6 +180,7 @@ impl Api {
 
     fn events(&self) -> Arc<LocalEvents> {
         Arc::new(LocalEvents {
+            embeddings: Arc::clone(&self.embeddings),
             has_archive: self.archiver.is_some(),
             forwarder: self.forwarder(Port::Public),
             customers: Arc::clone(&self.customers),
@@ -236,6 +243,8 @@ impl Api {
             waits: Arc::clone(&self.waits),
             syncs: Arc::clone(&self.sync_progress),
             feed: Arc::clone(&self.feed_progress),
+            conversations: Arc::clone(&self.conversations),
+            embeddings: Arc::clone(&self.embeddings),
             plans: Arc::clone(&self.plans),
             vitals: Arc::clone(&self.vitals),
             providers: Arc::clone(&self.providers),
@@ -334,7 +343,11 @@ impl Api {
             backend: Box::new(self.definitions(Port::Public)),
             attempts: Mutex::default(),
         };
-        ModelService { publisher: self.definitions(port), models: Arc::new(models) }
+        ModelService {
+            publisher: self.definitions(port),
+            models: Arc::new(models),
+            embeddings: Arc::clone(&self.embeddings),
+        }
     }
 
     fn reviewer(&self) -> Reviewer {

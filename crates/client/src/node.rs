@@ -9,6 +9,7 @@ use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
 use baton_wire::pb::v1::broadcast_service_client::BroadcastServiceClient;
 use baton_wire::pb::v1::catalog_service_client::CatalogServiceClient;
 use baton_wire::pb::v1::contact_service_client::ContactServiceClient;
+use baton_wire::pb::v1::conversation_service_client::ConversationServiceClient;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use baton_wire::pb::v1::draft_service_client::DraftServiceClient;
@@ -66,6 +67,11 @@ impl Node {
     /// Returns a client for journey statistics, previews and simulations.
     pub fn journeys(&self) -> JourneyServiceClient<Channel> {
         JourneyServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    /// Returns a client for conversations.
+    pub fn conversations(&self) -> ConversationServiceClient<Channel> {
+        ConversationServiceClient::new(self.channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
     /// Returns a client for approval requests.

@@ -32,6 +32,7 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
     config.sources.check()?;
     access::check_keys(&config.keys)?;
     config.oidc.check()?;
+    within("embeddings.timeout_ms", config.embeddings.timeout_ms, 10..=2_000)?;
     // An opt-out is archived within ten seconds.
     within("archive.interval_seconds", config.archive.interval_seconds, 1..=8)?;
     within("archive.base_hours", config.archive.base_hours, 1..=168)?;

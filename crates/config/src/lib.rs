@@ -14,6 +14,7 @@ mod aliases;
 mod archive;
 pub mod check;
 mod delivery;
+mod embeddings;
 mod environment;
 mod error;
 mod file;
@@ -36,6 +37,7 @@ pub use access::{KeyConfig, LimitsConfig, TlsConfig};
 pub use address::listen_address;
 pub use archive::ArchiveConfig;
 pub use delivery::{ChannelConfig, DeliveryConfig, ProviderConfig, ProviderKind, RecipeConfig, SmtpSecurity};
+pub use embeddings::EmbeddingsConfig;
 pub use error::ConfigError;
 pub use listeners::NodeConfig;
 pub use loading::{ConfigRow, LoadedConfig};
@@ -86,6 +88,8 @@ pub struct Config {
     pub sources: SourcesConfig,
     /// The pages for customers.
     pub public: PublicConfig,
+    /// The endpoint for classifiers.
+    pub embeddings: EmbeddingsConfig,
     /// Logs and traces.
     pub telemetry: TelemetryConfig,
 }

@@ -18,6 +18,7 @@ const SECRETS: &[&str] = &[
     "delivery.providers.*.authorization",
     "delivery.providers.*.password",
     "delivery.providers.*.secret",
+    "embeddings.api_key",
     "keys.*.previous",
     "keys.*.secret",
     "oidc.client_secret",

@@ -1,6 +1,7 @@
 //! The actions that forms perform. Submitting a form twice is harmless.
 
 use axum::http::StatusCode;
+use baton_model::conversation::AgentAction;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::set_kill_switch_request::Scope;
@@ -13,7 +14,7 @@ use crate::downloads;
 use crate::editor::starters;
 use crate::pages::customer::contact;
 use crate::pages::publish::PUBLISH_MAX;
-use crate::pages::{Shown, journey, learning, proposal, publish, retry_all};
+use crate::pages::{Shown, conversations, journey, learning, proposal, publish, retry_all};
 use crate::parts::forms::Forms;
 use crate::problem::Problem;
 use crate::visitor::Visitor;
@@ -55,10 +56,16 @@ pub(crate) enum Act {
     RetryAll,
     SetUp,
     DeleteImage,
+    Converse(AgentAction),
 }
 
 impl Act {
-    const ALL: [Self; 35] = [
+    const ALL: [Self; 40] = [
+        Self::Converse(AgentAction::Take),
+        Self::Converse(AgentAction::Release),
+        Self::Converse(AgentAction::Reply),
+        Self::Converse(AgentAction::Note),
+        Self::Converse(AgentAction::Close),
         Self::SetUp,
         Self::DeleteImage,
         Self::PauseBroadcast,
@@ -143,6 +150,7 @@ impl Act {
                 ("cancel-broadcast", "/baton.v1.BroadcastService/Cancel", "The broadcast is cancelled.")
             }
             Self::RetryAll => ("retry-all", "/baton.v1.MessageService/Retry", "The messages will be retried."),
+            Self::Converse(action) => conversations::act_row(action),
             Self::SetUp => ("set-up", "/baton.v1.DefinitionService/Apply", "Saved and published."),
             Self::DeleteImage => ("delete-image", "/baton.v1.ImageService/Delete", "The image is deleted."),
             Self::Drop => ("drop", "/baton.v1.MessageService/Drop", "The message was dropped."),
@@ -188,6 +196,9 @@ pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Addre
             api.customers().pause(pb::PauseCustomerRequest { workspace, customer_id, by, reason, until }).await?;
         }
         Act::Resume => drop(api.customers().resume(pb::ResumeCustomerRequest { workspace, customer_id, by }).await?),
+        Act::Converse(action) => {
+            return Box::pin(conversations::act(Forms { visitor, page: &back }, form, action)).await;
+        }
         Act::SetUp => Box::pin(crate::pages::start::save::save(visitor, form)).await?,
         Act::DeleteImage => drop(api.images().delete(pb::DeleteImageRequest { workspace, id, by }).await?),
         Act::Merge => return Box::pin(merge(visitor, form)).await,

@@ -38,6 +38,10 @@ impl Address {
         Self::of("customer").with("id", id)
     }
 
+    pub(crate) fn conversation(customer: &str) -> Self {
+        Self::of("conversations").with("customer", customer)
+    }
+
     pub(crate) fn message(customer: &str, id: &str) -> Self {
         Self::of("message").with("customer", customer).with("id", id)
     }

@@ -17,6 +17,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
 use baton_wire::pb::v1::broadcast_service_client::BroadcastServiceClient;
 use baton_wire::pb::v1::contact_service_client::ContactServiceClient;
+use baton_wire::pb::v1::conversation_service_client::ConversationServiceClient;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use baton_wire::pb::v1::draft_service_client::DraftServiceClient;
@@ -57,6 +58,10 @@ impl Api {
 
     pub(crate) fn messages(&self) -> MessageServiceClient<Self> {
         MessageServiceClient::new(self.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    pub(crate) fn conversations(&self) -> ConversationServiceClient<Self> {
+        ConversationServiceClient::new(self.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
     pub(crate) fn approvals(&self) -> ApprovalServiceClient<Self> {

@@ -18,9 +18,17 @@ use crate::pages::{Page, Section};
 use crate::parts::text::without_direction_controls;
 use crate::visitor::Visitor;
 
-pub(crate) const STYLE: &str = concat!(include_str!("assets/console.css"), include_str!("assets/editor.css"));
-pub(crate) const SCRIPT: &str =
-    concat!(include_str!("assets/console.js"), include_str!("assets/editor.js"), include_str!("assets/uploads.js"));
+pub(crate) const STYLE: &str = concat!(
+    include_str!("assets/console.css"),
+    include_str!("assets/editor.css"),
+    include_str!("assets/conversations.css")
+);
+pub(crate) const SCRIPT: &str = concat!(
+    include_str!("assets/console.js"),
+    include_str!("assets/editor.js"),
+    include_str!("assets/uploads.js"),
+    include_str!("assets/conversations.js")
+);
 
 /// Tells the style and the script of this release from those of another.
 static EDITION: LazyLock<String> = LazyLock::new(|| {
@@ -34,10 +42,19 @@ const COUNTING_MAX: Duration = Duration::from_millis(250);
 /// How much waits in the sections; nothing if that is not known soon.
 pub(crate) async fn waiting(visitor: &Visitor) -> Vec<(Section, u64)> {
     let stats = visitor.api.stats(within(COUNTING_MAX, pb::StatsRequest::default()));
-    let (stats, proposals) = futures::join!(stats, visitor.api.open_proposals(COUNTING_MAX));
+    let request = pb::ListConversationsRequest { state: "open".to_owned(), page_size: 1, ..Default::default() };
+    let open = async {
+        visitor.api.conversations().list(within(COUNTING_MAX, request)).await.map_or(0, |listed| listed.get_ref().count)
+    };
+    let (open, stats, proposals) = futures::join!(Box::pin(open), stats, visitor.api.open_proposals(COUNTING_MAX));
     let (stats, proposals) = (stats.unwrap_or_default(), proposals.unwrap_or_default().len() as u64);
     let (asking, dead) = stats.rows.iter().fold((0, 0), |(asking, dead), row| (asking + row.asking, dead + row.dead));
-    vec![(Section::Proposals, proposals), (Section::Approvals, asking), (Section::Failures, dead + stats.parked)]
+    vec![
+        (Section::Conversations, open),
+        (Section::Proposals, proposals),
+        (Section::Approvals, asking),
+        (Section::Failures, dead + stats.parked),
+    ]
 }
 
 /// A page for somebody who was let in.

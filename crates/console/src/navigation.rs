@@ -16,6 +16,7 @@ pub(crate) enum Section {
     Templates,
     Customers,
     Segments,
+    Conversations,
     Proposals,
     Approvals,
     Failures,
@@ -29,7 +30,7 @@ pub(crate) enum Section {
 }
 
 /// Each section with its label, its page, and the outline of its icon in a square of 16 units.
-const SECTIONS: [(Section, &str, &str, &str); 17] = [
+const SECTIONS: [(Section, &str, &str, &str); 18] = [
     (Section::Overview, "Overview", "overview", "M2 8l6-6 6 6M4 7v7h8V7"),
     (Section::Insights, "Insights", "insights", "M2 2v12h12M6 11V8M9 11V4M12 11V6"),
     (Section::Learning, "Learning", "learning", "M2 12l4-4 3 2 5-6M10 4h4v4"),
@@ -38,6 +39,7 @@ const SECTIONS: [(Section, &str, &str, &str); 17] = [
     (Section::Templates, "Templates", "templates", "M2 2h12v12H2zM2 6h12M6 6v8"),
     (Section::Customers, "Customers", "customers", "M8 2a3 3 0 1 0 .01 0M3 14c1-5 9-5 10 0"),
     (Section::Segments, "Segments", "segments", "M8 2a6 6 0 1 0 .01 0v6l5 3"),
+    (Section::Conversations, "Conversations", "conversations", "M2 3h12v8H8l-4 3v-3H2z"),
     (Section::Proposals, "Proposals", "proposals", "M8 2l2 4 4 2-4 2-2 4-2-4-4-2 4-2z"),
     (Section::Approvals, "Approvals", "approvals", "M8 2a6 6 0 1 0 .01 0M5.5 8l2 2 3-4"),
     (Section::Failures, "Failures", "dead", "M8 2l7 12H1zM8 7v2M8 11.5v.01"),
@@ -53,7 +55,7 @@ const SECTIONS: [(Section, &str, &str, &str); 17] = [
 const GROUPS: [(Section, &str); 5] = [
     (Section::Journeys, "Campaigns"),
     (Section::Customers, "Audience"),
-    (Section::Proposals, "To do"),
+    (Section::Conversations, "To do"),
     (Section::Messages, "Delivery"),
     (Section::Brand, "System"),
 ];

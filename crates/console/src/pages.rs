@@ -4,6 +4,7 @@ mod approvals;
 pub(crate) mod audience;
 mod audit;
 mod cluster;
+pub(crate) mod conversations;
 pub(crate) mod customer;
 pub(crate) mod customers;
 pub(crate) mod images;
@@ -113,6 +114,7 @@ pub(crate) fn show<'a>(visitor: &'a Visitor, page: &'a Address) -> BoxFuture<'a,
         "why" => why::show(forms).boxed(),
         "message" => message::show(forms).boxed(),
         "messages" | "dead" | "unrendered" => messages::show(forms).boxed(),
+        "conversations" => conversations::show(forms, None).boxed(),
         "approvals" => approvals::show(forms).boxed(),
         "parked" => parked::show(forms).boxed(),
         _ => async { Err(Problem::new(StatusCode::NOT_FOUND, "this page does not exist")) }.boxed(),

@@ -38,6 +38,9 @@ const FORM_BYTES_MAX: usize = 16 * 1024;
 /// The same for documents, of which a form may write each byte as three.
 const DRAFT_BYTES_MAX: usize = 3 * 4 * 1024 * 1024 + FORM_BYTES_MAX;
 
+/// The same for a reply of 8,000 characters in any script.
+const REPLY_BYTES_MAX: usize = 9 * 8_000 + FORM_BYTES_MAX;
+
 const ICON: &str = include_str!("assets/icon.svg");
 
 pub(crate) fn router(console: Console) -> Router {
@@ -137,7 +140,12 @@ async fn act(
     }
     let is_draft = Act::named(&act) == Some(Act::Publish);
     let is_author = admitted.as_ref().is_ok_and(|visitor| visitor.may(Act::Publish.method()));
-    let form = match to_bytes(body, if is_draft && is_author { DRAFT_BYTES_MAX } else { FORM_BYTES_MAX }).await {
+    let bytes_max = match Act::named(&act) {
+        Some(Act::Publish) if is_author => DRAFT_BYTES_MAX,
+        Some(Act::Converse(_)) => REPLY_BYTES_MAX,
+        _ => FORM_BYTES_MAX,
+    };
+    let form = match to_bytes(body, bytes_max).await {
         Ok(body) => Address::read(&act, &body),
         // Whoever has to log in first is told that.
         Err(_) if (is_draft || matches!(act.as_str(), "import" | "images")) && admitted.is_err() => Address::of(&act),

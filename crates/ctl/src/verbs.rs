@@ -10,6 +10,7 @@ mod catalog;
 mod cert;
 mod cluster;
 mod context;
+mod conversation;
 mod customer;
 mod delete;
 mod diff;
@@ -125,6 +126,9 @@ pub enum Verb {
     /// List, approve and reject the approval requests of journeys
     #[command(subcommand)]
     Approval(approval::ApprovalVerb),
+    /// Read and answer what customers write
+    #[command(subcommand)]
+    Conversation(conversation::ConversationVerb),
     /// Back up the cluster to a directory or S3, or list and verify backups
     ///
     /// The cluster keeps running during a backup.
@@ -200,6 +204,7 @@ impl Verb {
                 Self::Template(verb) => verb.run(&connect().await?).await,
                 Self::Image(verb) => verb.run(&connect().await?).await,
                 Self::Catalog(verb) => verb.run(&connect().await?).await,
+                Self::Conversation(verb) => verb.run(&connect().await?).await,
                 Self::Approval(verb) => verb.run(&connect().await?).await,
                 Self::Backup(verb) => verb.run(&connect().await?, surroundings).await,
                 Self::Restore(verb) => verb.run(&connect().await?, surroundings).await,

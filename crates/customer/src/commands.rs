@@ -1,6 +1,7 @@
 //! Commands: what each does before everything else reacts to it. One command per file.
 
 mod adopt;
+mod agent_action;
 pub(crate) mod approve;
 mod end_journey;
 pub(crate) mod ingest;
@@ -17,6 +18,7 @@ mod set_aside;
 mod settle;
 mod unhold;
 
+use baton_model::conversation::AgentAction;
 use baton_model::erasure::Kept;
 
 use crate::catch_up::waits_for_hold;
@@ -47,7 +49,10 @@ pub(crate) fn run(turn: &mut Turn<'_>, command: Command, kept: Option<Kept>) -> 
         returned::run(turn, kept);
     }
     match command {
-        Command::Ingest(event) => ingest::run(turn, *event),
+        Command::Ingest(event) => match AgentAction::of(&event.name, &event.context) {
+            Some(action) => agent_action::run(turn, action, *event),
+            None => ingest::run(turn, *event),
+        },
         Command::Wake if fire::due(turn) => Ok(Answer::Done),
         // New documents may have taken away what a timer was for.
         Command::Wake | Command::Adopt => adopt::run(turn),

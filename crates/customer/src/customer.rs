@@ -296,6 +296,7 @@ impl Customer {
         let rules = self.log.save_rules((&self.state.head, &state.head), removed.forgets, format);
         let sections = state.changed_since(&self.state).with(rules);
         let approvals = state.enrolments.approvals_since(&self.state.enrolments);
+        let queue = state.enrolments.queue_change_since(&self.state.enrolments);
         let addresses = if sections.contains(SectionSet::PROFILE) {
             AddressChange::between(&self.state.profile, &state.profile)
         } else {
@@ -320,6 +321,7 @@ impl Customer {
             sends_expired: removed.sends,
             memberships: output.memberships,
             approvals,
+            queue,
             addresses,
             timers,
             outbox: output.outbox,
@@ -358,6 +360,7 @@ fn nothing(at: Timestamp, answer: Answer, work: u64) -> Decision {
         sends_expired: Vec::new(),
         memberships: Vec::new(),
         approvals: Vec::new(),
+        queue: None,
         addresses: Vec::new(),
         timers: Vec::new(),
         outbox: Vec::new(),

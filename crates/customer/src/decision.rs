@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use baton_governance::OutboxChange;
 use baton_model::address::{Address, AddressKind};
+use baton_model::conversation::QueueEntry;
 use baton_model::decision::DecisionRecord;
 use baton_model::history::InputNumber;
 use baton_model::ids::{EnrolmentId, SendId};
@@ -39,6 +40,8 @@ pub struct Decision {
     pub memberships: Vec<Membership>,
     /// Index rows of enrolments that wait for a person to add and remove.
     pub approvals: Vec<ApprovalChange>,
+    /// The index row of the conversation to replace.
+    pub queue: Option<Box<QueueChange>>,
     /// Index rows of addresses to add and remove.
     pub addresses: Vec<AddressChange>,
     /// Timer rows to add and remove; a fired timer is removed. Removals come first.
@@ -68,6 +71,15 @@ pub struct ApprovalChange {
     pub enrolment: EnrolmentId,
     /// It waits now.
     pub waits: bool,
+}
+
+/// A conversation changes its place in the queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct QueueChange {
+    /// The row to remove.
+    pub before: Option<QueueEntry>,
+    /// The row to add.
+    pub after: Option<QueueEntry>,
 }
 
 /// The customer gets or loses an address.

@@ -1,5 +1,7 @@
 //! What governance asks about a message step, answered from the published documents.
 
+use std::sync::LazyLock;
+
 use baton_governance::{Devices, Message, Messages, OnRefusal, Strategy};
 use baton_journey::journey::Journey;
 use baton_journey::library::Library;
@@ -7,9 +9,16 @@ use baton_journey::step::StepKind;
 use baton_journey::step::call::Call;
 use baton_journey::step::message::OnRefusal as StepRefusal;
 use baton_model::budget::Budget;
+use baton_model::conversation::REPLY;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::{Category, SendKind};
-use baton_model::text_id::{JourneyId, StepId};
+use baton_model::span::Span;
+use baton_model::text_id::{JourneyId, StepId, TemplateId};
+
+static REPLY_TEMPLATE: LazyLock<TemplateId> = LazyLock::new(|| REPLY.parse().expect("it is a valid id"));
+
+/// As long as `WhatsApp`'s window, so that a reply there can expire with it.
+static REPLY_WAIT_MAX: LazyLock<Span> = LazyLock::new(|| "24h".parse().expect("it is a duration"));
 
 /// The message steps of the versions in use.
 #[derive(Debug, Clone, Copy)]
@@ -21,6 +30,9 @@ impl Messages for StepMessages<'_> {
     }
 
     fn message(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<Message<'_>> {
+        if journey.as_str() == REPLY {
+            return Some(unconditional(&REPLY_TEMPLATE, &REPLY_WAIT_MAX));
+        }
         let journey = self.0.version(version)?.journeys.get(journey)?;
         let (_, step) = journey.find(step)?;
         let message = match &step.kind {
@@ -56,19 +68,28 @@ impl Messages for StepMessages<'_> {
 fn of_call<'a>(journey: &'a Journey, call: &'a Call) -> Message<'a> {
     Message {
         channels: &call.channels,
+        priority: journey.priority,
+        ..unconditional(&call.template, &journey.max_defer)
+    }
+}
+
+/// A transactional message without policies, a guard or a choice of channels.
+fn unconditional<'a>(template: &'a TemplateId, max_defer: &'a Span) -> Message<'a> {
+    Message {
+        channels: &[],
         strategy: Strategy::FirstReachable,
         devices: Devices::Latest,
         providers: &[],
-        template: &call.template,
+        template,
         category: Category::Transactional,
-        priority: journey.priority,
+        priority: 100,
         topic: None,
         purpose: None,
         role: None,
         policies: &[],
         guard: None,
         fallback_zone: None,
-        max_defer: &journey.max_defer,
+        max_defer,
         send_within: None,
         on_capped: OnRefusal::Defer,
         on_suppressed: OnRefusal::Defer,

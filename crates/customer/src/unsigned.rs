@@ -80,7 +80,7 @@ pub(crate) fn is_unsigned(event: &Event) -> bool {
 }
 
 /// The same for an event of the history.
-pub(crate) fn was_unsigned(event: &StoredEvent) -> bool {
+pub fn was_unsigned(event: &StoredEvent) -> bool {
     event.historical && event.message_id.as_str().starts_with(ID_PREFIX)
 }
 

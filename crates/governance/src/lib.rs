@@ -48,7 +48,7 @@ pub use ledger::{Contents, Cooldown, Ledger, Resend};
 pub use life::{
     Asked, Attempt, AttemptOutcome, Decisions, Permit, PermitAnswer, Reported, StepValues, cancel, cancel_visit,
     cancel_where, decide, detach_transactional, drop_dead, expires_at, forget_old, forget_surplus, next_wake, overdue,
-    permit, permit_deadline, report, resend, retry_dead, retry_failed, settle, was_attempted,
+    permit, permit_deadline, report, resend, retry_dead, retry_failed, send_detached, settle, was_attempted,
 };
 pub use message::{Devices, Message, Messages, OnRefusal, Strategy};
 pub use pipeline::caps::cap_uses;

@@ -29,7 +29,7 @@ pub use expiry::{expires_at, permit_deadline};
 pub use overdue::overdue;
 pub use permit::{Permit, PermitAnswer, StepValues, permit};
 pub use report::{Reported, report, was_attempted};
-pub use resend::{resend, retry_failed};
+pub use resend::{resend, retry_failed, send_detached};
 pub use settle::settle;
 pub use surplus::{forget_old, forget_surplus};
 pub use wake::next_wake;

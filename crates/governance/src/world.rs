@@ -68,6 +68,8 @@ pub struct World<'a> {
 pub struct Holds<'a> {
     /// The kill switch of the cluster.
     pub cluster: Option<&'a Pause>,
+    /// The pause of a customer who is handed over to an agent. It holds no transactional message.
+    pub conversation: Option<&'a Pause>,
     /// Journeys that are held.
     pub journeys: &'a BTreeMap<JourneyId, Pause>,
     /// Channels that are held.

@@ -60,20 +60,22 @@ impl Surveys for SurveyAnswers {
 
 /// Takes a reply to a message as an answer, if the message asks a question and the reply answers it. Call this before the reply is stored.
 /// A provider's retry can then complete it, while a reply that is stored already cannot answer a later question.
+/// Returns whether the reply is nothing but that answer.
 pub(crate) async fn take_reply(
     (definitions, calls): (&DefinitionStore, &OwnCalls),
     customer: &CustomerId,
     message: &SentMessage,
     reply: &Event,
-) -> Result<(), OwnCallError> {
+) -> Result<bool, OwnCallError> {
     let (id, reply) = (&reply.message_id, reply.properties.text("text").unwrap_or_default());
     if reply.trim_start().starts_with(|first: char| first.is_ascii_digit())
         && let Some(question) = question_of(definitions, message).await?
         && let Some(answer) = question.answer_in(reply)
     {
         record(calls, customer, message, &question, answer, Some(id.clone())).await?;
+        return Ok(!reply.contains(char::is_alphabetic));
     }
-    Ok(())
+    Ok(false)
 }
 
 async fn question_of(definitions: &DefinitionStore, message: &SentMessage) -> Result<Option<Question>, OwnCallError> {

@@ -6,6 +6,8 @@
 //! through [`models::Backend`] and [`review::Backend`].
 
 pub mod archive;
+pub mod conversations;
+pub mod embeddings;
 pub mod feed;
 pub mod models;
 pub mod rates;

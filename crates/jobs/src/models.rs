@@ -215,6 +215,7 @@ impl<'d> Model<'d> {
             engagement: None,
             score: None,
             table: None,
+            embedding_model: None,
         }
     }
 

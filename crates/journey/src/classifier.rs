@@ -1,6 +1,9 @@
 //! A classifier: which texts it reads, and which labels it can give.
 
 use baton_learning::classifier::Labelling;
+use baton_model::conversation::is_automatic;
+use baton_model::email_reply::{is_reply_subject, own_text};
+use baton_model::event::{Event, MESSAGE_RECEIVED};
 use baton_model::text_id::EventName;
 
 use crate::property_path::PropertyPath;
@@ -19,6 +22,21 @@ pub struct Classifier {
     pub labelling: Labelling,
     /// Whether good fits are published without a proposal.
     pub is_automatic: bool,
+}
+
+impl Classifier {
+    /// What the customer has written in an event: nothing automatic, no quotation, and not the subject of the email that they answer.
+    pub fn text_of(&self, event: &Event) -> String {
+        let properties = &event.properties;
+        if event.name.as_str() == MESSAGE_RECEIVED && is_automatic(properties) {
+            return String::new();
+        }
+        let quoted_subject =
+            properties.text("subject").filter(|subject| is_reply_subject(subject) || properties.contains("references"));
+        let texts =
+            self.text.iter().flat_map(|path| path.texts(properties)).filter(|text| Some(&**text) != quoted_subject);
+        texts.map(|text| own_text(&text)).filter(|text| !text.is_empty()).collect::<Vec<_>>().join("\n")
+    }
 }
 
 /// Checks the name of a label. A file of examples separates labels by the characters that it excludes.

@@ -167,6 +167,9 @@ fn check_set(documents: &[Document], faults: &mut Faults) {
             );
         }
         let path = Path::root().field("id");
+        if document.id == baton_model::conversation::REPLY {
+            reporter.add(&path, "this id is reserved for the replies of agents: choose another");
+        }
         if let Some(other) = first.get(&(document.kind, document.id.as_str())) {
             let place = format!("{}:{}", other.source.name, other.tree.locate(&path));
             let Document { kind, id, .. } = document;

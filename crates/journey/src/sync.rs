@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use baton_governance::destination;
 use baton_model::permission::{Contact, Listed, Person, Recipient, may_contact};
-use baton_model::profile::Consent;
-use baton_model::profile::Profile;
+use baton_model::profile::{Consent, Profile};
 use baton_model::send::Category;
 use baton_model::suppression::Cause;
 use baton_model::sync::ExternalList;

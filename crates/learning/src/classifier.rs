@@ -2,6 +2,7 @@
 
 #![expect(clippy::cast_precision_loss, clippy::cast_possible_truncation, reason = "counts and weights are small")]
 
+pub mod embedding;
 mod features;
 #[cfg(test)]
 mod tests;
@@ -13,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::features::words;
 use self::features::{Vocabulary, occurrences};
-pub use self::training::{ABSTAIN_MAX, EXAMPLES_MIN, Example, doubt, train};
+pub use self::training::{ABSTAIN_MAX, EXAMPLES_MIN, Example, doubt, is_clearly_better, train};
 
 /// The most words that are named as the reason for a label.
 const REASONS_MAX: usize = 3;
@@ -53,15 +54,19 @@ pub struct Labelling {
     pub is_exclusive: bool,
     /// With one label at most: the per cent of texts like the examples that get none, because the classifier is least sure of them.
     pub abstain: usize,
+    /// Present if texts are compared by their embeddings.
+    pub descriptions: Option<embedding::Descriptions>,
 }
 
 /// A label that a text gets.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Given {
     /// The label.
     pub label: String,
     /// The words of the text that weighed most.
     pub words: Vec<String>,
+    /// Present if its embedding gave the label.
+    pub similarity: Option<embedding::Similarity>,
 }
 
 impl Labelling {
@@ -80,7 +85,7 @@ impl Labelling {
         self.phrases.iter().filter_map(|(label, phrases)| {
             let found = phrases.iter().filter(|phrase| words.windows(phrase.len().max(1)).any(|some| some == *phrase));
             let words: Vec<_> = found.take(REASONS_MAX).map(|phrase| phrase.join(" ")).collect();
-            (!words.is_empty()).then(|| Given { label: label.clone(), words })
+            (!words.is_empty()).then(|| Given { label: label.clone(), words, similarity: None })
         })
     }
 }
@@ -99,8 +104,11 @@ impl Classifier {
         } else {
             wanted.filter(|index| margins[*index] > self.labels[*index].threshold).collect()
         };
-        let given =
-            |index: usize| Given { label: self.labels[index].name.clone(), words: self.reasons(index, words, &vector) };
+        let given = |index: usize| Given {
+            label: self.labels[index].name.clone(),
+            words: self.reasons(index, words, &vector),
+            similarity: None,
+        };
         chosen.into_iter().map(given).collect()
     }
 

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::classifier::Classifier;
+use crate::classifier::embedding::ExampleSums;
 use crate::engagement::Engagement;
 use crate::recommender::Recommender;
 use crate::score::ScoreFit;
@@ -41,6 +42,9 @@ pub struct Fit {
     /// Identifies what a classifier or recommender has learned, which is too large for a document.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<String>,
+    /// The model whose embeddings a classifier has learned from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub embedding_model: Option<String>,
 }
 
 /// The part of a fit that is stored beside its document.
@@ -51,6 +55,13 @@ pub enum Table {
     Classifier(Classifier),
     /// The similar items of a recommender.
     Recommender(Recommender),
+    /// A classifier that compares embeddings.
+    Embeddings {
+        /// Those of its examples.
+        examples: ExampleSums,
+        /// What is used without the endpoint, if there were enough examples for it.
+        fallback: Option<Classifier>,
+    },
 }
 
 impl Table {

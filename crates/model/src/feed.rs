@@ -9,7 +9,7 @@ use crate::ids::{Epoch, Seq, Slot};
 use crate::slots::SlotTable;
 
 /// The types of changes, as the API names them.
-pub const CHANGE_TYPES: [&str; 14] = [
+pub const CHANGE_TYPES: [&str; 15] = [
     "event",
     "outcome",
     "message",
@@ -19,6 +19,7 @@ pub const CHANGE_TYPES: [&str; 14] = [
     "segment_left",
     "journey_entered",
     "journey_exited",
+    "conversation",
     "merged",
     "merged_into",
     "erased",

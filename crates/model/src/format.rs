@@ -162,6 +162,9 @@ impl Format {
     /// From here on there is a change feed, and syncs store which customers are behind their members.
     pub const FEED: Self = Self(9);
 
+    /// From here on customers have conversations, and classifiers can use embeddings.
+    pub const CONVERSATIONS: Self = Self(9);
+
     /// From here on logging out ends a console session on every node.
     pub const ENDED_SESSIONS: Self = Self(9);
 

@@ -47,6 +47,12 @@ pub enum AskError {
     /// The customer is about to become an alias.
     #[error("the customer is being merged into another: try again")]
     Merging,
+    /// The conversation is not as the agent expects.
+    #[error("{reason}")]
+    Conversation {
+        /// What differs, and what to do.
+        reason: String,
+    },
     /// The question itself is wrong.
     #[error("{field}: {message}")]
     Invalid {

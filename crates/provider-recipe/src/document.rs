@@ -127,6 +127,7 @@ pub(crate) struct RepliesDocument {
     pub text: Option<OneOrMany<String>>,
     pub subject: Option<String>,
     pub payload: Option<String>,
+    pub email_id: Option<String>,
     pub at: Option<String>,
     /// The provider has answered the keyword itself.
     pub confirmed: Option<String>,

@@ -16,12 +16,12 @@
 mod account;
 mod answers;
 mod auth;
-mod automatic;
 mod built_in;
 mod compile;
 mod document;
 mod expression;
 mod keyword;
+mod mail_headers;
 mod recipe;
 mod reply;
 mod request;

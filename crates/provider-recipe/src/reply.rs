@@ -2,13 +2,14 @@
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_model::address::{Address, AddressKind};
+use baton_model::email_reply::message_ids;
 use baton_model::value::Value;
 use jiff::Timestamp;
 use ring::digest::{SHA256, digest};
 
-use crate::automatic::is_automatic;
 use crate::expression::Expression;
 use crate::keyword::Keyword;
+use crate::mail_headers::is_automatic;
 use crate::webhook_report::{Each, time};
 
 /// What somebody wrote.
@@ -24,6 +25,10 @@ pub struct Reply {
     pub subject: Option<String>,
     /// The id of the button that was pressed.
     pub payload: Option<String>,
+    /// The `Message-ID` of an email.
+    pub email_id: Option<String>,
+    /// The ids of the earlier emails in its thread.
+    pub references: Option<String>,
     /// When, if the provider says.
     pub at: Option<Timestamp>,
     /// The provider's own verdict, or else the keyword that the text of an SMS or a chat message is. The text of a mail is never one.
@@ -45,6 +50,7 @@ pub(crate) struct Replies {
     pub text: Vec<Expression>,
     pub subject: Option<Expression>,
     pub payload: Option<Expression>,
+    pub email_id: Option<Expression>,
     pub at: Option<Expression>,
     pub confirmed: Option<Expression>,
     pub keyword: Option<Expression>,
@@ -65,11 +71,15 @@ impl Replies {
         let contents = || format!("{item}\n{from}\n{}\n{written}", text(&self.at).unwrap_or_default());
         let verdict = text(&self.keyword).and_then(|verdict| Keyword::of(&verdict));
         let automatic = self.automatic.as_ref().and_then(|automatic| automatic.value(&values));
+        let header = |name| crate::mail_headers::header(automatic.as_ref()?, name);
+        let valid = |ids: Option<String>| Some(message_ids(&ids?)).filter(|ids| !ids.is_empty());
         Some(Reply {
             from: Address::new(self.kind, from)?,
             id: name(&text(&self.id).filter(|id| !id.trim().is_empty()).unwrap_or_else(contents)),
             subject: text(&self.subject),
             payload: text(&self.payload),
+            email_id: valid(text(&self.email_id).or_else(|| header("message-id"))),
+            references: valid(header("references").or_else(|| header("in-reply-to"))),
             at,
             keyword: verdict.or_else(|| Keyword::of(&written).filter(|_| self.kind == AddressKind::Phone)),
             is_confirmed: self

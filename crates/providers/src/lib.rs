@@ -14,6 +14,7 @@
 pub mod call;
 mod courier;
 pub mod delivery;
+pub mod embeddings;
 pub mod file;
 pub mod http;
 mod payload;

@@ -114,6 +114,7 @@ macro_rules! attributed {
 attributed! {
     requires_name: true;
     pb::AbandonListsRequest, pb::AddSuppressionRequest, pb::AllowCustomerRequest, pb::ControlSyncRequest,
+    pb::ConversationAction,
     pb::CreateConsumerRequest,
     pb::DeleteConsumerRequest,
     pb::ResetConsumerRequest,
@@ -140,6 +141,7 @@ attributed! {
     requires_name: false;
     pb::ApplyRequest, pb::DeleteDefinitionsRequest, pb::RollOutRequest,
     pb::ChangeBroadcastRequest, pb::SendTestRequest,
+    pb::ListConversationsRequest,
 }
 
 impl Attributed for pb::SetOptOutRequest {

@@ -103,6 +103,7 @@ fn row(failure: &Failure) -> (Code, &'static str, Detail) {
             AskError::NotFound { what, id } | AskError::Deleted { what, id } | AskError::Misspelt { what, id, .. },
         ) => (Code::NotFound, "NOT_FOUND", resource(what, id)),
         Failure::Ask(AskError::Merged { into }) => (Code::Aborted, MERGED, resource("customer", into.as_str())),
+        Failure::Ask(AskError::Conversation { .. }) => (Code::Aborted, "CONVERSATION_CONFLICT", Detail::None),
         Failure::Ask(AskError::Merging) => (Code::Unavailable, "MERGING", retry(RETRY_AFTER / 20)),
         Failure::Ask(AskError::Unavailable { after, .. }) => (Code::Unavailable, "SHARD_UNAVAILABLE", retry(*after)),
         Failure::Ask(AskError::Exhausted { after, .. }) => (Code::ResourceExhausted, "BOUND_REACHED", retry(*after)),

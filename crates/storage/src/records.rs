@@ -78,6 +78,7 @@ mod backups;
 pub mod budgets;
 mod catch_up;
 mod cluster;
+pub mod conversations;
 mod customer;
 mod customer_rows;
 mod decision;

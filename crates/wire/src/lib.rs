@@ -28,6 +28,7 @@
 pub mod catch_up;
 pub mod cause;
 pub mod comparable;
+pub mod conversation;
 pub mod credential;
 pub mod decision;
 pub mod document_faults;

@@ -118,6 +118,8 @@ fn approval(shard: ShardId, customer: &Customer, enrolment: EnrolmentId, filter:
         ask_time: Some(instant::to_pb(enrolment.position.entered_at)),
         expire_time: expires_at.map(instant::to_pb),
         shard: Some(shard.0),
+        conversation: baton_jobs::conversations::to_pb(customer)
+            .filter(|handed| handed.team == *who && handed.journey == enrolment.journey.as_str()),
     })
 }
 

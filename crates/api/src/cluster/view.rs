@@ -99,6 +99,8 @@ impl ClusterService {
                 self.providers.warnings(),
                 self.syncs.warnings(),
                 self.feed.warnings(),
+                self.conversations.warnings(),
+                self.embeddings.warnings(),
                 self.definitions.newest().current().rebuild_warnings(),
             ]
             .concat(),

@@ -1,7 +1,6 @@
 //! What is known of a customer now.
 
-use baton_customer::{Claim, MergeCause};
-use baton_customer::{Customer, Enrolment, Parked, Waiting};
+use baton_customer::{Claim, Customer, Enrolment, MergeCause, Parked, Waiting};
 use baton_model::cap_use::CapUse;
 use baton_model::text_id::CustomerId;
 use baton_model::time::zone_name;
@@ -63,6 +62,7 @@ pub(super) fn described(customer: &Customer) -> pb::Customer {
         enrolments: enrolments.into_iter().map(enrolment).collect(),
         pending_messages: pending.into_iter().map(|send| message::to_pb(customer.id(), send)).collect(),
         next_deadline: sections.timers.armed.values().min().copied().map(instant::to_pb),
+        conversation: baton_jobs::conversations::to_pb(customer),
         ..profile::to_pb(sections.profile)
     }
 }

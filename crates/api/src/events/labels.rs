@@ -1,19 +1,39 @@
 //! Gives events their labels before their customers see them. The labels are stored with the event, so a replay needs no classifier.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
+use baton_jobs::embeddings::{Embeddings, Unavailable, check_model};
+use baton_journey::classifier::Classifier;
 use baton_learning::Table;
+use baton_learning::classifier::embedding::{Centroids, Descriptions, ExampleSums, Similarity};
 use baton_learning::classifier::{Given, Labelling};
-use baton_model::event::{CLASSIFIERS, Event};
+use baton_model::event::{CLASSIFIERS, Event, MESSAGE_RECEIVED};
+use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
 use baton_ports::errors::DefinitionsError;
 use baton_ports::events::IngestEvent;
+use tokio::time::Instant;
+
+use super::LocalEvents;
 
 /// A classifier with what it has learned.
 pub(crate) struct Labeller<'c> {
     labelling: &'c Labelling,
-    table: Option<(u32, Arc<Table>)>,
+    /// The number of the fit, or 0.
+    fit: u32,
+    table: Option<Arc<Table>>,
+}
+
+/// The labels of one text, and how they were found.
+#[derive(Default)]
+pub(crate) struct Labelled {
+    pub(crate) given: Vec<Given>,
+    pub(crate) fit: u32,
+    /// The name of the model that embedded it.
+    pub(crate) model: Option<String>,
+    pub(crate) fallback: Option<Unavailable>,
 }
 
 impl<'c> Labeller<'c> {
@@ -22,53 +42,168 @@ impl<'c> Labeller<'c> {
         id: &str,
         labelling: &'c Labelling,
     ) -> Result<Self, DefinitionsError> {
-        Ok(Self { labelling, table: store.table_in_effect(id).await? })
+        let (fit, table) = store.table_in_effect(id).await?.unzip();
+        Ok(Self { labelling, fit: fit.unwrap_or(0), table })
     }
 
-    /// The number of the fit, or 0, and the labels.
-    pub(crate) fn label(&self, text: &str) -> (u32, Vec<Given>) {
-        match self.table.as_ref().map(|(number, table)| (*number, &**table)) {
-            Some((fit, Table::Classifier(learned))) => (fit, self.labelling.label(Some(learned), text)),
-            _ => (0, self.labelling.label(None, text)),
+    /// Labels texts that arrived at `since`: by their embeddings if it can, and otherwise by their words.
+    pub(crate) async fn label(&self, texts: &[String], endpoint: Option<&Embeddings>, since: Instant) -> Vec<Labelled> {
+        let has_fit_of_words = matches!(self.table.as_deref(), Some(Table::Classifier(_)));
+        let mut fallback = None;
+        if let Some((endpoint, descriptions)) = endpoint.zip(self.labelling.descriptions.as_ref())
+            && !has_fit_of_words
+            && texts.iter().any(|text| !text.is_empty())
+        {
+            match self.by_embeddings(texts, endpoint, descriptions, since).await {
+                Ok(labelled) => return labelled,
+                Err(cause) => fallback = Some(cause),
+            }
         }
+        let learned = match self.table.as_deref() {
+            Some(Table::Classifier(learned) | Table::Embeddings { fallback: Some(learned), .. }) => Some(learned),
+            _ => None,
+        };
+        let mut all = Vec::new();
+        for text in texts {
+            all.push(Labelled {
+                given: self.labelling.label(learned, text),
+                fit: learned.map_or(0, |_| self.fit),
+                model: None,
+                fallback: fallback.clone(),
+            });
+            tokio::task::coop::consume_budget().await;
+        }
+        all
+    }
+
+    async fn by_embeddings(
+        &self,
+        texts: &[String],
+        endpoint: &Embeddings,
+        descriptions: &Descriptions,
+        since: Instant,
+    ) -> Result<Vec<Labelled>, Unavailable> {
+        let written: Vec<_> = texts.iter().map(String::as_str).filter(|text| !text.is_empty()).collect();
+        let (described, embeddings) = endpoint.embed_promptly(&written, descriptions, since).await?;
+        let examples = match self.table.as_deref() {
+            Some(Table::Embeddings { examples, .. }) => {
+                check_model(&examples.model, &described.model).map(|()| examples)?
+            }
+            _ => &ExampleSums::default(),
+        };
+        let centroids = Centroids::new(self.labelling, &described.embeddings, examples);
+        let mut labelled = written.iter().zip(embeddings).map(|(text, embedding)| Labelled {
+            given: centroids.label(text, &embedding),
+            fit: self.fit,
+            model: Some(described.model.name.clone()),
+            fallback: None,
+        });
+        Ok(texts
+            .iter()
+            .map(|text| if text.is_empty() { Labelled::default() } else { labelled.next().unwrap_or_default() })
+            .collect())
     }
 }
 
-/// Labels the events that classifiers name, unless their senders have.
-pub(super) async fn add(store: &DefinitionStore, events: &mut [IngestEvent]) {
-    let library = store.newest();
-    for (id, classifier) in &library.current().classifiers {
-        let lacks_labels = |event: &&mut Event| {
-            classifier.events.contains(&event.name) && event.context.at([CLASSIFIERS, id.as_str()]).is_none()
-        };
-        let unlabelled: Vec<_> = events.iter_mut().map(|it| &mut it.event).filter(lacks_labels).collect();
-        if unlabelled.is_empty() {
-            continue;
+impl LocalEvents {
+    /// The customers whose events wait for the embeddings endpoint. An opt-out never does, nor do the events around it, whose order counts.
+    pub(super) fn customers_to_embed(&self, events: &[IngestEvent]) -> BTreeSet<CustomerId> {
+        let mut customers = BTreeSet::new();
+        let library = self.definitions.newest();
+        for (id, classifier) in
+            library.current().classifiers.iter().filter(|(_, classifier)| {
+                classifier.labelling.descriptions.is_some() && self.embeddings.is_configured()
+            })
+        {
+            customers.extend(
+                events
+                    .iter()
+                    .filter(|one| lacks_labels(&one.event, id.as_str(), classifier) && self.may_embed(&one.event))
+                    .map(|one| one.customer.clone()),
+            );
         }
-        // An event may be an opt-out, so it never waits for a table that cannot be read.
-        let labeller = Labeller::of(store, id.as_str(), &classifier.labelling).await.unwrap_or_else(|error| {
-            tracing::warn!(classifier = %id, %error, "events are labelled by word lists only");
-            Labeller { labelling: &classifier.labelling, table: None }
-        });
-        for event in unlabelled {
-            let texts: Vec<_> = classifier.text.iter().flat_map(|path| path.texts(&event.properties)).collect();
-            store_in(event, id.as_str(), labeller.label(&texts.join("\n")));
-            tokio::task::coop::consume_budget().await;
+        for IngestEvent { customer, event } in events {
+            if customers.contains(customer)
+                && matches!(baton_customer::statement_of(event, self.customers.clock.now()), Ok(Some(stated)) if stated.value.is_opt_out())
+            {
+                customers.remove(customer);
+            }
+        }
+        customers
+    }
+
+    /// Labels the events that classifiers name, unless their senders have.
+    pub(super) async fn add_labels(&self, events: &mut [IngestEvent], may_wait: bool) {
+        let library = self.definitions.newest();
+        let since = Instant::now();
+        for (id, classifier) in &library.current().classifiers {
+            let unlabelled = events
+                .iter_mut()
+                .map(|one| &mut one.event)
+                .filter(|event| lacks_labels(event, id.as_str(), classifier));
+            let (embedded, others): (Vec<_>, Vec<_>) = unlabelled.partition(|event| may_wait && self.may_embed(event));
+            if embedded.is_empty() && others.is_empty() {
+                continue;
+            }
+            // An event may be an opt-out, so it never waits for a table that cannot be read.
+            let labeller =
+                Labeller::of(&self.definitions, id.as_str(), &classifier.labelling).await.unwrap_or_else(|error| {
+                    tracing::warn!(classifier = %id, %error, "events are labelled without the fit");
+                    Labeller { labelling: &classifier.labelling, fit: 0, table: None }
+                });
+            for (events, endpoint) in [(embedded, Some(&*self.embeddings)), (others, None)] {
+                let texts: Vec<_> = events.iter().map(|event| classifier.text_of(event)).collect();
+                let results = labeller.label(&texts, endpoint, since).await;
+                for (event, labelled) in events.into_iter().zip(results) {
+                    store_in(event, id.as_str(), labelled);
+                }
+            }
         }
     }
+
+    /// Whether an event's text may leave the node: it is no keyword, and can still trigger a journey.
+    fn may_embed(&self, event: &Event) -> bool {
+        let is_old = event.timestamp.is_some_and(|at| {
+            self.customers.clock.now().duration_since(at) > self.customers.settings().trigger_max_age
+        });
+        let is_keyword = event.name.as_str() == MESSAGE_RECEIVED && event.properties.contains("keyword");
+        !(event.historical || is_old || is_keyword)
+    }
+}
+
+fn lacks_labels(event: &Event, id: &str, classifier: &Classifier) -> bool {
+    classifier.events.contains(&event.name) && event.context.at([CLASSIFIERS, id]).is_none()
 }
 
 /// An event that would become too large with them stays without labels.
-fn store_in(event: &mut Event, classifier: &str, (fit, given): (u32, Vec<Given>)) {
+fn store_in(event: &mut Event, classifier: &str, Labelled { given, fit, model, fallback }: Labelled) {
     let list = |texts: Vec<String>| Value::List(texts.into_iter().map(Value::String).collect());
-    let labels = list(given.iter().map(|it| it.label.clone()).collect());
-    let words = Value::Map(given.into_iter().map(|it| (it.label, list(it.words))).collect());
-    let result = [("labels", labels), ("words", words), ("fit", i64::from(fit).into())];
+    let map = |fields: Vec<(&str, Value)>| {
+        Value::Map(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+    };
+    let similarity = |label: &Given| {
+        let Similarity { value, runner_up, runner_up_value } = label.similarity.clone()?;
+        Some((
+            label.label.clone(),
+            map(vec![
+                ("value", Value::Double(value)),
+                ("runner_up", Value::String(runner_up)),
+                ("runner_up_value", Value::Double(runner_up_value)),
+            ]),
+        ))
+    };
+    let mut result =
+        vec![("labels", list(given.iter().map(|label| label.label.clone()).collect())), ("fit", i64::from(fit).into())];
+    if let Some(model) = model {
+        result.extend([
+            ("model", Value::String(model)),
+            ("similarity", Value::Map(given.iter().filter_map(similarity).collect())),
+        ]);
+    }
+    result.extend(fallback.map(|_| ("fallback", Value::Bool(true))));
+    result.push(("words", Value::Map(given.into_iter().map(|label| (label.label, list(label.words))).collect())));
     let mut all = if let Some(Value::Map(all)) = event.context.get(CLASSIFIERS) { all } else { Fields::new() };
-    all.insert(
-        classifier.to_owned(),
-        Value::Map(result.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()),
-    );
+    all.insert(classifier.to_owned(), map(result));
     let context = event.context.with(CLASSIFIERS, Value::Map(all));
     if event.weight() - event.context.weight() + context.weight() <= Event::WEIGHT_MAX {
         event.context = context;

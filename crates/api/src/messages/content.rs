@@ -71,6 +71,17 @@ impl MessageService {
         }
     }
 
+    /// What a sent message said, if that is known without a replay.
+    pub(crate) async fn stored_content(
+        &self,
+        customer: &CustomerId,
+        record: &baton_model::send::Send,
+    ) -> Option<pb::MessageContent> {
+        let inputs = self.render_inputs(customer, record.id).await.ok()??;
+        let kind = inputs.channel_kind;
+        self.written(customer, inputs.into_permit(record), kind, record.counted_at()).await.ok()
+    }
+
     pub(super) async fn render_inputs(
         &self,
         customer: &CustomerId,

@@ -6,11 +6,16 @@ use std::sync::Arc;
 use baton_jobs::models::{Fitted, Model};
 use baton_jobs::unknown;
 use baton_journey::classifier::{Classifier, LABELS_MAX, check_label};
-use baton_learning::classifier::{Example, Labelling, train};
+use baton_learning::classifier::embedding::{self, ExampleSums, Similarity};
+use baton_learning::classifier::{Example, Labelling, is_clearly_better, train};
+use baton_learning::fit::Quality;
 use baton_learning::{Fit, Table};
+use baton_model::email_reply::own_text;
+use baton_ports::errors::AskError;
 use baton_rpc::request::{RequestError, wrong};
 use baton_rpc::status::Failure;
 use baton_wire::pb::v1 as pb;
+use tokio::time::Instant;
 
 use super::ModelService;
 use crate::blocking;
@@ -24,25 +29,84 @@ impl ModelService {
         let (library, classifier) = (self.store().newest(), self.classifier(&request.id)?);
         let (model, examples) =
             (Model::named(library.current(), &request.id)?, examples(request.examples, &classifier.labelling)?);
-        let observations = examples.len() as u64;
+        let mut fit = Box::new(Fit { observations: examples.len() as u64, ..model.next_fit() });
+        let by_embeddings = self.fit_embeddings(&examples, &classifier).await?;
+        let is_required =
+            classifier.labelling.descriptions.as_ref().is_some_and(|descriptions| descriptions.is_required);
         let learn = move || {
-            train(examples, &classifier.labelling).map(|(it, quality)| (Table::Classifier(it).encode(), quality))
+            let table;
+            (table, fit.quality) = match (train(examples, &classifier.labelling), by_embeddings) {
+                (Ok((words, quality)), other)
+                    if other
+                        .as_ref()
+                        .is_none_or(|(_, other)| !is_required && is_clearly_better(&quality[0], other[0].fit)) =>
+                {
+                    (Table::Classifier(words), quality)
+                }
+                (words, Some((examples, quality))) => {
+                    fit.embedding_model = Some(examples.model.name.clone());
+                    (Table::Embeddings { examples, fallback: words.ok().map(|(words, _)| words) }, quality)
+                }
+                (words, None) => return Fitted::TooLittleData(words.err().unwrap_or_default()),
+            };
+            Fitted::WithTable { fit, table: table.encode() }
         };
-        let fitted = match blocking(learn).await? {
-            Ok((table, quality)) => {
-                Fitted::WithTable { fit: Box::new(Fit { observations, quality, ..model.next_fit() }), table }
-            }
-            Err(lack) => Fitted::TooLittleData(lack),
-        };
+        let fitted = blocking(learn).await?;
         self.models.submit(&model, fitted).await
+    }
+
+    async fn fit_embeddings(
+        &self,
+        examples: &[Example],
+        classifier: &Arc<Classifier>,
+    ) -> Result<Option<(ExampleSums, Vec<Quality>)>, Failure> {
+        let descriptions = classifier
+            .labelling
+            .descriptions
+            .as_ref()
+            .filter(|descriptions| descriptions.is_required || self.embeddings.is_configured());
+        let Some(descriptions) = descriptions.filter(|_| examples.iter().any(|example| !example.labels.is_empty()))
+        else {
+            return Ok(None);
+        };
+        let sample = embedding::sample(examples);
+        let texts: Vec<_> = sample.iter().map(|example| example.text.as_str()).collect();
+        let (described, embeddings) = self
+            .embeddings
+            .embed(&texts, descriptions)
+            .await
+            .map_err(|cause| AskError::NotYet { reason: cause.to_string() })?;
+        let cases: Vec<_> = sample.into_iter().zip(embeddings).collect();
+        let classifier = Arc::clone(classifier);
+        Ok(Some(
+            blocking(move || {
+                embedding::train(&cases, &classifier.labelling, &described.embeddings, described.model.clone())
+            })
+            .await?,
+        ))
     }
 
     pub(super) async fn classify_here(&self, request: &pb::ClassifyRequest) -> Result<pb::ClassifyResponse, Failure> {
         let classifier = self.classifier(&request.id)?;
-        let (fit, given) = Labeller::of(self.store(), &request.id, &classifier.labelling).await?.label(&request.text);
+        let labeller = Labeller::of(self.store(), &request.id, &classifier.labelling).await?;
+        let result = labeller
+            .label(&[own_text(&request.text)], Some(&self.embeddings), Instant::now())
+            .await
+            .pop()
+            .unwrap_or_default();
+        let labels =
+            result.given.into_iter().map(|given| pb::GivenLabel {
+                name: given.label,
+                words: given.words,
+                similarity: given.similarity.map(|Similarity { value, runner_up, runner_up_value }| {
+                    pb::LabelSimilarity { value, runner_up, runner_up_value }
+                }),
+            });
         Ok(pb::ClassifyResponse {
-            fit,
-            labels: given.into_iter().map(|it| pb::GivenLabel { name: it.label, words: it.words }).collect(),
+            fit: result.fit,
+            labels: labels.collect(),
+            embedding_model: result.model.unwrap_or_default(),
+            fallback_reason: crate::text(result.fallback),
         })
     }
 
@@ -79,7 +143,7 @@ fn examples(uploaded: Vec<pb::Example>, labelling: &Labelling) -> Result<Vec<Exa
         if names.len() > LABELS_MAX {
             return Err(bad(format!("there are more than {LABELS_MAX} labels: combine some")));
         }
-        examples.push(Example { labels, text });
+        examples.push(Example { labels, text: Some(own_text(&text)).filter(|own| !own.is_empty()).unwrap_or(text) });
     }
     if examples.len() * names.len() > WORK_MAX {
         return Err(wrong(

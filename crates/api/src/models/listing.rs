@@ -33,6 +33,11 @@ impl ModelService {
                     Learner::Split(adaptive) => split(&model, adaptive),
                     Learner::Engagement => engagement(&model),
                     Learner::Score(prediction) => score(&model, prediction),
+                    Learner::Classifier(classifier)
+                        if classifier.labelling.descriptions.is_some() && self.embeddings.is_configured() =>
+                    {
+                        self.with_table(&model, "its descriptions and word lists").await?
+                    }
                     Learner::Classifier(_) => self.with_table(&model, "its word lists").await?,
                     Learner::Recommender(_) => self.with_table(&model, "the items in its `fallback`").await?,
                 }
@@ -46,6 +51,11 @@ impl ModelService {
         Ok(match (table.as_ref().map(|(_, table)| &**table), model.learner) {
             (Some(Table::Classifier(learned)), Learner::Classifier(_)) => pb::Model {
                 labels: learned.labels.iter().map(|it| (it.name.clone(), it.examples)).collect(),
+                ..Default::default()
+            },
+            (Some(Table::Embeddings { examples, .. }), Learner::Classifier(_)) => pb::Model {
+                labels: examples.labels.iter().map(|(name, (count, _))| (name.clone(), *count)).collect(),
+                embedding_model: examples.model.name.clone(),
                 ..Default::default()
             },
             (Some(Table::Recommender(_)), Learner::Recommender(_)) => pb::Model::default(),

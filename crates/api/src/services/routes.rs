@@ -10,6 +10,7 @@ use baton_wire::pb::v1::approval_service_server::{self, ApprovalServiceServer};
 use baton_wire::pb::v1::broadcast_service_server::{self, BroadcastServiceServer};
 use baton_wire::pb::v1::catalog_service_server::{self, CatalogServiceServer};
 use baton_wire::pb::v1::contact_service_server::{self, ContactServiceServer};
+use baton_wire::pb::v1::conversation_service_server::{self, ConversationServiceServer};
 use baton_wire::pb::v1::customer_service_server::{self, CustomerServiceServer};
 use baton_wire::pb::v1::definition_service_server::{self, DefinitionServiceServer};
 use baton_wire::pb::v1::draft_service_server::{self, DraftServiceServer};
@@ -29,6 +30,7 @@ use baton_wire::pb::v1::sync_service_server::{self, SyncServiceServer};
 use super::Api;
 use crate::broadcasts::BroadcastService;
 use crate::contacts::ContactService;
+use crate::conversations::ConversationService;
 use crate::drafts::DraftService;
 use crate::feed::FeedService;
 use crate::images::ImageService;
@@ -61,6 +63,9 @@ impl Api {
                     add!(ContactServiceServer, ContactService(self.customers(port)));
                 }
                 image_service_server::SERVICE_NAME => add!(ImageServiceServer, ImageService(self.definitions(port))),
+                conversation_service_server::SERVICE_NAME => {
+                    add!(ConversationServiceServer, ConversationService { messages: self.messages(port) });
+                }
                 approval_service_server::SERVICE_NAME => add!(ApprovalServiceServer, self.approvals(port)),
                 journey_service_server::SERVICE_NAME => add!(JourneyServiceServer, self.journeys(port)),
                 insight_service_server::SERVICE_NAME => add!(InsightServiceServer, InsightService(self.journeys(port))),

@@ -14,7 +14,7 @@ use super::{graph, journey, split, starters, template};
 use crate::parts::text::{prose, spaced};
 
 /// The field of each kind, the id of a new step, its label and its description.
-const KINDS: [(&str, &str, &str, &str); 9] = [
+const KINDS: [(&str, &str, &str, &str); 10] = [
     ("message", "message", "Send a message", "An email, SMS, push notification or other message."),
     ("delay", "wait", "Wait", "For a while, or until a time of day."),
     (
@@ -28,6 +28,7 @@ const KINDS: [(&str, &str, &str, &str); 9] = [
     ("split", "test", "A/B test", "Divide customers at random, and compare the results."),
     ("list", "list", "Add to a list", "Mark the customer for segments and other journeys."),
     ("approval", "approval", "Ask a person", "Wait until a colleague approves or rejects."),
+    ("escalate", "hand-over", "Hand over", "Open the customer’s conversation, and wait until a colleague closes it."),
     ("exit", "exit", "Exit", "End the journey here."),
 ];
 
@@ -74,6 +75,7 @@ pub(super) fn add(draft: &mut Draft, file: &str, edge: &str, kind: &str) -> Resu
             json!({"experiment": long_id, "variants": [{"id": "a", "weight": 0.5, "then": ""}, {"id": "b", "weight": 0.5, "then": ""}]})
         }
         "list" => json!({"add": ""}),
+        "escalate" => json!({"to": "", "pause": "non_transactional"}),
         "approval" => json!({"who": ""}),
         _ => json!("completed"),
     };
@@ -151,6 +153,10 @@ fn of_kind(form: &Form<'_>, here: &str, step: &Value) -> Markup {
             (form.others(&whole, "experiment variants"))
         },
         "list" if body.get("add").is_some() => (form.text(Codec::Required, &at("add"), "List")),
+        "escalate" => {
+            (form.text(Codec::Required, &at("to"), "Team"))
+            (form.select(Codec::Optional, &at("pause"), "Meanwhile", &[("non_transactional", "Send only transactional messages"), ("", "Keep sending")]))
+        },
         "approval" => { (form.text(Codec::Required, &at("who"), "Person or team")) (form.duration(&at("timeout"), "Wait at most")) },
         "exit" => (form.text(Codec::Required, &if body.is_object() { at("reason") } else { whole.clone() }, "Reason")),
         _ => (form.only_yaml(&whole)),

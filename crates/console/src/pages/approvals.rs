@@ -71,7 +71,13 @@ fn card(forms: Forms<'_>, approval: &pb::Approval) -> Markup {
                 }
             }
             (fields(&shown))
-            (forms.of(Act::Approve, &[("customer", &approval.customer_id), ("id", &approval.id)], &inputs))
+            @if let Some(conversation) = &approval.conversation {
+                p { bdi { (conversation.excerpt) } }
+                p { a.button href=(Address::conversation(&approval.customer_id)) { "Open the conversation" } }
+            }
+            @if !approval.conversation.as_ref().is_some_and(|conversation| conversation.pauses) {
+                (forms.of(Act::Approve, &[("customer", &approval.customer_id), ("id", &approval.id)], &inputs))
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 pub(crate) mod contact;
 mod life;
 pub(super) mod merge;
-mod side;
+pub(super) mod side;
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};

@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use baton_journey::library::Library;
+use baton_model::conversation::REPLY;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::selection::Selection;
 use baton_model::text_id::TemplateId;
-use baton_ports::channel::{RenderError, RenderRequest, Rendered, Renderer};
+use baton_model::value::Fields;
+use baton_ports::channel::{Email, Extras, Form, Note, RenderError, RenderRequest, Rendered, Renderer};
 use baton_templates::TemplateSet;
 
 use super::template_sources::template_source;
@@ -58,10 +60,46 @@ impl Templates {
 
 impl Renderer for Templates {
     fn reads(&self, version: DefinitionsVersion, template: &TemplateId) -> Selection {
+        if template.as_str() == REPLY {
+            let mut reads = Selection::default();
+            reads.add(["context"]);
+            return reads;
+        }
         self.compiled(template, version).map_or(Selection::All, |set| set.reads(template))
     }
 
     fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
+        if request.template.as_str() == REPLY {
+            return Ok(reply(request));
+        }
         self.compiled(&request.template, request.version)?.render(request)
     }
+}
+
+/// An agent's reply, from the properties of its event. No template takes part, so its text stays text.
+fn reply(request: &RenderRequest) -> Rendered {
+    let property = |name: &str| Some(request.variables.context.get(name)?.as_str()?.to_owned());
+    let to = request.to.clone();
+    if matches!(request.form, Form::Note) {
+        return Rendered::Note(Note {
+            to,
+            title: None,
+            body: property("text").unwrap_or_default(),
+            data: Fields::new(),
+            held: None,
+        });
+    }
+    let headers = [("In-Reply-To", "in_reply_to"), ("References", "references")]
+        .into_iter()
+        .filter_map(|(header, name)| Some((header.to_owned(), property(name)?)));
+    Rendered::Email(Email {
+        from: property("from"),
+        reply_to: property("reply_to"),
+        to,
+        unsubscribe: None,
+        subject: property("subject").unwrap_or_default(),
+        text: property("text"),
+        html: None,
+        extras: Box::new(Extras { headers: headers.collect(), ..Extras::default() }),
+    })
 }

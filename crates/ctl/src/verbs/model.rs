@@ -99,9 +99,7 @@ impl ModelVerb {
                 let request = pb::ClassifyRequest { workspace: 0, id, text };
                 let call = async |node: Node, request| node.models().classify(request).await;
                 let given = client.ask(request, call).await.map_err(failed)?;
-                let rows = given.labels.iter().map(|label| [label.name.clone(), label.words.join(", ")]);
-                let text = filled(["LABEL", "BECAUSE OF"], rows).unwrap_or_else(|| "no label".to_owned());
-                return Ok(Answer::new(json::from_pb(&given), text));
+                return Ok(Answer::new(json::from_pb(&given), labelled(&given)));
             }
             Self::Recommend { id, customer, items, count } => {
                 let request = pb::RecommendRequest {
@@ -131,6 +129,24 @@ fn failed(status: Status) -> Failure {
     match status.code() {
         Code::NotFound => Failure { advice: "see `baton model list`".to_owned(), ..status.into() },
         _ => status.into(),
+    }
+}
+
+fn labelled(given: &pb::ClassifyResponse) -> String {
+    let similar = |pb::LabelSimilarity { value, runner_up, runner_up_value }| {
+        format!(
+            "similarity {value:.2}, ahead of {} with {runner_up_value:.2}",
+            if runner_up.is_empty() { "no label" } else { &runner_up }
+        )
+    };
+    let rows = given.labels.iter().cloned().map(|label| {
+        [label.name, label.words.into_iter().chain(label.similarity.map(similar)).collect::<Vec<_>>().join(", ")]
+    });
+    let text = filled(["LABEL", "BECAUSE OF"], rows).unwrap_or_else(|| "no label".to_owned());
+    if given.fallback_reason.is_empty() {
+        text
+    } else {
+        format!("{text}\nonly words were read, because {}", given.fallback_reason)
     }
 }
 

@@ -43,7 +43,7 @@ fn waits(turn: &Turn<'_>, id: EnrolmentId) -> bool {
     turn.enrolment(id).is_some_and(|enrolment| enrolment.held.is_none() && asks(&enrolment.position.waiting))
 }
 
-fn answer(turn: &mut Turn<'_>, id: EnrolmentId, said: &Said) {
+pub(super) fn answer(turn: &mut Turn<'_>, id: EnrolmentId, said: &Said) {
     let Some(enrolment) = turn.enrolment(id) else { return };
     let (position, journey) = (enrolment.position.clone(), turn.journey_of(enrolment));
     let found = journey.as_ref().and_then(|journey| Some((journey, journey.find(&position.step)?.1)));

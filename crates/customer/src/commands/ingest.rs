@@ -16,15 +16,12 @@ use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::JourneyId;
 
-use crate::phases::goals;
-use crate::phases::{fire, measures, pass};
+use crate::phases::{fire, goals, measures, pass};
 use crate::profile::{self, Moment};
 use crate::stimulus::Stimulus;
 use crate::turn::{GivenUp, Turn};
-use crate::unsigned::was_unsigned;
-use crate::unsigned::{self, is_unsigned};
-use crate::{Answer, IngestAnswer, Input, Rejection};
-use crate::{merge, provenance};
+use crate::unsigned::{self, is_unsigned, was_unsigned};
+use crate::{Answer, IngestAnswer, Input, Rejection, merge, provenance};
 pub(crate) use placing::{Placed, place};
 
 /// Takes an event.
@@ -53,6 +50,7 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
             goals::reach_late(turn, &stored);
         }
     } else {
+        crate::conversation::receive(turn, &stored);
         pass::react(turn, Stimulus::Event(stored));
     }
     if let Some(merge) = merge {
@@ -196,7 +194,7 @@ fn record_opt_out(turn: &mut Turn<'_>, event: &Event, placed: Placed) -> Result<
 }
 
 /// Adds the event to the history and opens it as an input.
-fn store(turn: &mut Turn<'_>, mut event: Event, placed: Placed) -> Arc<StoredEvent> {
+pub(super) fn store(turn: &mut Turn<'_>, mut event: Event, placed: Placed) -> Arc<StoredEvent> {
     let traits = std::mem::take(&mut event.traits);
     turn.log.share_name(&mut event.name);
     let stored = Arc::new(stored(event, placed, turn.state.head.next_input, turn.at));

@@ -240,17 +240,17 @@ fn assemble(
             !provenance.is_guest() && send.kind.is_to_customer() && consent(tracking) == Some(Consent::Granted)
         })
         .cloned();
-    let Some(journey) = journey else {
+    if journey.is_none() && !send.kind.is_reply() {
         return PermitAnswer::Refused(Reason::new(
             ReasonCode::Internal,
             "the message's version is no longer available",
         ));
-    };
-    let step = journey.find(&send.kind.step).map(|(_, step)| &step.kind);
+    }
+    let step = journey.as_ref().and_then(|journey| journey.find(&send.kind.step)).map(|(_, step)| &step.kind);
     let (mut vars, mut other) = (defaults, None);
     if let Some(StepKind::Message(message)) = step {
         let view = View {
-            journey: Some(&journey),
+            journey: journey.as_deref(),
             provenance: Some(&provenance),
             context: carried.map(Carried::context),
             ..View::default()
@@ -264,7 +264,9 @@ fn assemble(
         add_own_items(turn, definitions, template, &mut vars);
     }
     let call = match step {
-        Some(StepKind::Call(call)) => Some(call::request(turn, call, &journey, send.enrolment)),
+        Some(StepKind::Call(call)) => {
+            journey.as_ref().map(|journey| call::request(turn, call, journey, send.enrolment))
+        }
         _ => None,
     };
     let (providers, (token, device)) = (providers(turn, &send), device(turn, &send).unzip());

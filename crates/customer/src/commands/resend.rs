@@ -44,6 +44,11 @@ pub(super) fn run(
     let Some(known) = turn.state.ledger.get(send) else {
         return Err(GivenUp::Unknown);
     };
+    if known.kind.is_reply() {
+        return Err(GivenUp::Refused(
+            "the message is an agent's reply: write a new one in the conversation".to_owned(),
+        ));
+    }
     let is_retry = again == send.retry();
     if is_retry { check_retry(turn, &known) } else { check_resend(turn, &known) }.map_err(GivenUp::Refused)?;
     if turn.state.ledger.pending().len() >= Ledger::PENDING_MAX {

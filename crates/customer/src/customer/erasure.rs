@@ -167,6 +167,7 @@ impl Customer {
             records: state.enrolments.live.values().map(exited).collect(),
             memberships: memberships.collect(),
             approvals: Enrolments::default().approvals_since(&state.enrolments),
+            queue: Enrolments::default().queue_change_since(&state.enrolments),
             addresses: AddressChange::between(&state.profile, &Profile::default()),
             timers: state
                 .timers

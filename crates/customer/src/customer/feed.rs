@@ -6,8 +6,9 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use baton_governance::Ledger;
+use baton_model::conversation::{AgentAction, channel_type_of};
 use baton_model::decision::{Enrolled, Verdict};
-use baton_model::history::InputNumber;
+use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::profile::Profile;
 use baton_model::send::Send;
 use baton_model::small_map::SmallMap;
@@ -51,6 +52,8 @@ pub enum FeedItem {
     Erased,
     /// Something else has changed that syncs depend on, such as whether the customer is parked.
     Eligibility,
+    /// The conversation has changed, by the event of this input if there is one.
+    Conversation(Option<InputNumber>),
 }
 
 /// A message after a change.
@@ -120,6 +123,7 @@ impl Customer {
         items.extend(state.segments.members.keys().cloned().map(FeedItem::SegmentEntered));
         items.extend(state.enrolments.live.values().map(|live| FeedItem::JourneyEntered(live.enrolled())));
         items.extend(state.ledger.sends().iter().map(message));
+        items.extend(state.enrolments.conversation.as_ref().map(|_| FeedItem::Conversation(None)));
         items
     }
 
@@ -155,6 +159,14 @@ impl Customer {
                 }
             }
         }
+        if state.enrolments.conversation != before.enrolments.conversation {
+            let is_part = |event: &StoredEvent| {
+                channel_type_of(event).is_some() || AgentAction::of(&event.name, &event.context).is_some()
+            };
+            let cause =
+                decision.history.iter().find(|row| matches!(&row.input, Input::Event { event, .. } if is_part(event)));
+            items.push(FeedItem::Conversation(cause.map(|row| row.number)));
+        }
         if has_changed(SectionSet::LEDGER) {
             items.extend(state.ledger.sends().changed_since(before.ledger.sends()).map(message));
         }
@@ -166,7 +178,12 @@ impl FeedItem {
     pub fn affects_syncs(&self) -> bool {
         !matches!(
             self,
-            Self::Event(_) | Self::Outcome(_) | Self::Message(_) | Self::JourneyEntered(_) | Self::JourneyExited { .. }
+            Self::Event(_)
+                | Self::Outcome(_)
+                | Self::Message(_)
+                | Self::Conversation(_)
+                | Self::JourneyEntered(_)
+                | Self::JourneyExited { .. }
         )
     }
 }

@@ -81,6 +81,9 @@ fn complete(turn: &mut Turn<'_>, claim: Claim, state: &Handover) {
 
     profile::absorb(turn, &state.profile, secondary.is_visitor());
     absorb_sends(turn, state);
+    if let Some(theirs) = state.enrolments.conversation.clone() {
+        crate::conversation::absorb(turn, *theirs);
+    }
     inherit_segments(turn, state);
     let announced = turn.inner.len();
     segments::update(turn);

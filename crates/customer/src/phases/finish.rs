@@ -36,6 +36,7 @@ pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<Finished, GivenUp> {
             format!("{document}: a rule is too expensive and has no value"),
         ));
     }
+    crate::conversation::finish(turn);
     let removed = retention::apply(turn);
     // Earlier formats do not store which segments have no value, so the next decision finds that out again.
     let is_unstored =

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::conversation::Conversation;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Run};
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::{CorrelationKey, JourneyId};
@@ -9,7 +10,7 @@ use baton_model::value::Packed;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
-use crate::{Analytics, ApprovalChange, Enrolment, Experiments, RunCounts, Waiting};
+use crate::{Analytics, ApprovalChange, Enrolment, Experiments, QueueChange, RunCounts, Waiting};
 
 /// The enrolments section of a customer.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -36,6 +37,8 @@ pub struct Enrolments {
     pub experiments: Experiments,
     /// What statistics remember.
     pub analytics: Analytics,
+    /// The conversation with support, which `escalate` steps open and wait for.
+    pub conversation: Option<Box<Conversation>>,
 }
 
 /// What at most one live enrolment is allowed for.
@@ -103,6 +106,12 @@ impl Enrolments {
     /// The highest run number that any enrolment has had.
     pub(crate) fn highest_run(&self) -> Run {
         self.runs.iter().map(|(.., runs)| runs.last).fold(self.runs_floor, Ord::max)
+    }
+
+    /// How the conversation's row in the queue has changed since it was `before`.
+    pub(crate) fn queue_change_since(&self, before: &Self) -> Option<Box<QueueChange>> {
+        let [before, after] = [before, self].map(|state| state.conversation.as_deref().map(Conversation::queue_entry));
+        (before != after).then(|| Box::new(QueueChange { before, after }))
     }
 
     /// Who began and who ceased to wait for a person since it was `before`.

@@ -38,6 +38,9 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, approval: &Appr
     if let Some(deadline) = deadline.filter(|deadline| super::is_past(*deadline, visiting.position.base, turn.due)) {
         return timed_out(visiting, approval, deadline);
     }
+    if approval.is_escalation {
+        crate::conversation::escalate(turn, visiting.journey, approval, deadline);
+    }
     if approval.pauses_customer {
         hold(turn, visiting.journey, approval, deadline);
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use baton_governance::{Decided, Holds, Ledger, OutboxChange, World};
+use baton_model::conversation::Conversation;
 use baton_model::decision::{SendFate, Verdict};
 use baton_model::format::Format;
 use baton_model::ids::{EnrolmentId, SendId, Visit};
@@ -41,6 +42,7 @@ impl Turn<'_> {
             provenance: &|id| enrolments.live.get(&id).map(Enrolment::provenance).unwrap_or_default(),
             capabilities: &settings.capabilities,
             holds: Holds {
+                conversation: enrolments.conversation.as_deref().and_then(Conversation::pause),
                 cluster: settings.cluster_hold.as_ref(),
                 journeys: &settings.journey_holds,
                 channels: &settings.channel_holds,

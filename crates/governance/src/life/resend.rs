@@ -9,6 +9,8 @@ use baton_model::decision::Check;
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Rare, Send, SendState};
+use baton_model::text_id::ChannelId;
+use jiff::Timestamp;
 
 use super::alternate;
 use super::transition::transition;
@@ -61,4 +63,21 @@ pub fn retry_failed(
     Arc::make_mut(ledger).put_resend(send.clone(), Resend { of: failed.id, carried: Some(carried) });
     let link = Check { name: "failed_before".to_owned(), passed: true, detail: failed.id.to_string(), explain: None };
     Some(transition(send, None, vec![link], ledger, world))
+}
+
+/// Adds a message that no enrolment sends, such as an agent's reply. Its time to wait counts from `defer_base`. It is deferred, and the next
+/// [`decide`](crate::decide) runs the pipeline.
+pub fn send_detached(
+    intent: &Intent,
+    channel: &ChannelId,
+    carried: Carried,
+    defer_base: Timestamp,
+    ledger: &mut Arc<Ledger>,
+    world: &World<'_>,
+) -> Option<(SendId, Decided)> {
+    let message = world.messages.message(intent.version, &intent.journey, &intent.step)?;
+    let reason = Reason::new(ReasonCode::Operator, "written by an agent");
+    let send = Send { defer_base, ..alternate::first(intent, channel, &message, reason, world) };
+    Arc::make_mut(ledger).put_resend(send.clone(), Resend { of: send.id, carried: Some(carried) });
+    Some((send.id, transition(send, None, Vec::new(), ledger, world)))
 }

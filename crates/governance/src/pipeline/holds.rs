@@ -17,7 +17,12 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
     let Subject { send, world, .. } = subject;
     let holds = [
         ("cluster", ReasonCode::KillSwitch, world.holds.cluster),
-        ("customer", ReasonCode::Paused, world.profile.pause.as_ref()),
+        ("customer", ReasonCode::Paused, world.profile.pause.as_ref().filter(|_| !send.kind.is_reply())),
+        (
+            "customer",
+            ReasonCode::Paused,
+            world.holds.conversation.filter(|_| send.kind.category != Category::Transactional),
+        ),
         ("journey", ReasonCode::Paused, world.holds.journeys.get(&send.kind.journey)),
         ("channel", ReasonCode::Paused, world.holds.channels.get(&send.kind.channel)),
     ];
@@ -26,6 +31,8 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
         let Some(hold) = hold.filter(|hold| holds_at(hold, subject)) else {
             continue;
         };
+        // A pause would stop the clock of a reply, which must not outlast its window.
+        let code = if send.kind.is_reply() { ReasonCode::KillSwitch } else { code };
         let detail = format!("{what} paused by {}: {}", hold.by, hold.reason);
         checks.push(refused(NAME, &detail));
         Refusal::join(

@@ -1,5 +1,6 @@
 //! Row 3: the channel reaches the customer and carries messages of this role and topic.
 
+use baton_model::conversation::REPLY;
 use baton_model::decision::Check;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::SendKind;
@@ -81,12 +82,15 @@ fn reaches<'w>(
     let Some(known) = world.taxonomy.channels.get(channel) else {
         return no(ReasonCode::Unreachable, format!("channel `{channel}` is no longer published"));
     };
-    let carried = known.roles.is_empty() || role.is_some_and(|role| known.roles.iter().any(|known| known == role));
+    // An agent replies where the customer has written, whatever journeys may send there.
+    let is_reply = message.template.as_str() == REPLY;
+    let carried =
+        is_reply || known.roles.is_empty() || role.is_some_and(|role| known.roles.iter().any(|known| known == role));
     if !carried {
         let role = role.map_or("without a role".to_owned(), |role| format!("with role `{role}`"));
         return no(ReasonCode::ChannelRole, format!("`{channel}` does not allow messages {role}"));
     }
-    if let Some(policy) = channel_role::forbids(applicable(world, message), channel, role) {
+    if let Some(policy) = channel_role::forbids(applicable(world, message), channel, role).filter(|_| !is_reply) {
         let role = role.map_or("without a role".to_owned(), |role| format!("with role `{role}`"));
         let detail = format!("policy `{}` does not allow messages {role} on `{channel}`", policy.id);
         return Err((Some(policy), Reason::new(ReasonCode::ChannelRole, detail)));

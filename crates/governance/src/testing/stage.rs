@@ -202,6 +202,7 @@ impl Stage {
             messages: &self.messages,
             capabilities: &self.capabilities,
             holds: Holds {
+                conversation: None,
                 cluster: self.cluster_hold.as_ref(),
                 journeys: &self.journey_holds,
                 channels: &self.channel_holds,

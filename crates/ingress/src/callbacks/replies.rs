@@ -1,14 +1,15 @@
-//! What customers write. A keyword holds for the number; everything is an event of those who have the address.
+//! What customers write. A keyword holds for the number; everything is an event of the customer who has the address.
 
 use std::sync::Arc;
 
 use baton_api::customers::addresses::Holders;
 use baton_api::messages::opt_outs::OptOutRequest;
 use baton_api::messages::reports::OutcomeReport;
-use baton_api::own_calls::OwnCallError;
+use baton_api::own_calls::{OwnCallError, SentMessage};
 use baton_delivery::providers::{RecipeAccount, standalone_delivery};
 use baton_governance::destination;
 use baton_model::address::AddressKind;
+use baton_model::conversation::SURVEY_ANSWER;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
 use baton_model::opt_out::Number;
 use baton_model::redaction::without_provider_words;
@@ -60,9 +61,20 @@ impl ProviderCallbacks {
             // An address that so many share is nobody's.
             let customers = if customers.len() < Holders::MAX { customers } else { Vec::new() };
             let mut is_new = customers.is_empty();
+            let mut writers = Vec::new();
             for customer in customers {
-                let answers = keyword.is_none() && !reply.is_automatic;
-                is_new |= self.tell(customer, event(provider, kind, reply, keyword), kind, answers).await?;
+                writers.push((self.last_message(&customer, kind).await?, customer));
+            }
+            // Of customers who share an address, the one who was last messaged there is answering.
+            if keyword.is_none()
+                && let Some((_, latest)) =
+                    writers.iter().filter_map(|(last, customer)| Some((last.as_ref()?.at, customer.clone()))).max()
+            {
+                writers.retain(|(_, customer)| *customer == latest);
+            }
+            for (last, customer) in writers {
+                let answered = last.filter(|_| keyword.is_none() && !reply.is_automatic);
+                is_new |= self.tell(customer, event(provider, kind, reply, keyword), kind, answered).await?;
             }
             if keyword == Some(Keyword::Help) && is_new {
                 self.confirm(provider, known, reply, Keyword::Help);
@@ -71,27 +83,37 @@ impl ProviderCallbacks {
         Ok(())
     }
 
-    /// Gives a customer the event; `false` if they had it. If it `answers`, their last message on such a channel is replied to.
-    async fn tell(
+    /// The latest message that went to a customer on a channel of that type.
+    async fn last_message(
         &self,
-        customer: CustomerId,
-        event: Event,
+        customer: &CustomerId,
         kind: ChannelKind,
-        answers: bool,
-    ) -> Result<bool, OwnCallError> {
+    ) -> Result<Option<SentMessage>, OwnCallError> {
         let library = self.definitions.newest();
-        let channels = library.current().taxonomy.channels.values().filter(|channel| answers && channel.kind == kind);
+        let channels = library.current().taxonomy.channels.values().filter(|channel| channel.kind == kind);
         let channels: Vec<ChannelId> = channels.map(|channel| channel.id.clone()).collect();
-        // Before the event, to which a journey may answer with the next one.
-        let sent = retry(|| self.calls.sent_messages(&customer)).await?;
-        let last = sent.into_iter().find(|one| {
+
+        let sent = retry(|| self.calls.sent_messages(customer)).await?;
+        Ok(sent.into_iter().find(|one| {
             let step = || {
                 library.load(one.version).ok().and_then(|_| library.message_step(one.version, &one.journey, &one.step))
             };
             channels.contains(&one.channel) && step().is_none_or(|step| step.to.is_none())
-        });
-        if let Some(last) = last.as_ref().filter(|_| kind != ChannelKind::Email) {
-            surveys::take_reply((&self.definitions, &self.calls), &customer, last, &event).await?;
+        }))
+    }
+
+    /// Gives a customer the event, which replies to their `last` message. Returns `false` if they had it.
+    async fn tell(
+        &self,
+        customer: CustomerId,
+        mut event: Event,
+        kind: ChannelKind,
+        last: Option<SentMessage>,
+    ) -> Result<bool, OwnCallError> {
+        if let Some(last) = last.as_ref().filter(|_| kind != ChannelKind::Email)
+            && surveys::take_reply((&self.definitions, &self.calls), &customer, last, &event).await?
+        {
+            event.properties = event.properties.with(SURVEY_ANSWER, Value::Bool(true));
         }
         let at = event.timestamp;
         match persist(&self.calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
@@ -155,6 +177,8 @@ fn event(provider: &str, kind: ChannelKind, reply: &Reply, keyword: Option<Keywo
         ("text", Some(cut(&reply.text, TEXT_BYTES_MAX))),
         ("subject", reply.subject.as_ref().map(|subject| cut(subject, SUBJECT_BYTES_MAX))),
         ("payload", reply.payload.as_ref().map(|payload| cut(payload, TEXT_BYTES_MAX))),
+        ("email_id", reply.email_id.clone()),
+        ("references", reply.references.clone()),
         ("keyword", keyword.map(|keyword| keyword.name().to_owned())),
     ];
     Event {

@@ -197,6 +197,14 @@ impl ChangeReader<'_> {
             FeedItem::MergedInto => {
                 change.merge = identity_of(self.records, id)?.seal.map(|seal| merge(id, &seal.into));
             }
+            FeedItem::Conversation(cause) => {
+                change.conversation =
+                    load_customer_at_rest(self.records, id)?.as_ref().and_then(crate::conversations::to_pb);
+                change.expired = change.conversation.is_none();
+                if let Some(number) = cause {
+                    change.event = input(self.records, id, number)?.and_then(|row| event(id, &row.input));
+                }
+            }
             FeedItem::Erased | FeedItem::Eligibility => {}
         }
         Ok(change)
@@ -222,6 +230,7 @@ fn type_of(item: &FeedItem) -> &'static str {
         FeedItem::Merged(_) => "merged",
         FeedItem::MergedInto => "merged_into",
         FeedItem::Erased => "erased",
+        FeedItem::Conversation(_) => "conversation",
         FeedItem::Eligibility => "",
     }
 }

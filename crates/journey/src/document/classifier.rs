@@ -24,6 +24,13 @@ pub struct ClassifierDocument {
     /// The labels, at most 200. Without them, the uploaded examples name the labels.
     #[serde(default)]
     pub labels: BTreeMap<String, LabelDocument>,
+    /// Up to 20 sentences like the texts that get no label. Without `exclusive`, the default is thanks, greetings and plain questions.
+    #[serde(default)]
+    pub otherwise: Vec<String>,
+    /// Whether to use the node's embeddings endpoint. By default it is used if a label has a `description`, unless words do clearly better
+    /// on the examples.
+    #[serde(default)]
+    pub embeddings: Option<bool>,
     /// Gives a text at most one label, as for intents.
     #[serde(default)]
     pub exclusive: bool,
@@ -45,4 +52,7 @@ pub struct LabelDocument {
     /// Words or phrases that give the label, until it is learned from examples. They match whole words in any case.
     #[serde(default)]
     pub words: Vec<String>,
+    /// One sentence that says what such texts mean, preferably as a customer would put it. It needs an embeddings endpoint.
+    #[serde(default)]
+    pub description: Option<String>,
 }

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use baton_learning::classifier::embedding::{Descriptions, ORDINARY_TEXTS};
 use baton_learning::classifier::{ABSTAIN_MAX, Labelling, words};
 use baton_learning::to_parts;
+use baton_model::format::Format;
 use baton_model::span::Span;
 use baton_model::text_id::CatalogId;
 use baton_rules::Formula;
@@ -31,6 +33,7 @@ const MODELS_MAX: usize = 20;
 const PHRASES_MAX: usize = 1_000;
 
 const FALLBACK_MAX: usize = 50;
+const OTHERWISE_MAX: usize = 20;
 
 /// Adds the classifiers and recommenders among `documents` to a set that has its catalogs.
 pub(super) fn compile(documents: &[Document], set: &mut Definitions, faults: &mut Faults) {
@@ -118,14 +121,44 @@ fn classifier(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Classif
         }
         phrases.insert(name.clone(), all);
     }
+    let descriptions = descriptions(body, reporter);
     let text =
         body.text.0.iter().map(|text| PropertyPath::parse(text).map_err(|it| reporter.add(&root.field("text"), it)));
     Classifier {
         events: body.events.clone(),
         text: text.flatten().collect(),
-        labelling: Labelling { phrases, is_exclusive: body.exclusive, abstain },
+        labelling: Labelling { phrases, is_exclusive: body.exclusive, abstain, descriptions },
         is_automatic: body.approve == Approve::Automatic,
     }
+}
+
+/// `None` for a classifier that uses no embeddings.
+fn descriptions(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Option<Descriptions> {
+    let root = Path::root();
+    reporter.require(Format::CONVERSATIONS, &root, &["otherwise", "embeddings"]);
+    let mut labels = BTreeMap::new();
+    for (name, label) in &body.labels {
+        let path = root.field("labels").field(name);
+        reporter.require(Format::CONVERSATIONS, &path, &["description"]);
+        if label.description.as_ref().is_some_and(|text| text.trim().is_empty()) {
+            reporter.add(&path.field("description"), "the description is empty: write one sentence, or remove it");
+        }
+        labels.extend(label.description.clone().map(|text| (name.clone(), text)));
+    }
+    if body.otherwise.len() > OTHERWISE_MAX || body.otherwise.iter().any(|text| text.trim().is_empty()) {
+        reporter
+            .add(&root.field("otherwise"), format!("expected at most {OTHERWISE_MAX} sentences, none of them empty"));
+    }
+    let otherwise = if body.otherwise.is_empty() && !body.exclusive {
+        ORDINARY_TEXTS.map(str::to_owned).into()
+    } else {
+        body.otherwise.clone()
+    };
+    body.embeddings.unwrap_or(!labels.is_empty()).then_some(Descriptions {
+        labels,
+        otherwise,
+        is_required: body.embeddings.is_some(),
+    })
 }
 
 fn recommender(

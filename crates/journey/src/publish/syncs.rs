@@ -8,8 +8,7 @@ use baton_model::format::Format;
 use baton_model::span::Span;
 use baton_model::sync::ExternalList;
 use baton_model::text_id::{PurposeId, SegmentId, SyncId};
-use baton_rules::Referent;
-use baton_rules::{Formula, Names};
+use baton_rules::{Formula, Names, Referent};
 
 use super::reporter;
 use crate::digest::Digest;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use baton_model::conversation::AgentAction;
 use baton_model::diagnostic::Code;
 use baton_model::event::MESSAGE_RECEIVED;
 use baton_model::event_names::EventNames;
@@ -87,6 +88,7 @@ impl<'a> Known<'a> {
     fn of(set: &'a Definitions, arrived: &'a EventNames) -> Self {
         let mut known = Self::default();
         known.events.extend([CUSTOMER_MERGED, JOURNEY_STARTED, MESSAGE_RECEIVED]);
+        known.add(AgentAction::Close.event_name(), ["agent", "team", "reason", "replied", "type"].into_iter());
         known.traits.insert("id");
         for (event, fields) in &arrived.usage {
             let names = fields.keys().map(String::as_str).filter(|name| !name.is_empty());

@@ -24,4 +24,8 @@ pub struct Approval {
     pub on_timeout: Option<Target>,
     /// Nothing else happens to the customer meanwhile.
     pub pauses_customer: bool,
+    /// It is an `escalate` step, which opens the customer's conversation.
+    pub is_escalation: bool,
+    /// Only transactional messages go out until that is closed.
+    pub pauses_messages: bool,
 }

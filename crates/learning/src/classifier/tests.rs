@@ -19,7 +19,7 @@ fn examples() -> Vec<Example> {
 fn labelling(is_exclusive: bool) -> Labelling {
     let lists = [("delivery", vec![]), ("refund", vec!["lovely"]), ("urgent", vec!["ASAP", "doesn't work"])];
     let phrases = lists.map(|(label, phrases)| (label.to_owned(), phrases.into_iter().map(words).collect()));
-    Labelling { phrases: phrases.into(), is_exclusive, abstain: 0 }
+    Labelling { phrases: phrases.into(), is_exclusive, abstain: 0, descriptions: None }
 }
 
 fn labels(labelling: &Labelling, learned: Option<&Classifier>, text: &str) -> String {

@@ -73,12 +73,16 @@ pub fn train(mut examples: Vec<Example>, labelling: &Labelling) -> Result<(Class
 /// Why a person should look at a classifier with that quality before it is used.
 pub fn doubt(quality: &[Quality]) -> Option<String> {
     let (overall, labels) = quality.split_first()?;
-    // This is twice the largest standard error of a share.
-    if overall.fit - overall.baseline <= real(overall.cases).sqrt().recip() {
+    if !is_clearly_better(overall, overall.baseline) {
         return Some("is not clearly better than its baseline".to_owned());
     }
     let worse = labels.iter().find(|label| label.fit < label.baseline)?;
     Some(format!("has a lower {} than {}", worse.metric, worse.baseline_method))
+}
+
+/// Whether a result exceeds another by twice the largest standard error of a share.
+pub fn is_clearly_better(quality: &Quality, other: f64) -> bool {
+    quality.fit - other > real(quality.cases).sqrt().recip()
 }
 
 /// The number of examples of each label, if they are enough.
@@ -191,7 +195,7 @@ fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Ve
 }
 
 /// The F1 score, from the texts that rightly got a label, those that should get it, and those that got it.
-fn f1(hits: usize, with: usize, given: usize) -> f64 {
+pub(super) fn f1(hits: usize, with: usize, given: usize) -> f64 {
     2.0 * hits as f64 / (with + given).max(1) as f64
 }
 

@@ -34,6 +34,11 @@ impl SendKind {
     /// The role of every message whose step has `to`.
     pub const OTHER_RECIPIENT: &str = "to:other";
 
+    /// Whether an agent has written it in a conversation.
+    pub fn is_reply(&self) -> bool {
+        self.journey.as_str() == crate::conversation::REPLY
+    }
+
     /// What it needs permission for.
     pub fn contact(&self) -> Contact {
         Contact { category: self.category, purpose: self.purpose.clone(), topic: self.topic.clone() }

@@ -100,6 +100,7 @@ impl Compiler<'_> {
             text: self.several(document.text.as_ref().map_or(&[], |text| &text.0), &path.field("text")),
             subject: self.optional(document.subject.as_ref(), &path.field("subject")),
             payload: self.optional(document.payload.as_ref(), &path.field("payload")),
+            email_id: self.optional(document.email_id.as_ref(), &path.field("email_id")),
             at: self.optional(document.at.as_ref(), &path.field("at")),
             confirmed: document
                 .confirmed

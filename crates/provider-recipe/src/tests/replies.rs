@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::webhooks::news;
-use crate::automatic::is_automatic;
+use crate::mail_headers::is_automatic;
 use crate::{Keyword, WebhookReport};
 
 fn read(outcomes: &str, body: &serde_json::Value) -> WebhookReport {

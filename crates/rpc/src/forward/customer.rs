@@ -6,17 +6,14 @@ use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
 use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
 use baton_wire::pb::v1 as pb;
-use tonic::Extensions;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
-use tonic::{Request, Response, Status};
+use tonic::{Extensions, Request, Response, Status};
 
-use super::ALIAS_HOPS_MAX;
-use super::{Forwarder, PeerError};
+use super::{ALIAS_HOPS_MAX, Forwarder, PeerError};
 use crate::deadline::{CALL_MAX, Deadline};
 use crate::request::{RequestError, check_workspace, customer};
-use crate::status::Failure;
-use crate::status::merged_into;
+use crate::status::{Failure, merged_into};
 
 /// The metadata of a reply that names who leads the customer's shard: `<node>;<grpc address>;<shard>`.
 pub(crate) const OWNER_KEY: &str = "baton-owner";
@@ -60,7 +57,9 @@ about_customer!(
     PauseCustomerRequest, ResumeCustomerRequest, ListMessagesRequest, ReportOutcomeRequest, RetryMessageRequest,
     DropMessageRequest, ResendMessageRequest, GetMessageContentRequest, EndJourneyRequest, DecideApprovalRequest,
     SimulateRequest, PreviewTemplateRequest, ExportCustomerRequest, EraseCustomerRequest, AllowCustomerRequest,
-    ListErasuresRequest, MergeCustomersRequest, RecommendRequest, SendMessageRequest, StartExportRequest,
+    ListErasuresRequest, MergeCustomersRequest, RecommendRequest, SendMessageRequest,
+    GetConversationRequest,
+    ConversationAction, StartExportRequest,
     UpdateContactRequest
 );
 

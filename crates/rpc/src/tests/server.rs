@@ -75,6 +75,7 @@ async fn reflection_knows_every_service() {
         "baton.v1.BroadcastService",
         "baton.v1.CatalogService",
         "baton.v1.ContactService",
+        "baton.v1.ConversationService",
         "baton.v1.CustomerService",
         "baton.v1.DefinitionService",
         "baton.v1.DraftService",

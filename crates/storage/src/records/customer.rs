@@ -11,10 +11,9 @@ use bytes::Bytes;
 use super::key::{self};
 use super::layout::row;
 use super::{
-    attention_write, decision, enrolments, erasures, failures, head, history, ledger, marks, outbox, profile, rules,
-    seen, segments, timers,
+    attention_write, decision, enrolments, erasures, failures, head, history, identity, ledger, legacy, marks, merges,
+    outbox, profile, rules, seen, segments, state, timers,
 };
-use super::{identity, legacy, merges, state};
 
 /// The rows that a decision writes, for nodes that read that format. `customer` is the customer after it.
 ///
@@ -55,6 +54,7 @@ pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: For
         let key = key::approval(id, change.enrolment);
         writes.push(if change.waits { put(key, Bytes::from_static(&[1])) } else { delete(key) });
     }
+    writes.extend(decision.queue.iter().flat_map(|change| super::conversations::writes(id, change)));
     for change in &decision.timers {
         writes.push(match change {
             TimerChange::Arm { due, timer } => {

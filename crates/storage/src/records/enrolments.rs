@@ -3,7 +3,7 @@
 //! Section 4. At most one per customer. Layout version 2 adds up to where schedules have let the customer in, and
 //! whether rules have seen everything; version 3 adds experiments. Version 4 has another layout of those, and adds the contexts of open
 //! goals and what statistics remember. Version 5 adds participants, absorbed trials, and the rest of open goals.
-//! The oldest is written that holds what there is to say.
+//! Version 6 adds the conversation. The oldest is written that holds what there is to say.
 
 use baton_customer::{
     Analytics, Departure, Enrolment, Enrolments, Experiments, Exposure, OpenGoal, Position, RunCounts, RunKey, Runs,
@@ -23,12 +23,18 @@ use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_r
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 4;
 /// The newest layout.
-pub(crate) const VERSION: u8 = 5;
+pub(crate) const VERSION: u8 = 6;
 
 /// The section for nodes that read that format.
 pub(crate) fn write(enrolments: &Enrolments, format: Format) -> Bytes {
+    if let Some(conversation) = enrolments.conversation.as_deref() {
+        return row_by(VERSION, |out| {
+            put_version_5(enrolments, out);
+            conversation.put(out);
+        });
+    }
     if format >= Format::REVENUE && needs_version_5(enrolments) {
-        return row_by(VERSION, |out| put_version_5(enrolments, out));
+        return row_by(5, |out| put_version_5(enrolments, out));
     }
     let has_experiments = enrolments.experiments != Experiments::default();
     let has_contexts = enrolments.open_goals.iter().any(|goal| goal.context.is_some());
@@ -58,7 +64,11 @@ pub(crate) fn read(row: &[u8]) -> Result<Enrolments, Malformed> {
             Ok(Enrolments { experiments: Version3::take(input)?.into(), ..enrolments })
         }),
         Some(4) => read_row(4, row),
-        _ => read_row_by(VERSION, row, take_version_5),
+        Some(5) => read_row_by(5, row, take_version_5),
+        _ => read_row_by(VERSION, row, |input| {
+            let enrolments = take_version_5(input)?;
+            Ok(Enrolments { conversation: Some(Box::new(Layout::take(input)?)), ..enrolments })
+        }),
     }
 }
 
@@ -157,6 +167,7 @@ impl super::tests::made_up::MadeUp for Enrolments {
             is_behind: MadeUp::make_up(choices),
             experiments: MadeUp::make_up(choices),
             analytics: MadeUp::make_up(choices),
+            conversation: None,
         }
     }
 }

@@ -18,6 +18,9 @@ pub(crate) const SECTION: u8 = 11;
 /// What a handover begins with if its enrolments have layout version 5. Any other begins with the length of a row.
 const WITH_VERSION_5: u8 = 0;
 
+/// Precedes a conversation, which precedes all that. No row is this short.
+const WITH_CONVERSATION: u8 = 1;
+
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 1;
 
@@ -38,6 +41,10 @@ layout_enum!(MergeStep {
 /// The profile and the ledger are whole rows, because their layouts depend on what they contain.
 impl Layout for Handover {
     fn put(&self, out: &mut Vec<u8>) {
+        if let Some(conversation) = self.enrolments.conversation.as_deref() {
+            out.push(WITH_CONVERSATION);
+            conversation.put(out);
+        }
         let is_version_5 = needs_version_5(&self.enrolments);
         if is_version_5 {
             out.push(WITH_VERSION_5);
@@ -57,6 +64,11 @@ impl Layout for Handover {
     }
 
     fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+        let mut conversation = None;
+        if input.rest().first() == Some(&WITH_CONVERSATION) {
+            u8::take(input)?;
+            conversation = Some(Box::new(Layout::take(input)?));
+        }
         let is_version_5 = input.rest().first() == Some(&WITH_VERSION_5);
         if is_version_5 {
             u8::take(input)?;
@@ -65,6 +77,7 @@ impl Layout for Handover {
         let (profile, ledger) = (profile::read(row()?)?, ledger::read(row()?)?);
         let (version, segments) = Layout::take(input)?;
         let enrolments = if is_version_5 { take_version_5(input) } else { Layout::take(input) }?;
+        let enrolments = baton_customer::Enrolments { conversation, ..enrolments };
         Ok(Self { version, profile, segments, enrolments, ledger, aliases: Layout::take(input)? })
     }
 }

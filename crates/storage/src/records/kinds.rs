@@ -190,6 +190,8 @@ Image = 0x6f,
     KeyHolderTag = 0x78,
     /// Why a provider refused a member.
     MemberRefusal = 0x79,
+/// A conversation's place in the queue.
+Conversation = 0x7a,
 }
 
 /// What happens to the rows of one kind.
@@ -311,7 +313,7 @@ impl Kind {
             Self::Decision => personal(Backup::Shard, Merge::Kept, Export::Included, Erasure::Range),
             Self::Deferred => personal(Backup::Shard, Merge::Awaited, Export::Included, Erasure::Range),
             Self::Tombstone | Self::Receipt => personal(Backup::Shard, Merge::Kept, Export::Redundant, Erasure::Hashed),
-            Self::Timer | Self::Outbox | Self::Member | Self::Approval | Self::Attention => {
+            Self::Timer | Self::Outbox | Self::Member | Self::Approval | Self::Attention | Self::Conversation => {
                 personal(Backup::Shard, Merge::Derived, Export::Redundant, Erasure::Decision)
             }
             Self::PendingErasure | Self::Request => {
@@ -395,7 +397,9 @@ impl Kind {
             | Self::Request
             | Self::FeedErasure
             | Self::Approval => Inheritance::Owner(OwnerField::KeyStart),
-            Self::Member | Self::Address | Self::Attention => Inheritance::Owner(OwnerField::KeyEnd),
+            Self::Member | Self::Address | Self::Attention | Self::Conversation => {
+                Inheritance::Owner(OwnerField::KeyEnd)
+            }
             Self::Tombstone | Self::Receipt => Inheritance::Owner(OwnerField::KeySlot),
             Self::Timer => Inheritance::Owner(OwnerField::TimerKey),
             Self::Outbox => Inheritance::Owner(OwnerField::OutboxValue),

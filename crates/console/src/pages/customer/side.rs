@@ -24,6 +24,12 @@ pub(super) fn show(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock, pub
         aside aria-label="Current status" {
             section #journeys.sheet data-region { (journeys(forms, customer, clock)) }
             div #standing data-region {
+                @if let Some(conversation) = &customer.conversation {
+                    section.sheet {
+                        h2 { a href=(Address::conversation(id)) { "Conversation" } " " span.pill { (conversation.state) } }
+                        p { bdi { (conversation.excerpt) } }
+                    }
+                }
                 (waiting(customer, clock))
                 (caps(&customer.caps))
                 (statements(customer, clock))
@@ -78,7 +84,7 @@ fn journeys(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock) -> Markup 
     }
 }
 
-fn waiting(customer: &pb::Customer, clock: &Clock) -> Markup {
+pub(crate) fn waiting(customer: &pb::Customer, clock: &Clock) -> Markup {
     html! {
         @if !customer.pending_messages.is_empty() {
             section.sheet {

@@ -14,7 +14,7 @@ use crate::document::step::approval::SHOWN_MAX;
 /// How the default of `until` is written.
 const RESOLVED: &str = "resolved";
 
-/// Hands the customer over to a person. The enrolment continues at the next step whether they approve or reject.
+/// Opens the customer's conversation, and hands it over to a person. The enrolment continues when they close it.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "EscalateStep")]
@@ -26,7 +26,10 @@ pub struct EscalateDocument {
     #[serde(default)]
     #[schemars(extend("maxProperties" = SHOWN_MAX))]
     pub payload: BTreeMap<String, BindingDocument>,
-    /// If `true`, the customer is paused while the request is open.
+    /// Which messages wait until the conversation is closed.
+    #[serde(default)]
+    pub pause: Option<PauseScope>,
+    /// If `true`, all of the customer's journeys and messages are paused while the request is open, even transactional ones.
     #[serde(default)]
     pub pause_customer: bool,
     /// `resolved` waits until the person responds. A duration such as `2d` waits at most that long.
@@ -55,4 +58,12 @@ impl<'de> Deserialize<'de> for UntilDocument {
         let span = text.parse().map_err(|error| D::Error::custom(format!("{error}, or `resolved`")))?;
         Ok(Self::For(span))
     }
+}
+
+/// The messages that a hand-over holds back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PauseScope {
+    /// Marketing and service messages. Transactional messages go out.
+    NonTransactional,
 }

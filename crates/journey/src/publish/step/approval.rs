@@ -1,5 +1,6 @@
 //! `approval`.
 
+use baton_model::format::Format;
 use baton_model::text_id::StepId;
 
 use crate::document::step::approval::{ApprovalDocument, SHOWN_MAX};
@@ -17,7 +18,11 @@ pub(crate) fn compile_escalation(
     path: &Path,
     cx: &mut CompileContext<'_>,
 ) -> Option<Approval> {
-    let EscalateDocument { to, payload, pause_customer, until } = document;
+    let EscalateDocument { to, payload, pause, pause_customer, until } = document;
+    cx.reporter.require(Format::CONVERSATIONS, path, &["pause"]);
+    if pause.is_some() && *pause_customer {
+        cx.fault(&path.field("pause_customer"), "this also holds transactional messages: remove either it or `pause`");
+    }
     cx.check_word(&path.field("to"), to);
     let timeout = match until {
         UntilDocument::Resolved => None,
@@ -28,7 +33,17 @@ pub(crate) fn compile_escalation(
     let show = cx.bindings(payload, &path.field("payload"))?;
     let (on_reject, on_timeout) = (Some(next), Some(next));
     let (who, pauses_customer) = (to.clone(), *pause_customer);
-    Some(Approval { who, show, timeout, on_approve: next, on_reject, on_timeout, pauses_customer })
+    Some(Approval {
+        who,
+        show,
+        timeout,
+        on_approve: next,
+        on_reject,
+        on_timeout,
+        pauses_customer,
+        is_escalation: true,
+        pauses_messages: pause.is_some(),
+    })
 }
 
 /// An approval without a fault. `next` is the step that follows.
@@ -58,5 +73,7 @@ pub(crate) fn compile(
         on_reject,
         on_timeout,
         pauses_customer: false,
+        is_escalation: false,
+        pauses_messages: false,
     })
 }

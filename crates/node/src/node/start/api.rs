@@ -6,6 +6,7 @@ use baton_api::Api;
 use baton_api::events::warnings::EventWarnings;
 use baton_control::source_credentials::SourceCredentials;
 use baton_jobs::archive::{Archiver, Target};
+use baton_jobs::embeddings::Embeddings;
 use baton_rpc::peer::clock::Configured;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::vitals::Vitals;
@@ -66,6 +67,8 @@ pub(super) fn of(
         reviewing: Arc::default(),
         sync_progress: Arc::default(),
         feed_progress: Arc::default(),
+        conversations: Arc::default(),
+        embeddings: Arc::new(Embeddings::new(&config.embeddings, Arc::clone(&parts.definitions))),
         list: Arc::clone(&parts.list),
         courier: started.courier.clone(),
         providers: Arc::clone(&parts.providers),

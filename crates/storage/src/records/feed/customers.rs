@@ -62,6 +62,7 @@ layout_enum!(FeedItem {
     11 => MergedInto,
     12 => Erased,
     13 => Eligibility,
+    14 => Conversation(input),
 });
 
 impl FeedSubject {

@@ -53,7 +53,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["opentelemetry-http", "opentelemetry-otlp"],             &["baton-telemetry"]),
     // Chance enters through the real ports; a client invents the ids of the messages it sends, and jitters.
     row(&["rand"],                                                 &["baton-client", "baton-ctl", "baton", "baton-testkit"]),
-    row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-ingress", "baton-backup", "baton-ctl", "baton", "baton-testkit"]),
+    row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-jobs", "baton-ingress", "baton-backup", "baton-ctl", "baton", "baton-testkit"]),
     // Below the programs an error is a type.
     row(&["anyhow"],                                               &["baton-node", "baton-ctl", "baton", "baton-scenario", "xtask"]),
     row(&["proc-macro2", "syn"],                                   &["baton-macros", "xtask"]),

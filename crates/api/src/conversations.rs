@@ -1,0 +1,94 @@
+//! `baton.v1.ConversationService`. The leader of a customer's shard has their thread and takes the actions. The queue comes from all leaders.
+
+mod actions;
+mod queue;
+mod routes;
+mod thread;
+mod view;
+
+use baton_model::conversation::AgentAction;
+use baton_model::text_id::CustomerId;
+use baton_ports::errors::AskError;
+use baton_rpc::actor::Actor;
+use baton_rpc::method;
+use baton_rpc::status::answer;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::conversation_service_client::ConversationServiceClient;
+use tonic::{Request, Response, Status};
+
+use crate::messages::MessageService;
+
+pub(crate) struct ConversationService {
+    pub(crate) messages: MessageService,
+}
+
+#[baton_macros::grpc_service]
+impl pb::conversation_service_server::ConversationService for ConversationService {
+    async fn list(
+        &self,
+        request: Request<pb::ListConversationsRequest>,
+        by: &Actor,
+    ) -> Result<Response<pb::ListConversationsResponse>, Status> {
+        answer(self.queue(request, by)).await
+    }
+
+    async fn get(&self, request: Request<pb::GetConversationRequest>) -> Result<Response<pb::Thread>, Status> {
+        let here = |request, customer| self.thread(request, customer);
+        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::get)).await
+    }
+
+    async fn take(
+        &self,
+        request: Request<pb::ConversationAction>,
+        by: &Actor,
+    ) -> Result<Response<pb::ConversationActionResponse>, Status> {
+        let here = |request, customer| self.act(AgentAction::Take, request, customer, by);
+        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::take)).await
+    }
+
+    async fn release(
+        &self,
+        request: Request<pb::ConversationAction>,
+        by: &Actor,
+    ) -> Result<Response<pb::ConversationActionResponse>, Status> {
+        let here = |request, customer| self.act(AgentAction::Release, request, customer, by);
+        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::release)).await
+    }
+
+    async fn reply(
+        &self,
+        request: Request<pb::ConversationAction>,
+        by: &Actor,
+    ) -> Result<Response<pb::ConversationActionResponse>, Status> {
+        let here = |request, customer| self.act(AgentAction::Reply, request, customer, by);
+        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::reply)).await
+    }
+
+    async fn add_note(
+        &self,
+        request: Request<pb::ConversationAction>,
+        by: &Actor,
+    ) -> Result<Response<pb::ConversationActionResponse>, Status> {
+        let here = |request, customer| self.act(AgentAction::Note, request, customer, by);
+        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::add_note)).await
+    }
+
+    async fn close(
+        &self,
+        request: Request<pb::ConversationAction>,
+        by: &Actor,
+    ) -> Result<Response<pb::ConversationActionResponse>, Status> {
+        let here = |request, customer| self.act(AgentAction::Close, request, customer, by);
+        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::close)).await
+    }
+}
+
+impl ConversationService {
+    async fn view(&self, id: &CustomerId) -> Result<view::ConversationView, AskError> {
+        view::ConversationView::of(&self.messages.customers.customer(id).await?).ok_or_else(|| no_conversation(id))
+    }
+}
+
+fn no_conversation(customer: &CustomerId) -> AskError {
+    AskError::NotFound { what: "conversation", id: customer.to_string() }
+}

@@ -1,0 +1,142 @@
+//! Turns an agent's call into the event that the customer's actor takes.
+
+use baton_customer::{Answer, Command, IngestAnswer};
+use baton_model::conversation::{ACTION_MARK, AgentAction};
+use baton_model::event::{Event, EventKind};
+use baton_model::ids::EnrolmentId;
+use baton_model::text_id::CustomerId;
+use baton_model::value::{Fields, Value};
+use baton_ports::errors::AskError;
+use baton_rpc::actor::Actor;
+use baton_rpc::request::{RequestError, wrong};
+use baton_rpc::status::Failure;
+use baton_wire::pb::v1 as pb;
+use sha2::{Digest, Sha256};
+
+use super::view::ConversationView;
+use super::{ConversationService, no_conversation};
+
+const TEXT_BYTES_MAX: usize = 8_000;
+const NAME_BYTES_MAX: usize = 200;
+
+impl ConversationService {
+    pub(super) async fn act(
+        &self,
+        action: AgentAction,
+        request: pb::ConversationAction,
+        id: CustomerId,
+        by: &Actor,
+    ) -> Result<pb::ConversationActionResponse, Failure> {
+        check(action, &request)?;
+        let customers = &self.messages.customers;
+        let mut properties = self.properties(action, &request, &self.view(&id).await?).await?;
+        properties.insert("agent".to_owned(), by.owner()?.as_str().into());
+        let event = event(action, &request, properties);
+        let event_id = event.message_id.clone();
+        let duplicate = match customers.command(id.clone(), Command::Ingest(Box::new(event))).await? {
+            Answer::Ingest(IngestAnswer::Accepted) => false,
+            Answer::Ingest(IngestAnswer::Duplicate) => true,
+            Answer::Refused(reason) => return Err(AskError::Conversation { reason }.into()),
+            Answer::Unknown | Answer::Ingest(_) => return Err(no_conversation(&id).into()),
+            other => return Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into()),
+        };
+        let customer = self.view(&id).await?;
+        Ok(pb::ConversationActionResponse {
+            conversation: Some(customer.to_pb()),
+            message: customer.message_of(&event_id),
+            duplicate,
+        })
+    }
+
+    async fn properties(
+        &self,
+        action: AgentAction,
+        request: &pb::ConversationAction,
+        customer: &ConversationView,
+    ) -> Result<Fields, Failure> {
+        let conversation = &customer.conversation;
+        let text = request.text.trim().to_owned();
+        let mut properties = Fields::new();
+        let mut texts = Vec::new();
+        match action {
+            AgentAction::Note => texts.push(("text", text)),
+            // With another revision the actor finds either a duplicate or a conflict, and that is what the caller must learn.
+            AgentAction::Reply if request.revision == conversation.revision => {
+                let route = choose(self.routes(customer).await?, request)?;
+                if route.channel_type == "email" {
+                    texts.extend(self.email_properties(customer, &route.channel, &request.sender_name).await);
+                }
+                texts.extend([("text", text), ("channel", route.channel), ("type", route.channel_type)]);
+            }
+            AgentAction::Close => {
+                texts.push(("reason", text));
+                texts.extend(conversation.escalation.as_ref().map(|escalation| ("team", escalation.team.clone())));
+                texts.extend(conversation.latest.as_ref().map(|latest| ("type", latest.channel_type.clone())));
+                properties.insert("replied".to_owned(), conversation.last_reply.is_some().into());
+                properties.insert("cancel_waiting".to_owned(), request.cancel_waiting.into());
+            }
+            AgentAction::Take | AgentAction::Release | AgentAction::Reply => {}
+        }
+        properties.extend(
+            texts
+                .into_iter()
+                .filter(|(_, text)| !text.is_empty())
+                .map(|(name, text)| (name.to_owned(), Value::String(text))),
+        );
+        Ok(properties)
+    }
+}
+
+fn check(action: AgentAction, request: &pb::ConversationAction) -> Result<(), RequestError> {
+    if request.revision == 0 {
+        return Err(wrong("revision", "is required: specify that of the conversation as you have read it"));
+    }
+    if request.text.trim().is_empty() && matches!(action, AgentAction::Reply | AgentAction::Note) {
+        return Err(wrong("text", "is required"));
+    }
+    for (field, text, bytes_max) in
+        [("text", &request.text, TEXT_BYTES_MAX), ("sender_name", &request.sender_name, NAME_BYTES_MAX)]
+    {
+        if text.len() > bytes_max {
+            return Err(wrong(field, format!("is too long: expected at most {bytes_max} bytes")));
+        }
+    }
+    Ok(())
+}
+
+fn choose(routes: Vec<pb::ReplyRoute>, request: &pb::ConversationAction) -> Result<pb::ReplyRoute, RequestError> {
+    let usable: Vec<_> =
+        routes.iter().filter(|route| route.refusal.is_empty()).map(|route| format!("`{}`", route.channel)).collect();
+    let advice = if usable.is_empty() {
+        "no channel reaches the customer".to_owned()
+    } else {
+        format!("choose {}", usable.join(" or "))
+    };
+    match routes.into_iter().find(|route| request.channel.is_empty() || route.channel == request.channel) {
+        Some(route) if route.refusal.is_empty() => Ok(route),
+        Some(route) => {
+            Err(wrong("channel", format!("cannot reply on `{}` ({}): {advice}", route.channel, route.refusal)))
+        }
+        None => Err(wrong("channel", format!("the customer has no address on such a channel: {advice}"))),
+    }
+}
+
+/// The same action at the same revision has the same id, which makes calls safe to repeat.
+fn event(action: AgentAction, request: &pb::ConversationAction, properties: Fields) -> Event {
+    let pb::ConversationAction { customer_id, revision, by, text, channel, .. } = request;
+    let hash = Sha256::digest([action.event_name(), customer_id, &revision.to_string(), by, channel, text].join("\0"));
+    let id = EnrolmentId(u128::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes")));
+    Event {
+        message_id: id.to_string().parse().expect("it is short enough for an id"),
+        former_message_id: None,
+        kind: EventKind::Track,
+        name: action.event_name().parse().expect("it is a valid name"),
+        client_timestamp: None,
+        timestamp: None,
+        sent_at: None,
+        historical: false,
+        properties: properties.into(),
+        context: [(ACTION_MARK.to_owned(), Value::Int(revision.cast_signed()))].into_iter().collect(),
+        traits: Fields::new(),
+    }
+}

@@ -1,0 +1,169 @@
+//! The queue of conversations, beside the thread of one of them.
+
+mod composer;
+mod thread;
+
+use baton_model::conversation::AgentAction;
+use baton_wire::pb::v1 as pb;
+use maud::{Markup, html};
+
+use super::{Page, Section, Shown};
+use crate::acts::Act;
+use crate::address::Address;
+use crate::frame;
+use crate::parts::forms::Forms;
+use crate::parts::text::{length, number};
+use crate::problem::Problem;
+
+const PAGE_SIZE: i32 = 25;
+
+/// A form that was not carried out, and why. Its text is shown again.
+pub(crate) struct Rejected<'a> {
+    form: &'a Address,
+    problem: Problem,
+}
+
+pub(super) async fn show(forms: Forms<'_>, rejected: Option<Rejected<'_>>) -> Result<Page, Problem> {
+    let Forms { visitor, page } = forms;
+    let list = |view: &str, page_size, page_token| {
+        let state = match view {
+            "" => "open",
+            "mine" => "",
+            other => other,
+        };
+        let request = pb::ListConversationsRequest {
+            workspace: 0,
+            state: state.to_owned(),
+            team: page.owned("team"),
+            mine: view == "mine",
+            by: visitor.name.clone(),
+            page_size,
+            page_token,
+        };
+        Box::pin(async move { visitor.api.conversations().list(request).await.map(tonic::Response::into_inner) })
+    };
+    let view = page.get("view");
+    let (listed, open, mine) = futures::try_join!(
+        list(view, PAGE_SIZE, page.owned("from")),
+        list("", 1, String::new()),
+        list("mine", 1, String::new())
+    )?;
+    let thread = match page.get("customer") {
+        "" => {
+            html! { div.empty { h2 { "Choose a conversation" } p { "Replies and hand-overs from journeys arrive here." } } }
+        }
+        _ => Box::pin(thread::show(forms, &listed.agent, rejected.as_ref())).await?,
+    };
+    let counted = |label, found: &pb::ListConversationsResponse| {
+        format!("{label} ({}{})", number(found.count), if found.count_is_partial { "+" } else { "" })
+    };
+    let views = [
+        (counted("Open", &open), ""),
+        (counted("Mine", &mine), "mine"),
+        ("Waiting for the customer".to_owned(), "waiting"),
+        ("Closed".to_owned(), "closed"),
+    ];
+    let here = Address::of("conversations").with("team", page.get("team"));
+    let tabs =
+        frame::tabs(views.iter().map(|(label, name)| (label.as_str(), here.clone().with("view", name), *name == view)));
+    let here = here.with("view", view).with("from", page.get("from"));
+    let body = html! {
+        div.desk {
+            div.queue {
+                form.filters action=(Address::of("conversations")) {
+                    input type="hidden" name="view" value=(view);
+                    label { "Team" input name="team" value=(page.get("team")) placeholder="All teams" size="12"; }
+                    button { "Show" }
+                }
+                div #queue data-region { (queue(&listed, &here, page.get("customer"))) }
+            }
+            (thread)
+        }
+    };
+    Ok(Page { tabs, ..Page::new(Section::Conversations, "Conversations", body).live() })
+}
+
+fn queue(listed: &pb::ListConversationsResponse, here: &Address, current: &str) -> Markup {
+    let minutes = |one: &pb::Conversation| {
+        listed.time.unwrap_or_default().seconds.abs_diff(one.state_time.unwrap_or_default().seconds) / 60
+    };
+    html! {
+        @for one in &listed.conversations {
+            a href=(here.clone().with("customer", &one.customer_id)) aria-current=[(one.customer_id == current).then_some("true")] {
+                span.apart {
+                    b { bdi { (name(one)) } }
+                    small { @if minutes(one) == 0 { "now" } @else { (length(minutes(one) * 60)) } }
+                }
+                bdi.excerpt { (one.excerpt) }
+                span {
+                    @if !one.team.is_empty() { span.pill.wait { "Handed over" } " " }
+                    (labels(&one.labels))
+                    small {
+                        (one.channel_type)
+                        @if one.owner == listed.agent { " · You" } @else if !one.owner.is_empty() { " · " bdi { (one.owner) } }
+                    }
+                }
+            }
+        }
+        @if listed.conversations.is_empty() { p.empty { "No conversations" } }
+        @if !listed.next_page_token.is_empty() { a href=(here.clone().with("from", &listed.next_page_token)) { "Next" } }
+    }
+}
+
+fn labels(labels: &[String]) -> Markup {
+    html! { @for label in labels { span.pill { bdi { (label) } } " " } }
+}
+
+fn name(conversation: &pb::Conversation) -> &str {
+    if conversation.customer_name.is_empty() { &conversation.customer_id } else { &conversation.customer_name }
+}
+
+/// The name, the method and the confirmation of an action's form.
+pub(crate) fn act_row(action: AgentAction) -> (&'static str, &'static str, &'static str) {
+    match action {
+        AgentAction::Take => ("take", "/baton.v1.ConversationService/Take", "The conversation is yours."),
+        AgentAction::Release => ("leave", "/baton.v1.ConversationService/Release", "The conversation is released."),
+        AgentAction::Reply => ("reply", "/baton.v1.ConversationService/Reply", "The reply is being sent."),
+        AgentAction::Note => ("note", "/baton.v1.ConversationService/AddNote", "The note is added."),
+        AgentAction::Close => ("close", "/baton.v1.ConversationService/Close", "The conversation is closed."),
+    }
+}
+
+pub(crate) async fn act(forms: Forms<'_>, form: &Address, action: AgentAction) -> Result<Shown, Problem> {
+    let visitor = forms.visitor;
+    let action = if form.get("kind") == "note" { AgentAction::Note } else { action };
+    // Without a login the name is not a person's, and an agent's own address is not for customers.
+    let sender_name =
+        Some(visitor.name.clone()).filter(|name| name != "console" && !name.contains('@')).unwrap_or_default();
+    let request = pb::ConversationAction {
+        workspace: 0,
+        customer_id: form.owned("customer"),
+        revision: form.number("revision"),
+        by: visitor.name.clone(),
+        text: form.get("text").replace("\r\n", "\n"),
+        channel: form.owned("channel"),
+        sender_name,
+        cancel_waiting: form.get("waiting") == "cancel",
+    };
+    let mut client = visitor.api.conversations();
+    let sent = request.clone();
+    let result = match action {
+        AgentAction::Take => client.take(sent).await,
+        AgentAction::Release => client.release(sent).await,
+        AgentAction::Reply => client.reply(sent).await,
+        AgentAction::Note => client.add_note(sent).await,
+        AgentAction::Close => client.close(sent).await,
+    };
+    let after = match result {
+        Ok(response) => response.into_inner().conversation.unwrap_or_default(),
+        Err(status) => {
+            return Box::pin(show(forms, Some(Rejected { form, problem: status.into() }))).await.map(Shown::Page);
+        }
+    };
+    // It is open again if the customer has written meanwhile, or the reply has failed.
+    if action == AgentAction::Reply && !form.get("close").is_empty() && after.state == "waiting" {
+        let request = pb::ConversationAction { revision: after.revision, text: String::new(), ..request };
+        client.close(request).await.map_err(|status| Problem::from(status).after("The reply is being sent"))?;
+    }
+    Ok(Shown::Elsewhere(forms.page.clone().with("earlier", "").with("done", Act::Converse(action).name())))
+}

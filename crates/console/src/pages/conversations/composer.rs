@@ -1,0 +1,92 @@
+//! The forms with which an agent acts in a conversation.
+
+use baton_model::conversation::AgentAction;
+use baton_wire::pb::v1 as pb;
+use maud::{Markup, html};
+
+use super::Rejected;
+use crate::acts::Act;
+use crate::parts::clock::Clock;
+use crate::parts::forms::Forms;
+use crate::parts::text::counted;
+
+pub(super) fn buttons(forms: Forms<'_>, thread: &pb::Thread, conversation: &pb::Conversation, agent: &str) -> Markup {
+    let revision = conversation.revision.to_string();
+    let about = [("customer", conversation.customer_id.as_str()), ("revision", &revision)];
+    html! {
+        div.acts {
+            @if conversation.owner == agent {
+                (forms.button(Act::Converse(AgentAction::Release), &about, "Release"))
+            } @else {
+                (forms.button(Act::Converse(AgentAction::Take), &about, "Take over"))
+            }
+            @if conversation.state != "closed" {
+                (forms.confirmed(Act::Converse(AgentAction::Close), &about, "Close", &closing(thread, conversation)))
+            }
+        }
+    }
+}
+
+pub(super) fn form(
+    forms: Forms<'_>,
+    thread: &pb::Thread,
+    conversation: &pb::Conversation,
+    clock: &Clock,
+    rejected: Option<&Rejected<'_>>,
+) -> Markup {
+    let typed = |name| rejected.map_or("", |rejected| rejected.form.get(name));
+    let act = Act::Converse(AgentAction::Reply);
+    let inputs = html! {
+        div.acts role="radiogroup" aria-label="Kind" {
+            label.tick { input type="radio" name="kind" value="reply" checked[typed("kind") != "note"]; "Reply" }
+            label.tick { input type="radio" name="kind" value="note" checked[typed("kind") == "note"]; "Note for the team" }
+        }
+        div.for-reply {
+            select name="channel" aria-label="Channel" {
+                @for route in thread.routes.iter().filter(|route| route.refusal.is_empty()) {
+                    option value=(route.channel) selected[route.channel == typed("channel")] { "By " (route.channel) " to " (route.address) }
+                }
+            }
+            @for route in &thread.routes {
+                @if !route.refusal.is_empty() {
+                    p.soft { "Not by " bdi { (route.channel) } ": " (route.refusal) }
+                } @else if route.window_end_time.is_some() {
+                    p.soft { "WhatsApp accepts replies until " (clock.full(route.window_end_time)) }
+                }
+            }
+        }
+        textarea name="text" rows="6" dir="auto" required maxlength="8000" aria-label="Text" autofocus[rejected.is_some()] { (typed("text")) }
+        div.acts {
+            // Enter presses the first button, and must not send.
+            button disabled hidden {}
+            button.primary.for-reply { "Send" }
+            button.primary.for-note { "Add the note" }
+            details.ask.for-reply {
+                summary.button { "Send and close…" }
+                div.act { (closing(thread, conversation)) button name="close" value="true" { "Send and close" } }
+            }
+            small #draft role="status" {}
+        }
+    };
+    html! {
+        div #composer.sheet {
+            @if let Some(rejected) = rejected { p.note.bad role="alert" { (rejected.problem.sentence()) } }
+            (forms.of(act, &[("customer", &conversation.customer_id), ("revision", &conversation.revision.to_string())], &inputs))
+            (forms.unless_allowed(act, "You need the approver or the operator role to answer."))
+        }
+    }
+}
+
+/// Asks about the waiting messages. A reply alone has held none back, so they are sent unless the agent says otherwise.
+fn closing(thread: &pb::Thread, conversation: &pb::Conversation) -> Markup {
+    let waiting = counted(thread.waiting_messages.len() as u64, "waiting message");
+    let cancels = conversation.pauses;
+    html! {
+        p { "The customer’s journeys continue." }
+        @if cancels || !thread.waiting_messages.is_empty() {
+            p.soft { "When this page was loaded, they had " (waiting) "." }
+            label.tick { input type="radio" name="waiting" value="cancel" checked[cancels]; "Cancel what is waiting" }
+            label.tick { input type="radio" name="waiting" value="send" checked[!cancels]; "Send it, within caps and quiet hours" }
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! `baton conversation`
+
+use baton_model::conversation::AgentAction;
+use baton_model::printable::one_line;
+use baton_wire::json;
+use baton_wire::pb::v1 as pb;
+use tonic::{Code, Status};
+
+use super::by::by;
+use crate::reading::when;
+use crate::{Answer, Connection, Exit, Failure, table};
+
+/// Read and answer conversations.
+#[derive(Debug, clap::Subcommand)]
+pub enum ConversationVerb {
+    /// List conversations, hand-overs first and then by the longest wait
+    List {
+        /// Whether they wait for an agent, wait for the customer, or are closed
+        #[arg(long, default_value = "open", value_parser = ["open", "waiting", "closed"])]
+        state: String,
+        /// Only those that are handed over to this team
+        #[arg(long)]
+        team: Option<String>,
+        /// Maximum number of conversations to show
+        #[arg(long, default_value = "100", value_parser = clap::value_parser!(i32).range(1..=1_000))]
+        limit: i32,
+    },
+    /// Show a customer's conversation, with its revision and its latest 50 entries
+    Show {
+        /// ID of the customer
+        customer_id: String,
+    },
+    /// Take a conversation, even from a colleague
+    Take(Target),
+    /// Release a conversation that you have taken
+    Release(Target),
+    /// Send the customer a reply, and take the conversation
+    Reply {
+        #[command(flatten)]
+        target: Target,
+        /// The reply, as plain text
+        text: String,
+        /// Channel to reply on, instead of the one on which the customer last wrote
+        #[arg(long, value_name = "ID")]
+        channel: Option<String>,
+    },
+    /// Add a note that the customer does not see
+    Note {
+        #[command(flatten)]
+        target: Target,
+        /// The note
+        text: String,
+    },
+    /// Close a conversation, which ends its hand-over and its pause
+    Close {
+        #[command(flatten)]
+        target: Target,
+        /// Cancel the waiting messages, except transactional ones
+        #[arg(long)]
+        cancel_waiting: bool,
+    },
+}
+
+/// The conversation to act in.
+#[derive(Debug, clap::Args)]
+pub struct Target {
+    /// ID of the customer
+    customer_id: String,
+    /// Revision that you have read, from `baton conversation show`
+    #[arg(long, value_name = "NUMBER")]
+    revision: u64,
+    /// Your name
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+    by: String,
+}
+
+impl ConversationVerb {
+    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+        let client = connection.client();
+        let base = |Target { customer_id, revision, by }| pb::ConversationAction {
+            customer_id,
+            revision,
+            by,
+            ..Default::default()
+        };
+        let (action, request) = match self {
+            Self::List { state, team, limit } => {
+                let request = pb::ListConversationsRequest {
+                    state,
+                    team: team.unwrap_or_default(),
+                    page_size: limit,
+                    ..Default::default()
+                };
+                let found = client.ask(request, async |node, request| node.conversations().list(request).await).await?;
+                let more = if found.next_page_token.is_empty() { "" } else { "\nthere are more: raise `--limit`" };
+                return Ok(Answer::new(json::from_pb(&found), listed(found.conversations) + more));
+            }
+            Self::Show { customer_id } => {
+                let request = pb::GetConversationRequest { customer_id, ..Default::default() };
+                let thread = client
+                    .ask(request, async |node, request| node.conversations().get(request).await)
+                    .await
+                    .map_err(failed)?;
+                return Ok(Answer::new(json::from_pb(&thread), shown(thread)));
+            }
+            Self::Take(target) => (AgentAction::Take, base(target)),
+            Self::Release(target) => (AgentAction::Release, base(target)),
+            Self::Reply { target, text, channel } => (
+                AgentAction::Reply,
+                pb::ConversationAction { text, channel: channel.unwrap_or_default(), ..base(target) },
+            ),
+            Self::Note { target, text } => (AgentAction::Note, pb::ConversationAction { text, ..base(target) }),
+            Self::Close { target, cancel_waiting } => {
+                (AgentAction::Close, pb::ConversationAction { cancel_waiting, ..base(target) })
+            }
+        };
+        let call = async move |node: baton_client::Node, request| match action {
+            AgentAction::Take => node.conversations().take(request).await,
+            AgentAction::Release => node.conversations().release(request).await,
+            AgentAction::Reply => node.conversations().reply(request).await,
+            AgentAction::Note => node.conversations().add_note(request).await,
+            AgentAction::Close => node.conversations().close(request).await,
+        };
+        let done = client.ask(request, call).await.map_err(failed)?;
+        Ok(Answer::new(json::from_pb(&done), listed(done.conversation)))
+    }
+}
+
+fn failed(status: Status) -> Failure {
+    match status.code() {
+        Code::Aborted => {
+            Failure { exit: Exit::Refused, advice: "see `baton conversation show`".to_owned(), ..status.into() }
+        }
+        Code::NotFound => Failure { advice: "see `baton conversation list`".to_owned(), ..status.into() },
+        _ => status.into(),
+    }
+}
+
+fn listed(conversations: impl IntoIterator<Item = pb::Conversation>) -> String {
+    let row = |one: pb::Conversation| {
+        [
+            one.customer_id,
+            one.state,
+            when(one.state_time),
+            one.revision.to_string(),
+            one.team,
+            one.owner,
+            one.labels.join(","),
+            one.excerpt,
+        ]
+    };
+    table(
+        ["CUSTOMER", "STATE", "SINCE", "REVISION", "TEAM", "OWNER", "LABELS", "LATEST MESSAGE"],
+        conversations.into_iter().map(row),
+    )
+}
+
+fn shown(thread: pb::Thread) -> String {
+    let mut parts = vec![listed(thread.conversation)];
+    for entry in thread.entries {
+        let facts =
+            [when(entry.time), entry.r#type, entry.author, entry.channel_type, entry.message.unwrap_or_default().state];
+        let heading = facts.into_iter().filter(|fact| !fact.is_empty()).collect::<Vec<_>>().join("  ");
+        let lines = [&heading, &entry.subject, &entry.text].into_iter().flat_map(|text| text.lines());
+        parts.push(lines.map(|line| one_line(line, line.len())).collect::<Vec<_>>().join("\n  "));
+    }
+    let routes = thread
+        .routes
+        .into_iter()
+        .map(|route| [route.channel, route.address, when(route.window_end_time), route.refusal]);
+    parts.push(table(["REPLY ON", "ADDRESS", "UNTIL", "NOT POSSIBLE BECAUSE"], routes));
+    parts.join("\n\n")
+}

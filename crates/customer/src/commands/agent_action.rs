@@ -1,0 +1,124 @@
+//! An agent acts in the customer's conversation.
+//!
+//! Each action is an event, so it is deduplicated, replayed, merged, exported and erased like any other, and journeys can react to it.
+
+use std::sync::Arc;
+
+use baton_governance::{Carried, Intent, Ledger};
+use baton_model::conversation::{ACTION_MARK, AgentAction, ConversationState, REPLY, is_cancellable};
+use baton_model::event::Event;
+use baton_model::history::StoredEvent;
+use baton_model::ids::Visit;
+use baton_model::reason::{Reason, ReasonCode};
+use baton_model::send::Category;
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::Owner;
+use baton_model::value::Value;
+
+use super::{approve, ingest};
+use crate::phases::{fire, pass};
+use crate::stimulus::Stimulus;
+use crate::turn::{GivenUp, Turn};
+use crate::{Answer, IngestAnswer, conversation};
+
+/// The value of the event's [`ACTION_MARK`] is the revision that the agent has seen. It is not stored, so a replay checks nothing.
+pub(super) fn run(turn: &mut Turn<'_>, action: AgentAction, mut event: Event) -> Result<Answer, GivenUp> {
+    if ingest::is_repeat(turn, &event) {
+        return Err(GivenUp::Repeat);
+    }
+    let agent = event.properties.text("agent").and_then(|name| Owner::new(name).ok()).ok_or(GivenUp::Unknown)?;
+    fire::due(turn);
+    if let Some(Value::Int(seen)) = event.context.get(ACTION_MARK) {
+        check(turn, action, &agent, seen.unsigned_abs())?;
+    }
+    event.context = event.context.with(ACTION_MARK, Value::Bool(true));
+    let at = turn.at;
+    let event =
+        ingest::store(turn, event, ingest::Placed { occurred_at: at, from_the_future: false, historical: false });
+    turn.touched.events.push(event.name.clone());
+    let conversation = conversation::edit(turn);
+    match action {
+        AgentAction::Take => {
+            if conversation.state == ConversationState::Closed {
+                conversation.set_state(ConversationState::Open, at);
+            }
+            conversation.owner = Some(agent);
+        }
+        AgentAction::Release => conversation.owner = None,
+        AgentAction::Note => {}
+        AgentAction::Reply => {
+            conversation.set_state(ConversationState::Waiting, at);
+            conversation.owner = Some(agent);
+            send_reply(turn, &event).ok_or(GivenUp::Unknown)?;
+        }
+        AgentAction::Close => {
+            conversation.set_state(ConversationState::Closed, at);
+            conversation.owner = None;
+            conversation.escalation = None;
+            resume(turn, agent, &event);
+        }
+    }
+    pass::react(turn, Stimulus::Event(event));
+    Ok(Answer::Ingest(IngestAnswer::Accepted))
+}
+
+fn check(turn: &Turn<'_>, action: AgentAction, agent: &Owner, seen: u64) -> Result<(), GivenUp> {
+    let conversation = turn.state.enrolments.conversation.as_ref().ok_or(GivenUp::Unknown)?;
+    let colleague = conversation.owner.as_ref().filter(|owner| *owner != agent);
+    let is_full = || {
+        turn.state.ledger.pending().filter(|send| send.kind.category == Category::Transactional).count()
+            >= Ledger::PENDING_MAX
+    };
+    Err(GivenUp::Refused(match (action, colleague) {
+        (AgentAction::Note, _) => return Ok(()),
+        _ if seen != conversation.revision => {
+            "the conversation has changed: read what is new, and try again".to_owned()
+        }
+        (AgentAction::Take, _) => return Ok(()),
+        (_, Some(colleague)) => format!("{colleague} has taken this conversation: take it over first"),
+        (AgentAction::Close, _) if conversation.state == ConversationState::Closed => {
+            "the conversation is already closed".to_owned()
+        }
+        (AgentAction::Reply, _) if is_full() => {
+            "the customer has too many pending messages: try again later".to_owned()
+        }
+        _ => return Ok(()),
+    }))
+}
+
+/// The event's message id takes the place of an enrolment, which connects it to its message.
+fn send_reply(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) -> Option<()> {
+    let channel = turn.current.taxonomy.channels.get(event.properties.text("channel")?)?.clone();
+    let intent = Intent {
+        enrolment: event.message_id.as_str().parse().ok()?,
+        journey: REPLY.parse().ok()?,
+        version: turn.current.version,
+        step: "reply".parse().ok()?,
+        visit: Visit(1),
+    };
+    let window = conversation::edit(turn).whatsapp.as_ref().filter(|_| channel.kind == ChannelKind::Whatsapp);
+    let defer_base = window.map_or(event.occurred_at, |(opened_at, _)| *opened_at);
+    let carried = Carried { event: Arc::clone(event), context: None };
+    let (id, decided) = turn.govern(|ledger, world, _| {
+        baton_governance::send_detached(&intent, &channel.id, carried, defer_base, ledger, world)
+    })?;
+    turn.take_decided([decided]);
+    conversation::edit(turn).last_reply = Some(id);
+    Some(())
+}
+
+/// Cancels the waiting messages if the agent has asked for that, and lets the `escalate` steps continue.
+fn resume(turn: &mut Turn<'_>, agent: Owner, event: &StoredEvent) {
+    if event.properties.get("cancel_waiting") == Some(Value::Bool(true)) {
+        let reason = Reason::new(ReasonCode::Operator, format!("{agent} closed the conversation"));
+
+        let decided =
+            turn.govern(|ledger, world, _| baton_governance::cancel_where(is_cancellable, &reason, ledger, world));
+        turn.take_decided(decided);
+    }
+    let answer =
+        approve::Said { approved: true, by: agent, reason: "closed the conversation".to_owned(), choice: None };
+    for enrolment in conversation::escalating(turn) {
+        approve::answer(turn, enrolment, &answer);
+    }
+}

@@ -1,0 +1,147 @@
+//! How received messages, `escalate` steps, merges and time change a conversation. Agents change it in `commands/agent_action.rs`.
+
+use std::sync::Arc;
+
+use baton_journey::journey::Journey;
+use baton_journey::step::StepKind;
+use baton_journey::step::approval::Approval;
+use baton_model::conversation::{
+    Conversation, ConversationState, Escalation, Excerpt, MessageSummary, SURVEY_ANSWER, channel_type_of, is_automatic,
+    labels_of,
+};
+use baton_model::email_reply::own_text;
+use baton_model::format::Format;
+use baton_model::history::StoredEvent;
+use baton_model::ids::EnrolmentId;
+use baton_model::printable::one_line;
+use baton_model::profile::Pause;
+use baton_model::send::{Send, SendState};
+use baton_model::taxonomy::{Channel, ChannelKind};
+use baton_model::text_id::Owner;
+use jiff::Timestamp;
+
+use crate::Waiting;
+use crate::turn::Turn;
+
+const EXCERPT_CHARS_MAX: usize = 160;
+const LABELS_MAX: usize = 8;
+
+/// The conversation with its next revision. It is created if there is none.
+pub(crate) fn edit<'t>(turn: &'t mut Turn<'_>) -> &'t mut Conversation {
+    let conversation = Arc::make_mut(&mut turn.state.enrolments).conversation.get_or_insert_default();
+    // A conversation that has expired must not begin again with revisions that were used before.
+    conversation.revision = turn.state.head.next_input.0.max(conversation.revision + 1);
+    conversation
+}
+
+/// Opens the conversation if the event is a message that a person should read.
+pub(crate) fn receive(turn: &mut Turn<'_>, event: &StoredEvent) {
+    let Some(channel_type) = channel_type_of(event).filter(|_| has_conversations(turn)) else { return };
+    let properties = &event.properties;
+    let needs_answer = !properties.contains("keyword") && !properties.contains(SURVEY_ANSWER);
+    if is_automatic(properties)
+        || turn.provenance_of(event).is_guest()
+        || !(needs_answer || turn.state.enrolments.conversation.is_some())
+    {
+        return;
+    }
+    let phone = Channel::of_kind(ChannelKind::Whatsapp)
+        .address(&turn.state.profile)
+        .filter(|_| channel_type == "whatsapp")
+        .map(String::from);
+    let at = event.occurred_at;
+    let conversation = edit(turn);
+    conversation.whatsapp = conversation.whatsapp.take().max(phone.map(|phone| (at, phone)));
+    if needs_answer {
+        conversation.set_state(ConversationState::Open, at);
+        if conversation.latest.as_ref().is_none_or(|latest| latest.at <= at) {
+            conversation.latest = Some(summary(event, channel_type));
+        }
+    }
+}
+
+fn summary(event: &StoredEvent, channel_type: &str) -> MessageSummary {
+    let text = ["text", "subject"]
+        .into_iter()
+        .filter_map(|name| event.properties.text(name))
+        .map(own_text)
+        .find(|text| !text.is_empty());
+    let words = text.unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
+    MessageSummary {
+        at: event.occurred_at,
+        channel_type: channel_type.to_owned(),
+        excerpt: Excerpt { text: one_line(&words, EXCERPT_CHARS_MAX) },
+        labels: labels_of(event).iter().take(LABELS_MAX).map(|label| one_line(label, EXCERPT_CHARS_MAX)).collect(),
+    }
+}
+
+/// Opens the conversation for an `escalate` step, whose pause ends at `until` at the latest.
+pub(crate) fn escalate(turn: &mut Turn<'_>, journey: &Journey, step: &Approval, until: Option<Timestamp>) {
+    if !has_conversations(turn) {
+        return;
+    }
+    let at = turn.at;
+    let by = Owner::new(journey.id.as_str()).ok().filter(|_| step.pauses_messages);
+    let pause = by.map(|by| Pause { by, reason: format!("in a conversation with {}", step.who), since: at, until });
+    let conversation = edit(turn);
+    conversation.set_state(ConversationState::Open, at);
+    conversation.escalate(Escalation { team: step.who.clone(), journey: journey.id.clone(), at, pause });
+}
+
+/// Adds the conversation of a merged customer.
+pub(crate) fn absorb(turn: &mut Turn<'_>, theirs: Conversation) {
+    Arc::make_mut(&mut turn.state.enrolments).conversation.get_or_insert_default().absorb(theirs);
+    edit(turn);
+}
+
+/// The enrolments that wait at an `escalate` step.
+pub(crate) fn escalating(turn: &Turn<'_>) -> Vec<EnrolmentId> {
+    let waiting =
+        turn.state.enrolments.live.values().filter(|enrolment| {
+            enrolment.held.is_none() && matches!(enrolment.position.waiting, Waiting::Approval { .. })
+        });
+    waiting
+        .filter_map(|enrolment| {
+            let journey = turn.journey_of(enrolment)?;
+            let (_, step) = journey.find(&enrolment.position.step)?;
+            matches!(&step.kind, StepKind::Approval(step) if step.is_escalation).then_some(enrolment.id)
+        })
+        .collect()
+}
+
+/// Follows what else the decision has changed: a failed reply, an answered `escalate` step, and retention.
+pub(crate) fn finish(turn: &mut Turn<'_>) {
+    let Some(known) = turn.state.enrolments.conversation.as_deref() else { return };
+    let at = turn.at;
+    let is_expired = |then| at.duration_since(then) >= turn.environment.settings.history_retention;
+    let mut next = known.clone();
+    if next.last_reply.take_if(|id| turn.state.ledger.get(*id).is_some_and(|send| has_failed(&send))).is_some() {
+        next.set_state(ConversationState::Open, at);
+    }
+    // Only closing ends a hand-over that has a pause of its own. Any other ends with its step.
+    if next.escalation.take_if(|escalation| escalation.pause.is_none() && escalating(turn).is_empty()).is_some()
+        && next.owner.is_none()
+        && next.latest.as_ref().is_none_or(|latest| latest.at < next.since)
+    {
+        next.set_state(ConversationState::Closed, at);
+    }
+    next.latest.take_if(|latest| is_expired(latest.at));
+    next.whatsapp.take_if(|(then, _)| is_expired(*then));
+    if next.latest.is_none() && next.escalation.is_none() && is_expired(next.since) {
+        Arc::make_mut(&mut turn.state.enrolments).conversation = None;
+    } else if next != *known {
+        let conversation = edit(turn);
+        *conversation = Conversation { revision: conversation.revision, ..next };
+    }
+}
+
+fn has_failed(send: &Send) -> bool {
+    let reports = send.engagement.get();
+    matches!(send.state, SendState::Dead { .. })
+        || (send.is_final() && !send.may_arrive())
+        || reports.bounced.or(reports.undelivered).is_some()
+}
+
+fn has_conversations(turn: &Turn<'_>) -> bool {
+    turn.environment.settings.format >= Format::CONVERSATIONS
+}

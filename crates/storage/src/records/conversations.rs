@@ -1,0 +1,60 @@
+//! The queue of a shard's conversations, and the layout of one conversation.
+//!
+//! Key: kind 0x7a, the [rank](QueueEntry::rank) (u64, big endian), 0x00 and the customer. Value: layout version 1, and the entry.
+
+use baton_customer::QueueChange;
+use baton_model::conversation::{Conversation, ConversationState, Escalation, Excerpt, MessageSummary, QueueEntry};
+use baton_model::text_id::CustomerId;
+use baton_ports::record_store::{KeyRange, Records};
+use baton_shard_protocol::entry::RowWrite;
+use bytes::Bytes;
+
+use super::key::{self, Kind};
+use super::layout::{layout_enum, layout_struct, read_row, row};
+use crate::records::ReadError;
+
+const VERSION: u8 = 1;
+
+layout_struct!(Conversation { state, since, revision, owner, escalation, latest, whatsapp, last_reply });
+layout_enum!(ConversationState { 1 => Open, 2 => Waiting, 3 => Closed });
+layout_struct!(Escalation { team, journey, at, pause });
+layout_struct!(MessageSummary { at, channel_type, excerpt, labels });
+layout_struct!(Excerpt { text });
+layout_struct!(QueueEntry { state, since, owner, team });
+
+/// The conversations in one state, in the order of the queue, and after that rank and customer.
+pub fn queue(
+    records: &dyn Records,
+    state: ConversationState,
+    after: Option<&(u64, CustomerId)>,
+) -> impl Iterator<Item = Result<(CustomerId, QueueEntry), ReadError>> + use<> {
+    let prefix = [&key::prefix(Kind::Conversation)[..], &[state as u8]].concat();
+    let customer_at = prefix.len() + size_of::<u64>();
+    let range = match after.map(|(rank, customer)| key_of(*rank, customer)) {
+        Some(last) if last.starts_with(&prefix) => Some(KeyRange::prefix(prefix).after(last)),
+        Some(last) if last[..] > prefix[..] => None,
+        _ => Some(KeyRange::prefix(prefix)),
+    };
+    range.map(|range| records.range(range)).into_iter().flatten().map(move |found| {
+        let found = found?;
+        let entry =
+            read_row(VERSION, &found.value).map_err(|cause| ReadError::row("conversation", &found.key, cause))?;
+        Ok((key::read_member(&found.key, customer_at)?, entry))
+    })
+}
+
+pub(super) fn writes(
+    customer: &CustomerId,
+    QueueChange { before, after }: &QueueChange,
+) -> impl Iterator<Item = RowWrite> {
+    let moved =
+        before.as_ref().map(QueueEntry::rank).filter(|rank| after.as_ref().is_none_or(|entry| entry.rank() != *rank));
+    let removal = moved.map(|rank| RowWrite { key: key_of(rank, customer), value: None });
+    removal.into_iter().chain(
+        after.as_ref().map(|entry| RowWrite { key: key_of(entry.rank(), customer), value: Some(row(VERSION, entry)) }),
+    )
+}
+
+fn key_of(rank: u64, customer: &CustomerId) -> Bytes {
+    [&key::prefix(Kind::Conversation)[..], &rank.to_be_bytes(), &[0], customer.as_str().as_bytes()].concat().into()
+}

@@ -1,0 +1,54 @@
+//! A customer with a conversation, and its row in the queue, of format 9.
+
+use baton_customer::{Customer, QueueChange, Stored};
+use baton_model::conversation::{Conversation, ConversationState, Escalation, Excerpt, MessageSummary};
+use baton_model::format::Format;
+use baton_storage::records::{self, conversations};
+use jiff::Timestamp;
+
+use crate::everything::{RELEASED, everything, pause};
+use crate::golden::golden;
+use crate::{stored, text};
+
+#[test]
+fn a_conversation_is_written_and_read_as_ever() {
+    let at = |second| Timestamp::from_second(second).unwrap();
+    let conversation = Conversation {
+        state: ConversationState::Waiting,
+        since: at(1),
+        revision: 2,
+        owner: "mara".parse().ok(),
+        escalation: Some(Escalation {
+            team: "care".to_owned(),
+            journey: "step-in".parse().unwrap(),
+            at: at(3),
+            pause: Some(pause()),
+        }),
+        latest: Some(MessageSummary {
+            at: at(4),
+            channel_type: "sms".to_owned(),
+            excerpt: Excerpt { text: "Late".to_owned() },
+            labels: vec!["angry".to_owned()],
+        }),
+        whatsapp: Some((at(5), "+49".to_owned())),
+        last_reply: Some(RELEASED),
+    };
+    let mut state = Stored::default();
+    state.sections.enrolments.conversation = Some(Box::new(conversation.clone()));
+    let mut customer = Customer::restore("ada".parse().unwrap(), state);
+    let mut decision = everything(Format::CONVERSATIONS).1;
+    decision.history.clear();
+    decision.records.clear();
+    decision.outbox.clear();
+    decision.queue = Some(Box::new(QueueChange { before: None, after: Some(conversation.queue_entry()) }));
+    let written: Vec<_> =
+        records::decision_writes(&mut customer, &decision, Format::CONVERSATIONS).iter().map(text).collect();
+    assert_eq!(written, golden("conversations-1.txt", &written));
+
+    let directory = tempfile::tempdir().unwrap();
+    let read = stored(&directory, "conversations-1.txt");
+    let loaded = records::load_customer(read.as_ref(), customer.id()).unwrap().unwrap();
+    assert_eq!(loaded.sections().enrolments, customer.sections().enrolments);
+    let first = conversations::queue(read.as_ref(), conversation.state, None).next().unwrap().unwrap();
+    assert_eq!(first, (customer.id().clone(), conversation.queue_entry()));
+}
