@@ -142,8 +142,8 @@ async fn a_conversation_follows_a_merge_a_split_and_a_restore_until_it_is_erased
     old.ingest([did("ada", "Asked")]).await;
     assert_eq!(old.outcome("ada").await, "deferred paused");
     assert_eq!(queue(&old, "open").await, "ada ben");
-    for command in ["conversation show ada2", "customer export ada"] {
-        let output = old.does(command).await;
+    old.does(&format!("customer export ada {}", old.file("ada.json"))).await;
+    for output in [old.does("conversation show ada2").await, std::fs::read_to_string(old.file("ada.json")).unwrap()] {
         assert!(output.contains(WORDS) && output.contains("vbxqkzwjy"), "{output}");
     }
 

@@ -98,6 +98,10 @@ impl Events for LocalEvents {
                     event.event.context.to_fields().into_iter().filter(|(name, _)| name != ACTION_MARK).collect();
             }
             let is_embedded = embedded.contains(&event.customer);
+            // The event of a later call may overtake it, but must not seem to have happened first.
+            if is_embedded {
+                event.event = event.event.stamped(self.customers.clock.now());
+            }
             let part = parts
                 .entry((self.customers.shard_of(&event.customer), is_embedded))
                 .or_insert_with(|| Part { is_embedded, ..Part::default() });

@@ -26,6 +26,9 @@ use crate::turn::Turn;
 const EXCERPT_CHARS_MAX: usize = 160;
 const LABELS_MAX: usize = 8;
 
+/// A message that is too late to trigger journeys, as after an outage, still needs an answer. An older one is taken for a backfill.
+const DELAY_MAX: jiff::SignedDuration = jiff::SignedDuration::from_hours(7 * 24);
+
 /// The conversation with its next revision. It is created if there is none.
 pub(crate) fn edit<'t>(turn: &'t mut Turn<'_>) -> &'t mut Conversation {
     let conversation = Arc::make_mut(&mut turn.state.enrolments).conversation.get_or_insert_default();
@@ -38,8 +41,9 @@ pub(crate) fn edit<'t>(turn: &'t mut Turn<'_>) -> &'t mut Conversation {
 pub(crate) fn receive(turn: &mut Turn<'_>, event: &StoredEvent) {
     let Some(channel_type) = channel_type_of(event).filter(|_| has_conversations(turn)) else { return };
     let properties = &event.properties;
-    let needs_answer = !properties.contains("keyword") && !properties.contains(SURVEY_ANSWER);
+    let needs_answer = properties.text("keyword").is_none() && !properties.contains(SURVEY_ANSWER);
     if is_automatic(properties)
+        || turn.at.duration_since(event.occurred_at) > DELAY_MAX
         || turn.provenance_of(event).is_guest()
         || !(needs_answer || turn.state.enrolments.conversation.is_some())
     {
@@ -94,8 +98,8 @@ pub(crate) fn absorb(turn: &mut Turn<'_>, theirs: Conversation) {
     edit(turn);
 }
 
-/// The enrolments that wait at an `escalate` step.
-pub(crate) fn escalating(turn: &Turn<'_>) -> Vec<EnrolmentId> {
+/// The enrolments that wait for this hand-over. The `escalate` step of another journey, unless it has `pause`, needs its own answer.
+pub(crate) fn escalating(turn: &Turn<'_>, escalation: &Escalation) -> Vec<EnrolmentId> {
     let waiting =
         turn.state.enrolments.live.values().filter(|enrolment| {
             enrolment.held.is_none() && matches!(enrolment.position.waiting, Waiting::Approval { .. })
@@ -104,7 +108,7 @@ pub(crate) fn escalating(turn: &Turn<'_>) -> Vec<EnrolmentId> {
         .filter_map(|enrolment| {
             let journey = turn.journey_of(enrolment)?;
             let (_, step) = journey.find(&enrolment.position.step)?;
-            matches!(&step.kind, StepKind::Approval(step) if step.is_escalation).then_some(enrolment.id)
+            matches!(&step.kind, StepKind::Approval(step) if step.pauses_messages || (step.is_escalation && journey.id == escalation.journey)).then_some(enrolment.id)
         })
         .collect()
 }
@@ -119,7 +123,10 @@ pub(crate) fn finish(turn: &mut Turn<'_>) {
         next.set_state(ConversationState::Open, at);
     }
     // Only closing ends a hand-over that has a pause of its own. Any other ends with its step.
-    if next.escalation.take_if(|escalation| escalation.pause.is_none() && escalating(turn).is_empty()).is_some()
+    if next
+        .escalation
+        .take_if(|escalation| escalation.pause.is_none() && escalating(turn, escalation).is_empty())
+        .is_some()
         && next.owner.is_none()
         && next.latest.as_ref().is_none_or(|latest| latest.at < next.since)
     {

@@ -16,6 +16,7 @@ use jiff::{SignedDuration, Timestamp};
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 const UNOWNED_WAIT_MAX: SignedDuration = SignedDuration::from_hours(1);
 const OWNED_WAIT_MAX: SignedDuration = SignedDuration::from_hours(24);
+const UNCLOSED_MAX: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// Whether some conversation is overdue.
 #[derive(Default)]
@@ -39,7 +40,7 @@ impl ConversationHealth {
                     .extend(served.read_applied(move |records| first_overdue(records, now)).await.unwrap_or_default());
             }
             *crate::lock(&self.0) = overdue.into_iter().min().map(|since| {
-                format!("a conversation has been waiting for an agent since {since:.0}: see `baton conversation list`")
+                format!("a conversation has been waiting for an agent since {since:.0}: see `baton conversation list`, also with `--state waiting`")
             });
         }
     }
@@ -57,7 +58,12 @@ fn first_overdue(records: &dyn Records, now: Timestamp) -> Result<Option<Timesta
             return Ok(Some(entry.since));
         }
     }
-    Ok(None)
+    // Hand-overs come first. One that nobody closes may keep its customer paused.
+    let oldest = queue(records, ConversationState::Waiting, None).next().transpose()?;
+    Ok(oldest
+        .filter(|(_, entry)| entry.team.is_some())
+        .map(|(_, entry)| entry.since)
+        .filter(|since| now.duration_since(*since) >= UNCLOSED_MAX))
 }
 
 /// A customer's conversation, if they have one.

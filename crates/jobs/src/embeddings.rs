@@ -109,8 +109,8 @@ impl Embeddings {
         result.inspect_err(|error| {
             let mut state = lock(&self.state);
             state.last_fallback = Some((Instant::now(), error.clone()));
-            // A status may concern only these texts.
-            if !matches!(error, Unavailable::Failed(EmbeddingsError::Status(_))) {
+            // A status or a slow batch may concern only these texts, so the next check decides about those.
+            if texts.len() == 1 && !matches!(error, Unavailable::Failed(EmbeddingsError::Status(_))) {
                 state.outage = Some(error.clone());
             }
         })
@@ -146,7 +146,9 @@ impl Embeddings {
                 users.iter().flat_map(|(_, descriptions)| descriptions.texts()).map(String::as_str).collect();
             let is_current = {
                 let state = lock(&self.state);
-                state.outage.is_none() && state.described.embeddings.keys().eq(&texts)
+                state.outage.is_none()
+                    && state.last_fallback.as_ref().is_none_or(|(at, _)| at.elapsed() > 2 * RETRY_EVERY)
+                    && state.described.embeddings.keys().eq(&texts)
             };
             if !users.is_empty() && (!is_current || due <= Instant::now()) {
                 let outage = self.check(texts).await.err();

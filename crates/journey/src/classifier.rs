@@ -31,8 +31,7 @@ impl Classifier {
         if event.name.as_str() == MESSAGE_RECEIVED && is_automatic(properties) {
             return String::new();
         }
-        let quoted_subject =
-            properties.text("subject").filter(|subject| is_reply_subject(subject) || properties.contains("references"));
+        let quoted_subject = properties.text("subject").filter(|subject| is_reply_subject(subject));
         let texts =
             self.text.iter().flat_map(|path| path.texts(properties)).filter(|text| Some(&**text) != quoted_subject);
         texts.map(|text| own_text(&text)).filter(|text| !text.is_empty()).collect::<Vec<_>>().join("\n")

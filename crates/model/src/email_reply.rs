@@ -20,7 +20,7 @@ const WROTE: [&str; 12] = [
 ];
 
 /// The first header of a quoted email.
-const FROM: [&str; 10] = ["from", "von", "de", "da", "van", "från", "fra", "od", "от", "发件人"];
+const FROM: [&str; 12] = ["from", "von", "de", "da", "van", "från", "fra", "od", "от", "发件人", "差出人", "kimden"];
 
 /// The most bytes of `References`. Some providers refuse longer headers.
 const REFERENCES_BYTES_MAX: usize = 800;
@@ -54,7 +54,9 @@ pub fn own_text(text: &str) -> String {
 
 /// Whether a subject is that of the email which is being answered.
 pub fn is_reply_subject(subject: &str) -> bool {
-    header_name(subject).is_some_and(|name| REPLY_PREFIXES.contains(&name.as_str()))
+    // Mail gateways add tags such as `[EXT]`.
+    let untagged = subject.strip_prefix('[').and_then(|rest| Some(rest.split_once(']')?.1));
+    header_name(untagged.unwrap_or(subject)).is_some_and(|name| REPLY_PREFIXES.contains(&name.as_str()))
 }
 
 /// The subject of a reply, on one line.
@@ -92,29 +94,36 @@ fn next_is_quoted(lines: &[&str]) -> bool {
 
 /// The number of lines of an "On DATE, NAME wrote:" at the start. Mail programs wrap a long one.
 fn attribution_length(lines: &[&str]) -> Option<usize> {
-    let has_date = |line: &str| !is_quoted(line) && line.matches(|letter: char| letter.is_ascii_digit()).count() >= 6;
+    let has_date = |line: &str| {
+        line.split(|letter: char| !letter.is_ascii_digit()).filter(|number| !number.is_empty()).count() >= 3
+    };
     let is_attribution = |length: &usize| {
-        let text = lines[..*length].join(" ").to_lowercase();
-        let signs = [
-            has_date(lines[0]),
-            text.contains('@'),
-            WROTE.iter().any(|word| text.contains(word)),
-            next_is_quoted(&lines[*length..]),
-        ];
+        let (own, following) = lines.split_at(*length);
+        let text = own.join(" ").to_lowercase();
+        let says_wrote = WROTE.iter().any(|word| text.contains(word));
+        let has_time = text.as_bytes().windows(3).any(|three| matches!(three, [b'0'..=b'9', b':', b'0'..=b'9']));
+        // Without marked lines below it, everything that follows is dropped, so it must be beyond doubt.
+        let is_certain = if next_is_quoted(following) {
+            says_wrote || has_date(lines[0])
+        } else {
+            says_wrote && has_time && has_date(lines[0]) && !text.contains(" i ")
+        };
         let is_whole = *length == 1 || (has_date(lines[0]) && !has_date(lines[1]));
-        is_whole
-            && !is_quoted(lines[0])
-            && text.trim_end().ends_with([':', '：'])
-            && signs.iter().filter(|sign| **sign).count() >= 2
+        is_certain && is_whole && !own.iter().any(|line| is_quoted(line)) && text.trim_end().ends_with([':', '：', '-'])
     };
     (1..=lines.len().min(2)).find(is_attribution)
 }
 
 /// Whether a line begins the headers above a quoted email, or is a rule such as `-----Original Message-----` above them.
 fn begins_quoted_email(line: &str, following: &[&str]) -> bool {
-    let is_start =
-        line.trim_start().starts_with("-----") || header_name(line).is_some_and(|name| FROM.contains(&name.as_str()));
-    is_start && following.iter().take(3).filter_map(|line| header_name(line)).count() >= 2
+    let is_from = |line: &str| header_name(line).is_some_and(|name| FROM.contains(&name.as_str()));
+    if line.trim_start().starts_with("-----") {
+        return following.first().is_some_and(|line| is_from(line));
+    }
+    let block = &following[..following.len().min(4)];
+    is_from(line)
+        && block.iter().filter_map(|line| header_name(line)).count() >= 2
+        && block.iter().chain([&line]).any(|line| line.contains('@'))
 }
 
 fn header_name(line: &str) -> Option<String> {
@@ -134,7 +143,7 @@ mod tests {
             "Am 05.01.26 um 09:00 schrieb Shop:\nBuy now",
             "2026年1月5日(月) 9:00 Shop <shop@example.org>:\n> Buy now",
             "> Le 5 janv. 2026, Shop a écrit :\n>\n> Buy now",
-            "________\nVon: Shop\nGesendet: Montag\nAn: Ada\n\nBuy now",
+            "________\nVon: Shop\nGesendet: Montag\nAn: ada@example.org\n\nBuy now",
             "-----Original Message-----\nFrom: Shop\nSent: Monday\n\nBuy now",
             "-- \nAda, urgent care",
         ] {
@@ -145,9 +154,14 @@ mod tests {
     #[test]
     fn the_writers_own_lines_stay() {
         assert_eq!(own_text("Shop wrote:\n> Happy?\nNo.\n> Why?\nIt is late."), "No.\nIt is late.");
-        for text in
-            [">:(", "Last week I wrote:\nwhere is it?", "About order 123456:\nit is late", "From: Ada\nIt is late"]
-        {
+        for text in [
+            "On 12.03.2026 I wrote to you:\nit is broken",
+            "Change my flight\nFrom: Berlin\nTo: Paris\nDate: 5 May",
+            ">:(",
+            "Last week I wrote:\nwhere is it?",
+            "About order 123456:\nit is late",
+            "From: Ada\nIt is late",
+        ] {
             assert_eq!(own_text(text), text);
         }
     }

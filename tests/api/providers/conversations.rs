@@ -26,7 +26,12 @@ async fn an_email_reaches_who_was_last_messaged_and_its_reply_continues_the_thre
     };
     receive("Auto-Submitted: auto-replied", "If it is urgent, call").await;
     assert!(caller.tries("conversation show ben").await.is_err());
-    receive("Message-Id: <3@b>\r\nReferences: <1@a>\r\n <2@a>", "It is late.\n\n> Urgent: buy tea").await;
+    let headers = "Message-Id: <3@b>\r\nReferences: <1@a>\r\n <2@a>";
+    let text = "It is late.\n\n> Urgent: buy tea";
+    receive(headers, text).await;
+    stage.send("cleo", "sendgrid").await;
+    grid.asked();
+    receive(headers, text).await;
     let listed = caller.does("conversation list").await;
     assert!(listed.lines().count() == 2 && listed.contains("ben"), "{listed}");
     let entries = &thread(caller, "ben").await["entries"];

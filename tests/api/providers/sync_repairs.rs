@@ -26,7 +26,7 @@ async fn the_brake_holds_back_an_edit_but_no_opt_out() {
     status(&stage, json!({"state": "synced", "size": 6})).await;
 
     let typo = to_meta("fields: {email: customer.traits.emial}");
-    let request = json!({"files": [{"name": "a", "text": typo}]}).to_string();
+    let request = json!({"files": [{"name": "a", "text": typo}], "detailed": true}).to_string();
     let warnings = stage.operator.post("/baton.v1.DefinitionService/Validate", &request).await.body;
     assert!(warnings.contains("did you mean `email`"), "{warnings}");
     stage.operator.applies(&typo).await;

@@ -47,13 +47,14 @@ async function anAngryReplyPausesMarketing() {
     "{kind: Channel, id: email, type: email}",
     "{kind: Channel, id: sms, type: sms}",
     "{kind: Topic, id: offers, default: subscribed}",
-    "{kind: Purpose, id: marketing, legal_basis: legitimate_interest}",
+    "{kind: Purpose, id: marketing, legal_basis: consent}",
     "{kind: Template, id: teas, subject: New teas, text: The first flush is here.}",
     "{kind: Journey, id: teas, category: marketing, topic: offers, purpose: marketing, entry: {event: Launch}, steps: [{id: a, message: {channel: email, template: teas}}]}",
     ...guides.map((guide) => guide.match(/```yaml\n(.*?)```/s)[1]),
   ].join("\n---\n"));
   await eventually(() => cli("model classify tone awful").includes("similarity"));
   cli(`event send ada -t name=Ada -t email=ada@example.org -t phone=${phone}`);
+  execFileSync(baton, ["--endpoint", grpc, "event", "send", "ada", "Consent Changed", "-p", "purpose=marketing", "-p", "status=granted"]);
   cli("event send ada Launch");
   await eventually(() => cli("message list --customer ada").includes("accepted"));
   await writesEmail("What a disgrace. You people are <b>pathetic</b>, and I am livid.\n\n> The first flush is here.");
@@ -101,7 +102,7 @@ async function anAgentAnswersAndCloses() {
   await page.getByLabel("Channel").selectOption("sms");
   await page.getByText("Send and close…").click();
   await press(page, "Send and close");
-  await eventually(() => cli("message list --customer ada").match(/accepted/g).length === 4);
+  await eventually(() => JSON.parse(cli("message list --customer ada -o json")).messages.filter(({ state }) => state === "accepted").length === 4);
   assert.deepEqual(sent().slice(2).map(({ body }) => body.slice(0, 12)).sort(), ["Friday it is", "How easy was"]);
   await writesSms("5");
   assert.match(cli("customer timeline ada"), /Survey Answered/);

@@ -117,14 +117,28 @@ fn choose(routes: Vec<pb::ReplyRoute>, request: &pb::ConversationAction) -> Resu
         Some(route) => {
             Err(wrong("channel", format!("cannot reply on `{}` ({}): {advice}", route.channel, route.refusal)))
         }
-        None => Err(wrong("channel", format!("the customer has no address on such a channel: {advice}"))),
+        None => Err(wrong(
+            "channel",
+            format!("no such channel is published, or the customer has no address on it: {advice}"),
+        )),
     }
 }
 
 /// The same action at the same revision has the same id, which makes calls safe to repeat.
 fn event(action: AgentAction, request: &pb::ConversationAction, properties: Fields) -> Event {
     let pb::ConversationAction { customer_id, revision, by, text, channel, .. } = request;
-    let hash = Sha256::digest([action.event_name(), customer_id, &revision.to_string(), by, channel, text].join("\0"));
+    let hash = Sha256::digest(
+        [
+            action.event_name(),
+            customer_id,
+            &revision.to_string(),
+            by,
+            channel,
+            &request.cancel_waiting.to_string(),
+            text,
+        ]
+        .join("\0"),
+    );
     let id = EnrolmentId(u128::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes")));
     Event {
         message_id: id.to_string().parse().expect("it is short enough for an id"),

@@ -166,7 +166,7 @@ impl LocalEvents {
         let is_old = event.timestamp.is_some_and(|at| {
             self.customers.clock.now().duration_since(at) > self.customers.settings().trigger_max_age
         });
-        let is_keyword = event.name.as_str() == MESSAGE_RECEIVED && event.properties.contains("keyword");
+        let is_keyword = event.name.as_str() == MESSAGE_RECEIVED && event.properties.text("keyword").is_some();
         !(event.historical || is_old || is_keyword)
     }
 }

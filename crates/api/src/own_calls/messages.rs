@@ -133,6 +133,35 @@ impl OwnCalls {
         Ok(sent.filter_map(|one| as_sent(&one)).collect())
     }
 
+    /// The address to which a message went, if that is still known.
+    pub async fn recipient_of(&self, customer: &CustomerId, send: SendId) -> Result<Option<String>, OwnCallError> {
+        let request = pb::GetMessageContentRequest {
+            workspace: 0,
+            customer_id: customer.to_string(),
+            message_id: send.to_string(),
+        };
+        match self.messages.get_content(bounded(request)).await {
+            Ok(content) => Ok(Some(content.into_inner().to)),
+            Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
+            Err(status) => Err(status.into()),
+        }
+    }
+
+    /// Whether the first page of a customer's timeline has the event.
+    pub async fn has_recent_event(&self, customer: &CustomerId, message_id: &str) -> Result<bool, OwnCallError> {
+        let request = pb::TimelineRequest { customer_id: customer.to_string(), ..Default::default() };
+        match self.customers.timeline(bounded(request)).await {
+            Ok(timeline) => Ok(timeline
+                .into_inner()
+                .entries
+                .into_iter()
+                .filter_map(|entry| entry.event)
+                .any(|event| event.message_id == message_id)),
+            Err(status) if status.code() == Code::NotFound => Ok(false),
+            Err(status) => Err(status.into()),
+        }
+    }
+
     /// The message of a link, if it is still kept. Its recipient can have it before its outcome is recorded.
     pub async fn sent_message(&self, customer: &CustomerId, send: SendId) -> Result<Option<SentMessage>, OwnCallError> {
         let mut request = pb::ListMessagesRequest { customer_id: customer.to_string(), ..Default::default() };

@@ -154,14 +154,17 @@ pub(crate) async fn act(forms: Forms<'_>, form: &Address, action: AgentAction) -
         AgentAction::Note => client.add_note(sent).await,
         AgentAction::Close => client.close(sent).await,
     };
-    let after = match result {
-        Ok(response) => response.into_inner().conversation.unwrap_or_default(),
+    let done = match result {
+        Ok(response) => response.into_inner(),
         Err(status) => {
             return Box::pin(show(forms, Some(Rejected { form, problem: status.into() }))).await.map(Shown::Page);
         }
     };
     // It is open again if the customer has written meanwhile, or the reply has failed.
-    if action == AgentAction::Reply && !form.get("close").is_empty() && after.state == "waiting" {
+    if action == AgentAction::Reply
+        && !form.get("close").is_empty()
+        && let Some(after) = done.conversation.filter(|after| !done.duplicate && after.state == "waiting")
+    {
         let request = pb::ConversationAction { revision: after.revision, text: String::new(), ..request };
         client.close(request).await.map_err(|status| Problem::from(status).after("The reply is being sent"))?;
     }

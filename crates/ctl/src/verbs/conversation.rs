@@ -122,7 +122,11 @@ impl ConversationVerb {
             AgentAction::Close => node.conversations().close(request).await,
         };
         let done = client.ask(request, call).await.map_err(failed)?;
-        Ok(Answer::new(json::from_pb(&done), listed(done.conversation)))
+        let sent = done
+            .message
+            .as_ref()
+            .map(|message| format!("\nthe reply is message {} on channel {}", message.id, message.channel));
+        Ok(Answer::new(json::from_pb(&done), listed(done.conversation) + &sent.unwrap_or_default()))
     }
 }
 
@@ -158,8 +162,14 @@ fn listed(conversations: impl IntoIterator<Item = pb::Conversation>) -> String {
 fn shown(thread: pb::Thread) -> String {
     let mut parts = vec![listed(thread.conversation)];
     for entry in thread.entries {
-        let facts =
-            [when(entry.time), entry.r#type, entry.author, entry.channel_type, entry.message.unwrap_or_default().state];
+        let facts = [
+            when(entry.time),
+            entry.r#type,
+            entry.author,
+            entry.channel_type,
+            entry.message.unwrap_or_default().state,
+            if entry.full_text.is_empty() { "" } else { "(`-o json` also has its quoted text)" }.to_owned(),
+        ];
         let heading = facts.into_iter().filter(|fact| !fact.is_empty()).collect::<Vec<_>>().join("  ");
         let lines = [&heading, &entry.subject, &entry.text].into_iter().flat_map(|text| text.lines());
         parts.push(lines.map(|line| one_line(line, line.len())).collect::<Vec<_>>().join("\n  "));

@@ -54,7 +54,7 @@ pub(super) fn run(turn: &mut Turn<'_>, action: AgentAction, mut event: Event) ->
         AgentAction::Close => {
             conversation.set_state(ConversationState::Closed, at);
             conversation.owner = None;
-            conversation.escalation = None;
+
             resume(turn, agent, &event);
         }
     }
@@ -118,7 +118,8 @@ fn resume(turn: &mut Turn<'_>, agent: Owner, event: &StoredEvent) {
     }
     let answer =
         approve::Said { approved: true, by: agent, reason: "closed the conversation".to_owned(), choice: None };
-    for enrolment in conversation::escalating(turn) {
+    let Some(escalation) = conversation::edit(turn).escalation.take() else { return };
+    for enrolment in conversation::escalating(turn, &escalation) {
         approve::answer(turn, enrolment, &answer);
     }
 }

@@ -41,7 +41,11 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
     turn.note_provenance(provenance);
     let merge = merge::claim::asked_by(turn, &event);
     turn.is_claiming = matches!(merge, Some((_, None)));
+    let is_marked_historical = event.historical;
     let stored = store(turn, event, placed);
+    if !is_marked_historical && (!placed.historical || !was_unsigned(&stored)) {
+        crate::conversation::receive(turn, &stored);
+    }
     turn.touched.events.push(stored.name.clone());
     if placed.historical {
         pass::absorb(turn);
@@ -50,7 +54,6 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, Given
             goals::reach_late(turn, &stored);
         }
     } else {
-        crate::conversation::receive(turn, &stored);
         pass::react(turn, Stimulus::Event(stored));
     }
     if let Some(merge) = merge {

@@ -8,7 +8,7 @@ use baton_api::messages::reports::OutcomeReport;
 use baton_api::own_calls::{OwnCallError, SentMessage};
 use baton_delivery::providers::{RecipeAccount, standalone_delivery};
 use baton_governance::destination;
-use baton_model::address::AddressKind;
+use baton_model::address::{Address, AddressKind};
 use baton_model::conversation::SURVEY_ANSWER;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
 use baton_model::opt_out::Number;
@@ -65,22 +65,45 @@ impl ProviderCallbacks {
             for customer in customers {
                 writers.push((self.last_message(&customer, kind).await?, customer));
             }
-            // Of customers who share an address, the one who was last messaged there is answering.
+            let event = event(provider, kind, reply, keyword);
             if keyword.is_none()
-                && let Some((_, latest)) =
-                    writers.iter().filter_map(|(last, customer)| Some((last.as_ref()?.at, customer.clone()))).max()
+                && writers.len() > 1
+                && let Some(writer) = Box::pin(self.writer_among(&writers, reply, kind, &event)).await?
             {
-                writers.retain(|(_, customer)| *customer == latest);
+                writers.retain(|(_, customer)| *customer == writer);
             }
             for (last, customer) in writers {
                 let answered = last.filter(|_| keyword.is_none() && !reply.is_automatic);
-                is_new |= self.tell(customer, event(provider, kind, reply, keyword), kind, answered).await?;
+                is_new |= self.tell(customer, event.clone(), kind, answered).await?;
             }
             if keyword == Some(Keyword::Help) && is_new {
                 self.confirm(provider, known, reply, Keyword::Help);
             }
         }
         Ok(())
+    }
+
+    /// Of customers who share an address, the one who was last messaged there. A repeated reply stays with the one who has it.
+    async fn writer_among(
+        &self,
+        holders: &[(Option<SentMessage>, CustomerId)],
+        reply: &Reply,
+        kind: ChannelKind,
+        event: &Event,
+    ) -> Result<Option<CustomerId>, OwnCallError> {
+        let spellings = destination::spellings(&sender(reply, kind));
+        let mut latest = None;
+        for (last, customer) in holders {
+            let Some(last) = last else { continue };
+            if retry(|| self.calls.has_recent_event(customer, event.message_id.as_str())).await? {
+                return Ok(Some(customer.clone()));
+            }
+            let recipient = retry(|| self.calls.recipient_of(customer, last.id)).await?;
+            let went_there =
+                recipient.and_then(|to| Address::new(reply.from.kind(), &to)).is_some_and(|to| spellings.contains(&to));
+            latest = latest.max(Some((went_there, last.at, customer)));
+        }
+        Ok(latest.map(|(.., customer)| customer.clone()))
     }
 
     /// The latest message that went to a customer on a channel of that type.

@@ -14,17 +14,21 @@ use super::{Given, Labelling, words};
 /// A description counts as so many examples.
 const DESCRIPTION_WEIGHT: f32 = 3.0;
 
+/// If a text can have several labels, each must be nearer than the texts without it by this share of their distance.
+const MARGIN: f32 = 0.02;
+
 /// Two embeddings of one text are at least this similar if one model made them, however it was quantised.
 const SAME_MODEL_SIMILARITY: f32 = 0.98;
 
-/// The default of [`Descriptions::otherwise`] if a text can have several labels.
+/// The default of [`Descriptions::otherwise`] if a text can have several labels. They name no subject, such as an order, or they would
+/// attract the complaints about it.
 pub const ORDINARY_TEXTS: [&str; 6] = [
     "Thank you, that is great. I am very happy with it.",
     "I have a question, and would like some information.",
     "Okay, that is fine.",
     "Hello, how are you?",
-    "Here are the details of my order.",
-    "The customer is calm and satisfied.",
+    "Here are the details.",
+    "Yes, tomorrow suits me.",
 ];
 
 /// A text's vector, of length 1.
@@ -172,9 +176,10 @@ impl<'c> Centroids<'c> {
             let none = best_of(&self.unlabelled);
             ranked.get(1).filter(|(_, value)| *value > none).map_or(("", none), |(second, value)| (second.name, *value))
         };
+        let margin = if self.labelling.is_exclusive { 0.0 } else { MARGIN };
         let winners = ranked.iter().filter_map(|(label, value)| {
             let (runner_up, other) = rival(label);
-            (*value > other.max(floor)).then(|| {
+            (*value > (other + margin * (1.0 - other)).max(floor)).then(|| {
                 (
                     label.name,
                     Similarity {

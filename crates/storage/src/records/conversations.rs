@@ -1,6 +1,6 @@
 //! The queue of a shard's conversations, and the layout of one conversation.
 //!
-//! Key: kind 0x7a, the [rank](QueueEntry::rank) (u64, big endian), 0x00 and the customer. Value: layout version 1, and the entry.
+//! Key: kind 0x2f, the [rank](QueueEntry::rank) (u64, big endian), 0x00 and the customer. Value: layout version 1, and the entry.
 
 use baton_customer::QueueChange;
 use baton_model::conversation::{Conversation, ConversationState, Escalation, Excerpt, MessageSummary, QueueEntry};

@@ -50,6 +50,8 @@ kinds! {
     Receipt = 0x24,
     /// Work that involves another customer.
     Request = 0x25,
+    /// A conversation's place in the queue.
+    Conversation = 0x2f,
     /// A member of a segment.
     Member = 0x30,
     /// An enrolment that waits for a person.
@@ -190,8 +192,7 @@ Image = 0x6f,
     KeyHolderTag = 0x78,
     /// Why a provider refused a member.
     MemberRefusal = 0x79,
-/// A conversation's place in the queue.
-Conversation = 0x7a,
+
 }
 
 /// What happens to the rows of one kind.

@@ -70,7 +70,7 @@ pub(super) fn form(
     };
     html! {
         div #composer.sheet {
-            @if let Some(rejected) = rejected { p.note.bad role="alert" { (rejected.problem.sentence()) } }
+            @if let Some(rejected) = rejected { p.note.bad role="alert" { b { "Not done: " } (rejected.problem.sentence()) } }
             (forms.of(act, &[("customer", &conversation.customer_id), ("revision", &conversation.revision.to_string())], &inputs))
             (forms.unless_allowed(act, "You need the approver or the operator role to answer."))
         }
@@ -82,7 +82,9 @@ fn closing(thread: &pb::Thread, conversation: &pb::Conversation) -> Markup {
     let waiting = counted(thread.waiting_messages.len() as u64, "waiting message");
     let cancels = conversation.pauses;
     html! {
-        p { "The customer’s journeys continue." }
+        @if !conversation.team.is_empty() {
+            p { "This ends the hand-over to " b { bdi { (conversation.team) } } ", and journey " bdi { (conversation.journey) } " continues." }
+        }
         @if cancels || !thread.waiting_messages.is_empty() {
             p.soft { "When this page was loaded, they had " (waiting) "." }
             label.tick { input type="radio" name="waiting" value="cancel" checked[cancels]; "Cancel what is waiting" }

@@ -57,7 +57,9 @@ pub(super) async fn show(forms: Forms<'_>, agent: &str, rejected: Option<&Reject
                     p.note.wait { "The customer is paused. Only your replies go out." }
                 }
                 @if !thread.earlier_page_token.is_empty() { a href=(other_page(&thread.earlier_page_token)) { "Earlier" } }
-                ol { @for (index, one) in thread.entries.iter().enumerate() { (entry(one, index, &conversation, &clock)) } }
+                div.history tabindex="0" role="group" aria-label="Thread" {
+                    ol { @for (index, one) in thread.entries.iter().enumerate() { (entry(one, index, &conversation, &clock)) } }
+                }
             }
             @if is_latest {
                 (composer::form(forms, &thread, &conversation, &clock, rejected))

@@ -62,7 +62,15 @@ pub fn train(
         |percent: usize| (similarities.len() * percent / 100).checked_sub(1).map_or(-1.0, |last| similarities[last]);
     let learned = ExampleSums { model, floors: (0..=ABSTAIN_MAX).map(floor).collect(), ..sums(cases.iter()) };
     let truth: Vec<_> = cases.iter().map(|(example, _)| &example.labels).collect();
-    let quality = quality(&learned, &truth, &predicted, labelling.is_exclusive);
+    let listed: Vec<_> = cases
+        .iter()
+        .map(|(example, _)| labelling.label(None, &example.text).into_iter().map(|given| given.label).collect())
+        .collect();
+    let [mut quality, of_lists] =
+        [predicted, listed].map(|given| quality(&learned, &truth, &given, labelling.is_exclusive));
+    for (own, list) in quality.iter_mut().zip(of_lists).filter(|(own, list)| list.fit > own.baseline) {
+        *own = Quality { fit: own.fit, baseline: list.fit, baseline_method: "the word lists".to_owned(), ..list };
+    }
     (learned, quality)
 }
 
