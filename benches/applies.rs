@@ -127,7 +127,8 @@ impl Load {
 
     /// A wait counts from the instant at which the batch was due, so a stall is seen by all that it delays.
     fn write(&self, writer: u64) -> anyhow::Result<Vec<Duration>> {
-        let (mut waits, mut due) = (Vec::new(), Instant::now());
+        let mut waits = Vec::new();
+        let mut due = Instant::now();
         for number in 0_u64.. {
             if self.ended() {
                 break;
@@ -145,7 +146,9 @@ impl Load {
 
     /// Does the other work until the end; says how often.
     fn work(&self, beside: Beside) -> anyhow::Result<u64> {
-        let (mut done, mut persisted, mut pace) = (0, 0, Pace(Instant::now()));
+        let mut done = 0;
+        let mut persisted = 0;
+        let mut pace = Pace(Instant::now());
         while !self.ended() {
             let written = self.written_bytes.load(Ordering::Relaxed);
             match beside {

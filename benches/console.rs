@@ -75,20 +75,22 @@ struct Options {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let (options, mut out) = (Options::parse(), std::io::stdout());
+    let options = Options::parse();
+    let mut out = std::io::stdout();
     let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let cluster =
         LocalCluster::start(Config { folder: Some(folder.path().join("cluster")), ..Config::new(&binary, 1) }).await?;
-    let (client, http) = (Caller::to(cluster.node(1).endpoint()).client(), cluster.node(1).http());
+    let client = Caller::to(cluster.node(1).endpoint()).client();
+    let http = cluster.node(1).http();
     let files = vec![pb::DocumentFile { name: "all.yaml".to_owned(), text: DOCUMENTS.to_owned() }];
     client
         .tell(pb::ApplyRequest { files, ..Default::default() }, async |node, request| {
             node.definitions().apply(request).await
         })
         .await?;
-    let (name, text) =
-        ("Segment/paying".to_owned(), "{kind: Segment, id: paying, rule: {did: {event: Paid, within: 7d}}}".to_owned());
+    let name = "Segment/paying".to_owned();
+    let text = "{kind: Segment, id: paying, rule: {did: {event: Paid, within: 7d}}}".to_owned();
     let draft = pb::SaveDraftRequest {
         name: name.clone(),
         files: vec![pb::DocumentFile { name, text }],
@@ -103,7 +105,8 @@ async fn main() -> anyhow::Result<()> {
     for search in
         ["customers?q=nobody", "audience?journey=receipt&step=tell", "dead", "customers?q=A-0", "messages", SIZE]
     {
-        let (began, mut next) = (Instant::now(), Some(format!("/console/{search}")));
+        let began = Instant::now();
+        let mut next = Some(format!("/console/{search}"));
         while let Some(path) = next {
             let page = get(http, &path).await?.body;
             next = page
@@ -145,8 +148,8 @@ async fn look(http: SocketAddr, customers: usize) -> anyhow::Result<Vec<[Duratio
     for page in PAGES {
         let mut times = Vec::new();
         for turn in 0..TURNS {
-            let (path, began) =
-                (format!("/console/{}", page.replace('N', &(turn * customers / TURNS).to_string())), Instant::now());
+            let path = format!("/console/{}", page.replace('N', &(turn * customers / TURNS).to_string()));
+            let began = Instant::now();
             let status = get(http, &path).await?.status;
             ensure!(status < 400, "{path} is answered {status}");
             times.push(began.elapsed());

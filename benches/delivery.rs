@@ -74,7 +74,8 @@ async fn main() -> anyhow::Result<()> {
     let median = |turns: &[(f64, f64)]| turns.get(turns.len() / 2).copied().unwrap_or_default();
     let mut out = std::io::stdout();
     for (name, turns) in &ways {
-        let ((rate, time), (smtp_rate, smtp_time)) = (median(turns), median(&ways[0].1));
+        let (rate, time) = median(turns);
+        let (smtp_rate, smtp_time) = median(&ways[0].1);
         writeln!(
             out,
             "{name:<7} {rate:>6.0} messages/s ({:.2} of SMTP)  {time:>4.0} µs each ({:.2})",
@@ -87,7 +88,8 @@ async fn main() -> anyhow::Result<()> {
     for number in 0..100 {
         alone.push(stage.receipt(number).await?);
     }
-    let (began, mut beside) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut beside = Vec::new();
     let all = 4 * options.customers as usize;
     let receipts = async {
         while stage.sent() < all {
@@ -133,10 +135,12 @@ struct Heard {
 
 impl Stage {
     async fn start(binary: &Path, channels: &str, customers: u32) -> anyhow::Result<Self> {
-        let (heard, relay) = (Arc::<Heard>::default(), MailSink::start(([127, 0, 0, 1], 0).into()).await?);
+        let heard = Arc::<Heard>::default();
+        let relay = MailSink::start(([127, 0, 0, 1], 0).into()).await?;
         let hears = Arc::clone(&heard);
         let api = StandIn::start(move |asked| hears.answer(&asked)).await;
-        let (mut settings, mut documents) = (vec!["public.url = 'https://news.shop.example'".to_owned()], Vec::new());
+        let mut settings = vec!["public.url = 'https://news.shop.example'".to_owned()];
+        let mut documents = Vec::new();
         for (name, kind, keys) in PROVIDERS {
             let way = match name {
                 "smtp" => format!("type = 'smtp', port = {}", relay.address().port()),
@@ -153,9 +157,10 @@ impl Stage {
                 "{{kind: Journey, id: {id}, category: {category}, entry: {{event: {id}}}, steps: [{step}]}}"
             ));
         }
-        let (folder, mut config) = (tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?, Config::new(binary, 1));
-        (config.folder, config.every_node.settings) =
-            (Some(folder.path().join("cluster")), settings.join("\n").parse()?);
+        let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+        let mut config = Config::new(binary, 1);
+        config.folder = Some(folder.path().join("cluster"));
+        config.every_node.settings = settings.join("\n").parse()?;
         let cluster = LocalCluster::start(config).await?;
         let client = Caller::to(cluster.node(1).endpoint()).client();
         let files = vec![pb::DocumentFile { name: "all.yaml".to_owned(), text: documents.join("\n---\n") }];
@@ -173,7 +178,8 @@ impl Stage {
     /// Messages a second, and the node's microseconds for each.
     async fn turn(mut self) -> anyhow::Result<(f64, f64)> {
         let process = self.cluster.node_mut(1).process_id().context("the node has ended")?;
-        let (began, before) = (Instant::now(), processor_seconds(process)?);
+        let began = Instant::now();
+        let before = processor_seconds(process)?;
         self.begin().await?;
         while self.sent() < self.customers as usize {
             ensure!(began.elapsed() < Duration::from_mins(10), "not every message has come");
@@ -191,7 +197,8 @@ impl Stage {
     /// From the sending of its event until that is answered, and until the provider has the mail.
     async fn receipt(&self, number: usize) -> anyhow::Result<[Duration; 2]> {
         sleep(Duration::from_millis(50)).await;
-        let (customer, began) = (format!("buyer{number}"), Instant::now());
+        let customer = format!("buyer{number}");
+        let began = Instant::now();
         let answers =
             self.checkout.ingest(vec![known(&customer), track(&customer, "paid", "receipt", &json!({}))]).await;
         ensure!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "a receipt was not taken");

@@ -73,7 +73,8 @@ impl Shape {
 
     /// The event of that number of a customer; the first brings the traits.
     fn event(&self, customer: u64, number: u64) -> pb::Event {
-        let (id, message_id) = (random(customer, u64::MAX, 36), random(customer, number, 36));
+        let id = random(customer, u64::MAX, 36);
+        let message_id = random(customer, number, 36);
         let text = |bytes: u64| random(!customer, number, bytes);
         if number == 0 {
             let email = format!("{}@example.org", &id[..12]);
@@ -97,7 +98,8 @@ struct Options {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let (options, mut out) = (Options::parse(), std::io::stdout());
+    let options = Options::parse();
+    let mut out = std::io::stdout();
     let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
     writeln!(out, "shape       customers  bytes of one: formula     rows    files  rows by kind")?;
     let mut is_confirmed = true;
@@ -105,13 +107,15 @@ async fn main() -> anyhow::Result<()> {
         let customers = (shape.customers * options.percent / 100).max(1);
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
         let mut config = Config { folder: Some(directory.path().join("cluster")), ..Config::new(&binary, 1) };
-        (config.shard_count, config.every_node.settings) = (1, SETTINGS.parse()?);
+        config.shard_count = 1;
+        config.every_node.settings = SETTINGS.parse()?;
         let mut cluster = LocalCluster::start(config).await?;
         let home = cluster.node(1).home().to_owned();
         populate(&Caller::to(cluster.node(1).endpoint()).client(), shape, customers, &home).await?;
         cluster.stop().await?;
         let (kinds, files) = measure(&home.join("data/customers"))?;
-        let (formula, rows) = (shape.formula(), kinds.iter().sum::<u64>() / customers);
+        let formula = shape.formula();
+        let rows = kinds.iter().sum::<u64>() / customers;
         let kinds = kinds.iter().enumerate().filter(|(_, bytes)| **bytes >= customers);
         let kinds: Vec<_> = kinds.map(|(kind, bytes)| format!("{kind:#x}: {}", bytes / customers)).collect();
         writeln!(
@@ -140,7 +144,8 @@ async fn populate(client: &Client, shape: &Shape, customers: u64, home: &Path) -
             ensure!(refused.is_none(), "an event was answered {refused:?}");
         }
     }
-    let (expected, mut sent) = (usize::try_from(customers * shape.messages)?, 0);
+    let expected = usize::try_from(customers * shape.messages)?;
+    let mut sent = 0;
     while sent < expected {
         tokio::time::sleep(Duration::from_secs(3)).await;
         let before = std::mem::replace(&mut sent, std::fs::read_to_string(home.join("sends.jsonl"))?.lines().count());
@@ -151,7 +156,9 @@ async fn populate(client: &Client, shape: &Shape, customers: u64, home: &Path) -
 
 /// The bytes of keys and values by the kind of row, and those of the files.
 fn measure(directory: &Path) -> anyhow::Result<([u64; 256], u64)> {
-    let (store, mut kinds, mut files) = (Engine::Fjall.open(directory, 8 << 20)?, [0; 256], 0);
+    let store = Engine::Fjall.open(directory, 8 << 20)?;
+    let mut kinds = [0; 256];
+    let mut files = 0;
     for name in store.names()? {
         let keyspace = store.open(&name)?;
         for row in keyspace.range(KeyRange::all()) {

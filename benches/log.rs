@@ -73,7 +73,8 @@ fn main() -> anyhow::Result<()> {
 /// Lets every group append until the time is over; one past the last entry of each, all latencies, and how long it took.
 async fn load(log: &RaftLog, options: Options) -> anyhow::Result<(Vec<u64>, Vec<Duration>, Duration)> {
     let seen = Arc::new(Mutex::new(Seen::default()));
-    let (began, mut groups) = (Instant::now(), JoinSet::new());
+    let began = Instant::now();
+    let mut groups = JoinSet::new();
     for group in 0..options.groups {
         groups.spawn(append(log.clone(), group, options, began, Arc::clone(&seen)));
     }
@@ -98,7 +99,8 @@ async fn append(
     let mut end = 0;
     while began.elapsed() < Duration::from_secs(options.seconds) {
         let permit = Arc::clone(&room).acquire_owned().await?;
-        let (seen, asked) = (Arc::clone(&seen), Instant::now());
+        let seen = Arc::clone(&seen);
+        let asked = Instant::now();
         let done = move |result: Result<(), _>| {
             if let Ok(mut seen) = seen.lock() {
                 match result {

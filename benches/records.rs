@@ -63,7 +63,8 @@ fn main() -> anyhow::Result<()> {
     let mut waiting: Vec<Vec<RowWrite>> = vec![Vec::new(); shards.len()];
     for million in 1..=options.millions {
         let (compacting, writing) = cpu_times()?;
-        let (mut rows, mut longest) = (0, Duration::ZERO);
+        let mut rows = 0;
+        let mut longest = Duration::ZERO;
         for event in (million - 1) * 1_000_000..million * 1_000_000 {
             let customer = xxh3_64(&event.to_be_bytes()) % CUSTOMERS;
             let shard = usize::try_from(customer % SHARDS)?;
@@ -155,6 +156,7 @@ fn cpu_times() -> anyhow::Result<(Duration, Duration)> {
         let ticks = after_name.split_whitespace().skip(11).take(2).map(str::parse::<u32>);
         anyhow::Ok(TICK * ticks.sum::<Result<u32, _>>()?)
     };
-    let (all, own) = (of("/proc/self/stat")?, of("/proc/thread-self/stat")?);
+    let all = of("/proc/self/stat")?;
+    let own = of("/proc/thread-self/stat")?;
     Ok((all.saturating_sub(own), own))
 }

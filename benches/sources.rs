@@ -102,7 +102,8 @@ async fn send(client: &Client, records: &[(String, Value)]) -> anyhow::Result<Du
         let event = tests::events::track(customer, text("id"), "Product Viewed", &record["properties"]);
         pb::Event { timestamp: text("at").to_owned(), ..event }
     };
-    let (events, began) = (records.iter().map(event).collect(), Instant::now());
+    let events = records.iter().map(event).collect();
+    let began = Instant::now();
     ensure!(
         client.ingest(events).await.iter().all(|answer| matches!(answer, Answer::Accepted(_))),
         "not every event was taken"

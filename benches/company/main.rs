@@ -80,7 +80,8 @@ async fn main() -> anyhow::Result<()> {
     }
     let mut measured: [Vec<Pair>; 5] = Default::default();
     for _ in 0..options.rounds {
-        let (many, none) = (warm(&binary, JOURNEYS, options.active).await?, warm(&binary, 0, options.active).await?);
+        let many = warm(&binary, JOURNEYS, options.active).await?;
+        let none = warm(&binary, 0, options.active).await?;
         let few = options.active / 5 * 2;
         let pairs = [
             (many.0, none.0),
@@ -105,7 +106,8 @@ async fn main() -> anyhow::Result<()> {
 async fn warm(binary: &Path, journeys: u64, customers: u32) -> anyhow::Result<(f64, f64)> {
     let mut node = Node::start(binary, &workload::documents(journeys), customers.into()).await?;
     node.act(customers.into(), 0..SHORT_HISTORY).await?;
-    let (cpu, bytes) = (node.cpu_seconds()?, node.bytes_written()?);
+    let cpu = node.cpu_seconds()?;
+    let bytes = node.bytes_written()?;
     node.act(customers.into(), SHORT_HISTORY..SHORT_HISTORY + WARM_ROUNDS).await?;
     let events = f64::from(customers * u32::try_from(WARM_ROUNDS)?);
     Ok(((node.cpu_seconds()? - cpu) * 1e6 / events, (node.bytes_written()? - bytes) / events))
@@ -115,7 +117,8 @@ async fn warm(binary: &Path, journeys: u64, customers: u32) -> anyhow::Result<(f
 async fn cold(binary: &Path, history: u64, customers: u32) -> anyhow::Result<f64> {
     let mut node = Node::start(binary, &workload::documents(JOURNEYS), customers.into()).await?;
     node.act(customers.into(), 0..history).await?;
-    let (mut seconds, mut events) = (0.0, 0.0);
+    let mut seconds = 0.0;
+    let mut events = 0.0;
     for round in history..history + COLD_ROUNDS {
         node.restart().await?;
         let before = node.cpu_seconds()?;
@@ -136,7 +139,9 @@ async fn broadcast(binary: &Path, customers: u32) -> anyhow::Result<Pair> {
         // A customer whom the publish reaches after the scheduled time does not enter.
         let lead = SignedDuration::from_secs(i64::from(15 + recipients / 4_000));
         node.restart().await?;
-        let (began, cpu, expected) = (Instant::now(), node.cpu_seconds()?, node.sent() + u64::from(recipients));
+        let began = Instant::now();
+        let cpu = node.cpu_seconds()?;
+        let expected = node.sent() + u64::from(recipients);
         node.apply(&workload::newsletter(id, Timestamp::now() + lead, audience)).await?;
         while node.sent() < expected {
             ensure!(began.elapsed() < PATIENCE, "{} messages are missing", expected - node.sent());

@@ -104,14 +104,16 @@ impl Merges {
         )?;
         merged.wait_until_idle().await?;
 
-        let (began, cpu) = (Instant::now(), merged.cpu_seconds()?);
+        let began = Instant::now();
+        let cpu = merged.cpu_seconds()?;
         let expected = f64::from(self.customers.div_ceil(MERGED_EACH));
         merged.ingest(some().map(|it| pb::Event { anonymous_id: format!("v{it}"), ..sign_in(it) })).await?;
         while merged.metric("baton_merges_total").await? < expected {
             ensure!(began.elapsed() < PATIENCE, "the merges do not complete");
             sleep(Duration::from_millis(200)).await;
         }
-        let (rate, cost) = (expected / began.elapsed().as_secs_f64(), (merged.cpu_seconds()? - cpu) * 1e6 / expected);
+        let rate = expected / began.elapsed().as_secs_f64();
+        let cost = (merged.cpu_seconds()? - cpu) * 1e6 / expected;
         writeln!(
             std::io::stdout(),
             "{expected} merges: {rate:.0} per second, {cost:.0} µs of CPU each with its event"
@@ -127,7 +129,8 @@ async fn costs(node: &mut Node, customers: &[u64], by_alias: bool) -> anyhow::Re
         if by_alias { pb::Event { customer_id: visitor(customer), ..event } } else { event }
     };
     let mut cost = async |rounds: std::ops::Range<u64>| {
-        let (before, count) = (node.cpu_seconds()?, rounds.clone().count() * customers.len());
+        let before = node.cpu_seconds()?;
+        let count = rounds.clone().count() * customers.len();
         node.ingest(rounds.flat_map(|round| customers.iter().map(move |customer| event(*customer, round)))).await?;
         // This includes the flushes and compactions that the events cause, and keeps them out of the other node's turn.
         node.wait_until_idle().await?;

@@ -112,11 +112,13 @@ fn journey(number: u64, segments: u64) -> String {
         }
         6..9 => format!("segment: {{enters: s{segment}}}"),
         _ => {
-            let (hour, weekday) = (8 + number % 9, 1 + number / 10 % 5);
+            let hour = 8 + number % 9;
+            let weekday = 1 + number / 10 % 5;
             format!("schedule: {{cron: '0 {hour} * * {weekday}', audience: {{segment: s{segment}}}}}")
         }
     };
-    let (exit, wait) = (name(NAMES - 1), "{id: wait, delay: {for: 1d}}");
+    let exit = name(NAMES - 1);
+    let wait = "{id: wait, delay: {for: 1d}}";
     format!("{{{MARKETING}, id: j{number}, entry: {{{entry}}}, exit: [{{event: {exit}}}], steps: [{wait}, {SEND}]}}")
 }
 

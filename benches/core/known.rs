@@ -101,7 +101,9 @@ fn fields(object: &serde_json::Value) -> Fields {
 /// Compiles a rule that names no segment and no journey.
 pub fn rule(document: &serde_json::Value, place: RulePlace) -> Rule {
     let document = serde_json::from_value(document.clone()).expect("the rule is well formed");
-    let (segments, journeys, taxonomy) = (BTreeSet::new(), BTreeMap::new(), Taxonomy::default());
+    let segments = BTreeSet::new();
+    let journeys = BTreeMap::new();
+    let taxonomy = Taxonomy::default();
     let names = Names { segments: &segments, journeys: &journeys, taxonomy: &taxonomy, scores: None };
     Rule::compile(&document, place, &names).expect("the rule compiles")
 }

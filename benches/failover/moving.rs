@@ -58,7 +58,8 @@ pub async fn measure(binary: PathBuf, shards: u32) -> anyhow::Result<Measured> {
     let coming = client.ask(apply, async |node: Node, request| node.cluster().apply_plan(request).await).await?;
     settled(&client).await?;
     let ended = Instant::now();
-    let (rest, moving) = (writers.waits(rest, began), writers.waits(began, ended));
+    let rest = writers.waits(rest, began);
+    let moving = writers.waits(began, ended);
     let moves = leaving.operations.len() + coming.operations.len();
     let failed = writers.end().await;
     cluster.stop().await?;

@@ -40,11 +40,15 @@ pub struct Writers {
 
 impl Writers {
     pub fn start(client: &Client, shards: u32) -> Self {
-        let (taken, ended, failed) = (Events::default(), Arc::default(), Arc::default());
+        let taken = Events::default();
+        let ended = Arc::default();
+        let failed = Arc::default();
         let mut writers = Self { taken, ended, failed, tasks: JoinSet::new() };
         for shard in (0..shards).map(ShardId) {
-            let (client, taken) = (client.clone(), Arc::clone(&writers.taken));
-            let (ended, failed) = (Arc::clone(&writers.ended), Arc::clone(&writers.failed));
+            let client = client.clone();
+            let taken = Arc::clone(&writers.taken);
+            let ended = Arc::clone(&writers.ended);
+            let failed = Arc::clone(&writers.failed);
             writers.tasks.spawn(async move {
                 let customer = customer_of(shard, shards);
                 for number in 0_u64.. {

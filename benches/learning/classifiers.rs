@@ -19,7 +19,8 @@ pub async fn run(binary: &Path, data: &Path) -> anyhow::Result<String> {
     let tone = INTENT.replace("intent", "emotion").replace("exclusive: true, ", "");
     let shop = Shop::open(binary, &format!("{INTENT}\n---\n{tone}\n---\n{}", include_str!("../../journeys/tone.yaml")))
         .await?;
-    let (banking, mut lines) = (cases(&data.join("banking77/test.csv"))?, Vec::new());
+    let banking = cases(&data.join("banking77/test.csv"))?;
+    let mut lines = Vec::new();
     for file in ["train-10-each.csv", "train.csv"] {
         let took = upload(&shop, "intent", &data.join("banking77").join(file)).await?;
         let given = labels(&shop, "intent", &banking).await?;
@@ -35,7 +36,8 @@ pub async fn run(binary: &Path, data: &Path) -> anyhow::Result<String> {
 
     let emotions = cases(&data.join("goemotions/dev.csv"))?;
     let took = upload(&shop, "emotion", &data.join("goemotions/train.csv.gz")).await?;
-    let (learned, listed) = (labels(&shop, "emotion", &emotions).await?, labels(&shop, "tone", &emotions).await?);
+    let learned = labels(&shop, "emotion", &emotions).await?;
+    let listed = labels(&shop, "tone", &emotions).await?;
     for label in ["frustrated", "negative", "positive"] {
         let (name, baseline) = if label == "frustrated" {
             ("word list", listed.clone())
@@ -62,7 +64,8 @@ async fn upload(shop: &Shop, id: &str, path: &Path) -> anyhow::Result<Duration> 
 
 /// The labels that each text gets, separated by spaces.
 pub async fn labels(shop: &Shop, id: &str, cases: &[Case]) -> anyhow::Result<Vec<String>> {
-    let (client, mut all) = (&shop.client, Vec::new());
+    let client = &shop.client;
+    let mut all = Vec::new();
     for (text, _) in cases {
         let request = pb::ClassifyRequest { workspace: 0, id: id.to_owned(), text: text.clone() };
         let given = client.ask(request, async |node, request| node.models().classify(request).await).await?;
@@ -81,7 +84,8 @@ async fn speed(shop: &Shop, cases: &[Case]) -> anyhow::Result<String> {
         labels(shop, "intent", texts).await?;
         anyhow::Ok(began.elapsed() / u32::try_from(texts.len())?)
     };
-    let (with, without) = (time(&long).await?, time(&vec![Case::default(); long.len()]).await?);
+    let with = time(&long).await?;
+    let without = time(&vec![Case::default(); long.len()]).await?;
     Ok(format!("A call that labels 200 characters takes {with:.0?} (an empty text {without:.0?})"))
 }
 

@@ -21,8 +21,10 @@ pub fn run() -> String {
 
 /// Whether a look after any period finds a difference: by comparing within periods, and by pooling them.
 fn experiment(seed: u64) -> [bool; 2] {
-    let (mut weights, mut strata, mut periods, mut calls) =
-        (vec![1.0 / 3.0; 3], Vec::new(), Vec::<Period>::new(), [false; 2]);
+    let mut weights = vec![1.0 / 3.0; 3];
+    let mut strata = Vec::new();
+    let mut periods = Vec::<Period>::new();
+    let mut calls = [false; 2];
     for period in 0..PERIODS {
         let rate = 0.10 + 0.03 * real(period) / real(PERIODS - 1);
         let mut arms: Vec<_> = weights.iter().map(|share| Arm { share: *share, ..Arm::default() }).collect();

@@ -58,8 +58,8 @@ struct Options {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let (options, binary) =
-        (Options::parse(), binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?);
+    let options = Options::parse();
+    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
     let mut out = std::io::stdout();
     if let Some(url) = &options.embeddings {
         return embeddings::run(&binary, &options.data, url).await;

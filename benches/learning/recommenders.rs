@@ -22,12 +22,17 @@ const DOCUMENTS: &str = "
 type Owned<'r> = BTreeMap<&'r str, BTreeSet<&'r str>>;
 
 pub async fn run(binary: &Path, data: &Path, fitted_on: Date) -> anyhow::Result<String> {
-    let (shop, rows) = (Shop::open(binary, DOCUMENTS).await?, rows(&data.join("online-retail/orders.csv"))?);
+    let shop = Shop::open(binary, DOCUMENTS).await?;
+    let rows = rows(&data.join("online-retail/orders.csv"))?;
     shop.json(&format!("catalog upload products {}", data.join("online-retail/products.csv").display())).await?;
-    let (mut before, mut after, mut recent, mut events, mut orders) =
-        (Owned::new(), Owned::new(), Owned::new(), Vec::new(), Vec::new());
+    let mut before = Owned::new();
+    let mut after = Owned::new();
+    let mut recent = Owned::new();
+    let mut events = Vec::new();
+    let mut orders = Vec::new();
     for row in &rows {
-        let (skus, time): (Vec<_>, jiff::civil::DateTime) = (row[4].split(' ').collect(), row[2].parse()?);
+        let skus: Vec<_> = row[4].split(' ').collect();
+        let time: jiff::civil::DateTime = row[2].parse()?;
         let since = time.duration_since(fitted_on.into());
         if since.is_negative() {
             let timestamp = (START.parse::<Timestamp>()? + since).to_string();
@@ -50,7 +55,8 @@ pub async fn run(binary: &Path, data: &Path, fitted_on: Date) -> anyhow::Result<
     let mut popular: Vec<_> = recent.keys().copied().collect();
     popular.sort_by_key(|sku| std::cmp::Reverse(recent[sku].len()));
 
-    let (mut personal, mut similar) = (Hits::default(), Hits::default());
+    let mut personal = Hits::default();
+    let mut similar = Hits::default();
     for (customer, own) in &before {
         let new: BTreeSet<_> =
             after.get(customer).into_iter().flatten().filter(|sku| !own.contains(*sku)).copied().collect();

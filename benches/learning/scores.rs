@@ -27,7 +27,8 @@ const DOCUMENTS: &str = "
 type Orders = BTreeMap<String, Vec<i64>>;
 
 pub async fn run(binary: &Path, data: &Path, [cdnow_day, retail_day]: [Date; 2]) -> anyhow::Result<String> {
-    let (mut cdnow, mut retail) = (Orders::new(), Orders::new());
+    let mut cdnow = Orders::new();
+    let mut retail = Orders::new();
     let add = |orders: &mut Orders, customer: &str, day: &str, fitted_on: Date| {
         let days = (day.parse::<Date>()? - fitted_on).get_days();
         orders.entry(customer.to_owned()).or_default().push(days.into());
@@ -40,7 +41,8 @@ pub async fn run(binary: &Path, data: &Path, [cdnow_day, retail_day]: [Date; 2])
     for row in rows(&data.join("online-retail/orders.csv"))? {
         add(&mut retail, &row[1], &row[2][..10], retail_day)?;
     }
-    let (cdnow, retail) = (judge(binary, cdnow).await?, judge(binary, retail).await?);
+    let cdnow = judge(binary, cdnow).await?;
+    let retail = judge(binary, retail).await?;
     Ok(format!("CDNOW, no order within 90 days: {cdnow}\nOnline Retail, no order within 90 days: {retail}"))
 }
 
@@ -49,7 +51,8 @@ pub async fn time(binary: &Path, customers: u32) -> anyhow::Result<String> {
     let history =
         |number: u32| (1..=number % 4 + 1).map(|order| -i64::from((number / 4 + 1) * order * 37 % 360) - 1).collect();
     let shop = import(binary, &(0..customers).map(|number| (format!("c{number}"), history(number))).collect()).await?;
-    let (began, mut events) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut events = 0;
     let flow = async {
         loop {
             let visit = |number: u32| {
@@ -66,7 +69,8 @@ pub async fn time(binary: &Path, customers: u32) -> anyhow::Result<String> {
 }
 
 async fn import(binary: &Path, orders: &Orders) -> anyhow::Result<Shop> {
-    let (shop, start) = (Shop::open(binary, DOCUMENTS).await?, START.parse::<Timestamp>()?);
+    let shop = Shop::open(binary, DOCUMENTS).await?;
+    let start = START.parse::<Timestamp>()?;
     for some in orders.iter().collect::<Vec<_>>().chunks(10_000) {
         let earlier = some.iter().flat_map(|(id, days)| {
             days.iter().enumerate().filter(|(_, day)| **day < 0).map(move |(number, day)| pb::Event {

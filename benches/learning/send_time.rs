@@ -33,8 +33,9 @@ const DOCUMENTS: &str = "
 type Orders = BTreeMap<String, Vec<(i64, usize)>>;
 
 pub async fn run(binary: &Path, data: &Path, from: &str) -> anyhow::Result<String> {
-    let (mut before, mut after, mut rows) =
-        (Orders::new(), Orders::new(), rows(&data.join("online-retail/orders.csv"))?);
+    let mut before = Orders::new();
+    let mut after = Orders::new();
+    let mut rows = rows(&data.join("online-retail/orders.csv"))?;
     rows.sort_by(|one, other| one[2].cmp(&other[2]));
     for row in &rows {
         let earlier = [&before, &after].map(|orders| orders.get(&row[1]).map_or(0, Vec::len)).iter().sum();
@@ -46,8 +47,8 @@ pub async fn run(binary: &Path, data: &Path, from: &str) -> anyhow::Result<Strin
         share(counted.iter().filter(|(own, _)| (own - hour).abs() <= 1).count(), counted.len())
     };
     let best = (0..24).max_by(|one, other| hits(&before, 0, *one).total_cmp(&hits(&before, 0, *other))).unwrap_or(0);
-    let (with, without) =
-        (predict(binary, &before, &after, true).await?, predict(binary, &before, &after, false).await?);
+    let with = predict(binary, &before, &after, true).await?;
+    let without = predict(binary, &before, &after, false).await?;
     Ok(format!(
         "Online Retail, next order within an hour of the send time: {with:.3} (without a fit {without:.3}, one hour for everybody {:.3})",
         hits(&after, EARLIER_MIN, best)
@@ -71,7 +72,9 @@ async fn predict(binary: &Path, before: &Orders, after: &Orders, has_fit: bool) 
 
 /// Each round takes two days: the messages are sent on the first, and opened on the second.
 async fn play(shop: &Shop, orders: &Orders, day: &mut i64) -> anyhow::Result<f64> {
-    let (client, mut hits, mut cases) = (&shop.client, 0, 0);
+    let client = &shop.client;
+    let mut hits = 0;
+    let mut cases = 0;
     for round in 0..orders.values().map(Vec::len).max().unwrap_or(0) {
         let due = || orders.iter().filter_map(|(id, orders)| Some((id, *orders.get(round)?)));
         shop.ingest(due().map(|(id, _)| track(id, &format!("day {day}"), "Published", &json!({}))).collect()).await?;

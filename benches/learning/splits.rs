@@ -29,12 +29,14 @@ pub async fn run(binary: &Path, data: &Path, runs: u64) -> anyhow::Result<String
     let visits: Visits =
         ARMS.map(|(_, arm)| rows.iter().filter(|row| row[8] == arm).map(|row| row[9] == "1").collect());
     let rates = visits.each_ref().map(|arm| share(arm.iter().filter(|visit| **visit).count(), arm.len()));
-    let (mut rate, mut silent) = (0.0, 0);
+    let mut rate = 0.0;
+    let mut silent = 0;
     for seed in 0..runs {
         rate += experiment(binary, &visits, seed, 0.0).await?.0 / share(runs.try_into()?, 1);
         silent += u64::from(experiment(binary, &visits, seed, COST).await?.1 == "nothing");
     }
-    let (even, best) = (rates.iter().sum::<f64>() / 3.0, rates.into_iter().fold(0.0, f64::max));
+    let even = rates.iter().sum::<f64>() / 3.0;
+    let best = rates.into_iter().fold(0.0, f64::max);
     Ok(format!(
         "Hillstrom, visits while learning: {rate:.3} (even split {even:.3}, best fixed variant {best:.3})\n\
          Hillstrom, an email costs {COST} visits: silence leads in {silent} of {runs} runs"
@@ -67,7 +69,8 @@ async fn experiment(binary: &Path, visits: &Visits, seed: u64, cost: f64) -> any
         shop.at(24 * (day + 3)).await?;
         shop.json("model fit mailing/mail").await?;
     }
-    let (stats, model) = (shop.json("journey stats mailing").await?, shop.json("model show mailing/mail").await?);
+    let stats = shop.json("journey stats mailing").await?;
+    let model = shop.json("model show mailing/mail").await?;
     let arms = stats["experiments"][0]["arms"].as_array().context("there is no experiment")?;
     let goals: u64 = arms.iter().filter_map(|arm| arm["goals"].as_u64()).sum();
     let weights = model["weights"].as_array().into_iter().flatten();

@@ -98,7 +98,8 @@ fn descriptors(compiler: &protox::Compiler) -> Vec<u8> {
 
 /// The generated clients and servers with unary calls over bytes.
 fn over_bytes(generated: &str) -> Result<String, String> {
-    let (calls, served) = (generated.matches(CALL).count(), generated.matches(SERVE).count());
+    let calls = generated.matches(CALL).count();
+    let served = generated.matches(SERVE).count();
     if calls == 0 || calls != served {
         return Err(format!("tonic generates something else than `{CALL}` and `{SERVE}`"));
     }

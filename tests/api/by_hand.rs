@@ -41,7 +41,9 @@ impl Hands {
                 break address.trim().to_owned();
             }
         };
-        let (endpoint, public, socket) = (next("gRPC ").await, next("public ").await, next("socket ").await);
+        let endpoint = next("gRPC ").await;
+        let public = next("public ").await;
+        let socket = next("socket ").await;
         Self { folder, endpoint, public, socket, _node: node }
     }
 
@@ -57,7 +59,9 @@ impl Hands {
     /// output. `<ID>` stands for the first message of the last `baton message list`.
     async fn follow(&self, path: &str) -> usize {
         let text = page::read(path);
-        let (mut output, mut listed, mut delivered) = (String::new(), String::new(), 0);
+        let mut output = String::new();
+        let mut listed = String::new();
+        let mut delivered = 0;
         for (language, block) in page::blocks(&text) {
             if language == "text" {
                 assert_quoted(path, &output, block);
@@ -136,7 +140,8 @@ fn shell(folder: &Path, command: &str) -> Command {
 
 /// The commands of a shell block. One continues on the next line after a backslash and within quotes.
 fn commands(block: &str) -> Vec<String> {
-    let (mut commands, mut open) = (Vec::new(), String::new());
+    let mut commands = Vec::new();
+    let mut open = String::new();
     for line in block.lines().filter(|line| !line.is_empty()) {
         open.push_str(line);
         if open.ends_with('\\') || open.matches('\'').count() % 2 == 1 {

@@ -54,7 +54,8 @@ struct Session {
 
 impl Session {
     async fn begin(troubles: &Troubles, key: &str) -> Result<Self, Reply> {
-        let (caller, console) = (Caller { key: None, ..troubles.admin.clone() }, troubles.console(1));
+        let caller = Caller { key: None, ..troubles.admin.clone() };
+        let console = troubles.console(1);
         let reply = caller
             .curl(&format!("{console}/login"), &["--data", &format!("name=Eve&key={key}&back=//a.example")])
             .await;
@@ -75,7 +76,8 @@ async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
     let listed: Value =
         troubles.admin.does("message list --customer ada --journey receipt -o json").await.parse().unwrap();
     let message = format!("customer=ada&id={}", listed["messages"][0]["id"].as_str().unwrap());
-    let (text, mail) = (format!("message?{message}"), format!("mail?{message}"));
+    let text = format!("message?{message}");
+    let mail = format!("mail?{message}");
     let support = "pause resume merge end resend retry drop";
     let acts = "pause resume merge end resend retry drop approve reject";
     let mut other_token = String::new();

@@ -127,7 +127,8 @@ async fn a_provider_in_trouble_gets_the_same_send_again_later_and_later() {
     assert!(permitted.iter().all(|record| record.send == message.id));
     let at: Vec<_> = permitted.iter().map(|record| instant::from_pb(record.at.unwrap()).unwrap()).collect();
     let [first, second, third] = at[..] else { panic!("{} permits instead of 3", at.len()) };
-    let (wait, next_wait) = (second.duration_since(first), third.duration_since(second));
+    let wait = second.duration_since(first);
+    let next_wait = third.duration_since(second);
     assert!(wait >= SignedDuration::from_millis(700), "{wait:?} before the second attempt");
     assert!(next_wait >= SignedDuration::from_millis(1_400), "{next_wait:?} before the third attempt");
     assert_eq!(life.fates("accepted").len(), 1);

@@ -36,7 +36,8 @@ fn count(report: &Value, field: &str) -> u64 {
 
 #[test]
 fn the_demo_decides_the_same_on_every_run() {
-    let (first, second) = (demo("error"), demo(EVERYTHING));
+    let first = demo("error");
+    let second = demo(EVERYTHING);
     let same = [
         "results",
         "decisions_digest",
@@ -132,7 +133,8 @@ async fn the_cart_enrolment_of_a_visitor_continues(client: &Client) {
         let request = pb::TimelineRequest { before_merge: true, ..request };
         client.ask(request, async |node, request| node.customers().timeline(request).await).await.unwrap()
     };
-    let (visitor, user) = (Life::read("anonymous:browser-00021", ask).await, Life::read("cdnow-00021", ask).await);
+    let visitor = Life::read("anonymous:browser-00021", ask).await;
+    let user = Life::read("cdnow-00021", ask).await;
     let [entry] = visitor.records().collect::<Vec<_>>()[..] else { panic!("{visitor:?}") };
     assert_eq!((entry.verdict.as_str(), entry.journey.as_str()), ("entered", "cart-recovery"));
     let later: Vec<_> = user.records().filter(|record| record.journey == "cart-recovery").collect();

@@ -62,8 +62,8 @@ async fn a_slower_variant_is_not_better_and_is_judged_once_the_windows_have_clos
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_window_or_with_shared_units_there_is_a_warning_and_no_verdict() {
-    let (endless, file) =
-        (OFFER.replace(" within: 7d,", ""), tempfile::Builder::new().suffix(".yaml").tempfile().unwrap());
+    let endless = OFFER.replace(" within: 7d,", "");
+    let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
     let shop = shop_whose_customers_buy_on_the_third_day(&endless).await;
     let shared = OFFER.replace("experiment: pace", "experiment: pace\n      unit: customer.traits.household");
     let late = OFFER.replace("for: 5d", "for: 10d");
@@ -150,7 +150,8 @@ fn generated(is_edited: bool) -> String {
         let shares = [[0.3, 0.5][random.below(2)], [0.3, 0.5, 0.7][random.below(3)]];
         let share = shares[usize::from(is_edited)];
         let delay = 1 + random.below(46) + usize::from(is_edited);
-        let (rest, running) = (1.0 - share, random.one(&["pin", "follow"]));
+        let rest = 1.0 - share;
+        let running = random.one(&["pin", "follow"]);
         let (holdout, split) = if random.below(3) == 0 {
             // A smaller share would move customers between the groups.
             (f64::max(share, shares[0]), String::new())
@@ -180,16 +181,20 @@ fn generated(is_edited: bool) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn long_sweep_journeys_without_an_effect_are_seldom_found_to_have_one() {
     const NEW_PER_DAY: usize = 30 * COHORTS;
-    let (shop, mut random) = (Shop::open(1, &generated(false)).await, Seeded::new(1));
+    let shop = Shop::open(1, &generated(false)).await;
+    let mut random = Seeded::new(1);
     shop.sees(consents(0..6 * NEW_PER_DAY as u64)).await;
-    let (client, mut called, mut judged) = (shop.caller.client(), BTreeSet::new(), BTreeSet::new());
+    let client = shop.caller.client();
+    let mut called = BTreeSet::new();
+    let mut judged = BTreeSet::new();
     for day in 0..12 {
         if day == 3 {
             shop.caller.applies(&generated(true)).await;
         }
         let mut events = Vec::new();
         for number in 0..NEW_PER_DAY * (day + 1).min(6) {
-            let (id, first_day) = (format!("c{number}"), number / NEW_PER_DAY);
+            let id = format!("c{number}");
+            let first_day = number / NEW_PER_DAY;
             if day == first_day || (day < 6 && random.below(20) == 0) {
                 events.push(track(&id, &format!("looked {day}"), &format!("Looked {}", number % COHORTS), &json!({})));
             } else if day - first_day < 6 && random.below(100) < 12 + 3 * first_day {

@@ -201,7 +201,8 @@ async fn events_beyond_the_limit_of_one_history_are_counted_as_a_gap() {
 async fn an_address_that_the_provider_rejects_is_a_bounce() {
     let relay = Relay::start().await;
     relay.answer(["550 5.1.1 no such user"]);
-    let (node, export) = (Node::start_with(&relay.sections("")).await, Export::new());
+    let node = Node::start_with(&relay.sections("")).await;
+    let export = Export::new();
     let documents = "{kind: Channel, id: email, type: email}\n---\n{kind: Template, id: hi, subject: Hi, text: Hi}\n---\n\
         {kind: Journey, id: hi, category: transactional, entry: {event: Seen}, \
         steps: [{id: hi, message: {channel: email, template: hi}}]}";
@@ -243,7 +244,10 @@ async fn a_committed_part_is_published_by_the_next_run_and_other_attempts_are_de
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_cluster_and_lost_progress_are_refused() {
-    let (node, restored, export, backup) = (Node::start().await, Node::start().await, Export::new(), Node::folder());
+    let node = Node::start().await;
+    let restored = Node::start().await;
+    let export = Export::new();
+    let backup = Node::folder();
     send(&node, "ada", "1").await;
     export.run(&node, 0).await;
     // Both nodes are configured with the same `cluster.id`.
@@ -266,7 +270,8 @@ async fn a_restored_cluster_and_lost_progress_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn competing_runs_write_each_event_once_while_events_arrive_and_a_leader_dies() {
     let mut cluster = LocalCluster::start(Config { shard_count: 6, ..Config::new(baton(), 3) }).await.unwrap();
-    let (caller, export) = (Caller::to(cluster.node(1).endpoint()), Export::new());
+    let caller = Caller::to(cluster.node(1).endpoint());
+    let export = Export::new();
     send_many(&caller, 0..2_000, 200, 5_000).await;
     let words = export.words().join(" ");
     let faults = async {

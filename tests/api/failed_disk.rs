@@ -17,7 +17,8 @@ async fn a_node_whose_disk_refuses_a_write_ends_and_says_why() {
     let limit = format!("--fsize={FILE_BYTES_MAX}:unlimited");
     let limited = Command::new("prlimit").args(["--pid", &node.process_id().to_string(), &limit]).status();
     assert!(limited.unwrap().success(), "prlimit says no");
-    let (mut sent, mut taken) = (0, Vec::new());
+    let mut sent = 0;
+    let mut taken = Vec::new();
     eventually("it ends", async || {
         sent += 1;
         let answer = ingest(node.connection(), vec![event(sent)]).await;

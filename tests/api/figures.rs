@@ -101,8 +101,9 @@ async fn three_nodes_count_each_thing_once_on_its_day_and_find_the_lift() {
     let held_out: Vec<_> = all.iter().filter(|id| !entered.contains(id)).collect();
     // One batch each, so that the journals are folded. A second open is no other one.
     for message in messages.iter().take(120).chain(&messages[..5]) {
-        let (customer_id, message_id, outcome) =
-            (message.customer_id.clone(), message.id.clone(), pb::MessageOutcome::Opened.into());
+        let customer_id = message.customer_id.clone();
+        let message_id = message.id.clone();
+        let outcome = pb::MessageOutcome::Opened.into();
         let report = pb::ReportOutcomeRequest { customer_id, message_id, outcome, ..Default::default() };
         shop.caller
             .client()
@@ -121,7 +122,8 @@ async fn three_nodes_count_each_thing_once_on_its_day_and_find_the_lift() {
     ])
     .await;
 
-    let (before, count) = (shop.stats("offer --by step").await, entered.len());
+    let before = shop.stats("offer --by step").await;
+    let count = entered.len();
     assert_eq!(
         columns(&before["rows"], &["step", "entered", "waiting", "sent", "opened", "goals", "goal_value"]),
         json!([

@@ -9,7 +9,8 @@ use crate::harness::Shop;
 #[tokio::test(flavor = "multi_thread")]
 async fn health_waits_for_a_node_that_starts_later_and_gives_up_on_one_that_hangs() {
     let mut shop = Shop::start(1, "").await;
-    let (operator, node) = (Caller::to(shop.cluster.node(1).endpoint()), shop.cluster.node_mut(1));
+    let operator = Caller::to(shop.cluster.node(1).endpoint());
+    let node = shop.cluster.node_mut(1);
     node.kill().await.unwrap();
     let start_later = async {
         // Longer than other commands try to reach a node.

@@ -80,7 +80,8 @@ async fn calls_as_companies_make_them_today_are_imported() {
         }
     }
 
-    let (node, folder) = (Node::start().await, tempfile::tempdir().unwrap());
+    let node = Node::start().await;
+    let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("payloads.jsonl");
     std::fs::write(&file, payloads.iter().fold(String::new(), |text, payload| format!("{text}{payload}\n"))).unwrap();
     let told = told(&node.command(&["event", "import", file.to_str().unwrap()]).await, 6);
@@ -99,8 +100,10 @@ async fn calls_as_companies_make_them_today_are_imported() {
 /// The next export has the name of the last one, and its note.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_note_of_other_rows_holds_nothing_back() {
-    let (node, folder) = (Node::start().await, tempfile::tempdir().unwrap());
-    let (file, note) = (folder.path().join("orders.csv"), folder.path().join("note"));
+    let node = Node::start().await;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("orders.csv");
+    let note = folder.path().join("note");
     let import = async |rows: &str| {
         std::fs::write(&file, format!("id,total\n{rows}")).unwrap();
         let mapping = ["--map", "customer_id=id", "--map", "properties.total=total:number"];
@@ -117,7 +120,8 @@ async fn a_note_of_other_rows_holds_nothing_back() {
 async fn check(name: &str, rows: &str, mapping: &[&str], signal: &str) {
     let node = Node::start().await;
     let folder = tempfile::tempdir().unwrap();
-    let (file, note) = (folder.path().join(name), folder.path().join("note"));
+    let file = folder.path().join(name);
+    let note = folder.path().join("note");
     std::fs::write(&file, rows).unwrap();
     let import = [&["event", "import", file.to_str().unwrap()], mapping].concat();
     let resumable = [&import[..], &["--resume", note.to_str().unwrap()]].concat();
@@ -160,7 +164,8 @@ fn told(output: &Output, code: i32) -> Value {
 
 /// Every good row is there once.
 async fn there_once(node: &Node) {
-    let (mut rows, mut events) = (BTreeSet::new(), 0);
+    let mut rows = BTreeSet::new();
+    let mut events = 0;
     for customer in 0..CUSTOMERS {
         for entry in life(node.connection(), &format!("customer-{customer}")).await.entries {
             let event = from_pb(entry.event.as_ref().unwrap());
@@ -173,8 +178,10 @@ async fn there_once(node: &Node) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ids_that_look_like_mistakes_get_a_warning() {
-    let (shop, folder) = (Shop::start(1, "").await, tempfile::tempdir().unwrap());
-    let (rows, topic) = (folder.path().join("rows.csv"), folder.path().join("topic.yaml"));
+    let shop = Shop::start(1, "").await;
+    let folder = tempfile::tempdir().unwrap();
+    let rows = folder.path().join("rows.csv");
+    let topic = folder.path().join("topic.yaml");
     std::fs::write(&rows, "id,total\n7001.0,12.0\n").unwrap();
     let import =
         format!("event import {} --map customer_id=id --map properties.total=total --set name=Seen", rows.display());
@@ -192,8 +199,10 @@ async fn ids_that_look_like_mistakes_get_a_warning() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_that_is_repeated_with_integer_ids_doubles_and_skips_nothing() {
-    let (shop, folder) = (Shop::start(1, "").await, tempfile::tempdir().unwrap());
-    let (rows, note) = (folder.path().join("rows.csv"), folder.path().join("note"));
+    let shop = Shop::start(1, "").await;
+    let folder = tempfile::tempdir().unwrap();
+    let rows = folder.path().join("rows.csv");
+    let note = folder.path().join("note");
     std::fs::write(&rows, "user,order,paid\nada,5001.0,12.00\nada,,12.00\n7004.000000,5002.0,1.00\n").unwrap();
     let import = |field: &str| {
         let columns = format!("--map customer_id=user --map {field}=order --map properties.PAID=paid");
@@ -212,7 +221,8 @@ async fn an_import_that_is_repeated_with_integer_ids_doubles_and_skips_nothing()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn float_ids_get_a_warning_before_anything_is_sent() {
-    let (silent, folder) = (tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(), tempfile::tempdir().unwrap());
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let rows = folder.path().join("rows.jsonl");
     std::fs::write(&rows, r#"{"userId": "7002.0", "event": "Seen"}"#).unwrap();
     let mut command = Command::new(tests::binary::baton());
@@ -227,7 +237,8 @@ async fn float_ids_get_a_warning_before_anything_is_sent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn float_ids_are_found_in_nested_json_catalogs_and_suppressions() {
-    let (shop, folder) = (Shop::start(1, "").await, tempfile::tempdir().unwrap());
+    let shop = Shop::start(1, "").await;
+    let folder = tempfile::tempdir().unwrap();
     let file = |name: &str, content: &str| {
         let path = folder.path().join(name);
         std::fs::write(&path, content).unwrap();

@@ -17,8 +17,8 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_is_rotated_expires_and_is_revoked_with_its_streams() {
     let (_cluster, admin) = closed("").await;
-    let (first, brief) =
-        (admin.with_key("create shop --role ingest").await, admin.with_key("create brief --role read --for 1s").await);
+    let first = admin.with_key("create shop --role ingest").await;
+    let brief = admin.with_key("create brief --role read --for 1s").await;
     let was_used = async || {
         let keys: Value = serde_json::from_str(&admin.does("key list -o json").await).unwrap();
         keys["keys"].as_array().unwrap().iter().any(|key| key["name"] == "shop" && key["last_use_time"].is_string())
@@ -76,7 +76,8 @@ async fn records_name_the_key_and_nothing_keeps_its_secret() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_context_holds_the_way_to_its_own_cluster_alone() {
     let (cluster, admin) = closed("").await;
-    let (home, key) = (cluster.folder(), admin.key.unwrap());
+    let home = cluster.folder();
+    let key = admin.key.unwrap();
     fs::write(home.join("admin.key"), format!("\u{feff}{key}\r\n")).unwrap();
     let say = async |words: &str| {
         let output = Command::new(baton())
@@ -89,7 +90,8 @@ async fn a_context_holds_the_way_to_its_own_cluster_alone() {
             .unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     };
-    let (endpoint, other) = (admin.endpoint, cluster.node(1).grpc());
+    let endpoint = admin.endpoint;
+    let other = cluster.node(1).grpc();
     for (words, expected) in [
         (format!("context add production --endpoint {endpoint} --ca certs/ca.pem --key-file admin.key"), "production"),
         (format!("context add guest --endpoint {endpoint} --ca certs/ca.pem"), "guest"),

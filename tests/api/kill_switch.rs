@@ -42,7 +42,8 @@ const HOUR: i64 = 3_600_000;
 
 /// Holds something for a while, or no more if that is zero.
 async fn turn(node: &Node, scope: Scope, duration_ms: i64) -> Result<Vec<admin::KillSwitch>, tonic::Status> {
-    let (by, reason) = ("ada".to_owned(), "the price is wrong".to_owned());
+    let by = "ada".to_owned();
+    let reason = "the price is wrong".to_owned();
     let request = admin::SetKillSwitchRequest {
         by,
         scope: Some(scope),

@@ -130,7 +130,8 @@ async fn a_fit_is_proposed_when_due_and_survives_files_until_an_earlier_one_is_r
     assert_eq!(weights(&shop).await, "5 95 95 5");
 
     shop.caller.applies(&manual.replace("learn: {", "learn: {floor: 0.2, ")).await;
-    let (replaced, second) = (shop.json("model fit offer/offer").await, shop.json("model fit offer/offer").await);
+    let replaced = shop.json("model fit offer/offer").await;
+    let second = shop.json("model fit offer/offer").await;
     assert_eq!(replaced["proposal"], second["proposal"], "the same fit is not proposed twice");
     shop.caller.does(&format!("proposal approve {}", second["proposal"])).await;
     assert_eq!(weights(&shop).await, "20 80 80 20");

@@ -33,7 +33,8 @@ async fn what_is_too_large_too_slow_or_too_much_is_told_so() {
     let never = Body::new(StreamBody::new(futures::stream::pending::<Result<Frame<Bytes>, Status>>()));
     assert_eq!(call(&mut channel, INGEST, &[], never).await, "REQUEST_TOO_SLOW");
 
-    let (paced, began) = (admin.with_key("create paced --role ingest --rate 2").await, Instant::now());
+    let paced = admin.with_key("create paced --role ingest --rate 2").await;
+    let began = Instant::now();
     let mut stream = Stream::open(&paced).await.unwrap();
     for _ in 0..5 {
         stream.send().await.unwrap();

@@ -14,8 +14,10 @@ fn at(customer: &str, time: &str, name: &str, properties: &Value) -> pb::Event {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_example_measures_what_it_says() {
     let mut shop = Shop::open(3, include_str!("../../journeys/measures.yaml")).await;
-    let (none, ticket) = (json!({}), |id: &str| json!({"ticket_id": id}));
-    let (topic, article) = (json!({"topic": "=refunds"}), json!({"article": "returns"}));
+    let none = json!({});
+    let ticket = |id: &str| json!({"ticket_id": id});
+    let topic = json!({"topic": "=refunds"});
+    let article = json!({"article": "returns"});
     let events = [
         at("ada", "01T09:00", "Signed Up", &none),
         at("ada", "03T09:00", "Order Completed", &none),

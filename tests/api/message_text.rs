@@ -85,7 +85,8 @@ async fn a_message_is_shown_as_it_was_sent() {
     is_named(&node, "1", "Ada").await;
     buys(&node, "letter", "tea").await;
     buys(&node, "note", "tea").await;
-    let (letter, note) = (message(&node, "letter", "accepted").await, message(&node, "note", "accepted").await);
+    let letter = message(&node, "letter", "accepted").await;
+    let note = message(&node, "note", "accepted").await;
 
     // All of it is another one now.
     is_named(&node, "2", "Eve").await;

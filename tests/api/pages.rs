@@ -49,8 +49,8 @@ async fn pages_add_up_to_the_list_and_their_tokens_fit_no_other() {
     caller.applies(DOCUMENTS).await;
     let events = (0..CUSTOMERS).map(|number| track(&format!("customer {number}"), "came", "Came", &json!({})));
     caller.client().ingest(events.collect()).await;
-    let (messages, approvals) =
-        (("/baton.v1.MessageService/List", "messages"), ("/baton.v1.ApprovalService/List", "approvals"));
+    let messages = ("/baton.v1.MessageService/List", "messages");
+    let approvals = ("/baton.v1.ApprovalService/List", "approvals");
     for (list, request) in [(messages, json!({"state": "accepted"})), (approvals, json!({}))] {
         let is_complete = async || (read(caller, list, request.clone(), 100).await.len() == CUSTOMERS).then_some(());
         eventually(list.1, is_complete).await;
@@ -73,7 +73,8 @@ async fn pages_add_up_to_the_list_and_their_tokens_fit_no_other() {
         (("/baton.v1.DefinitionService/List", "definitions"), json!({}), json!({"page_token": "17"})),
         (("/baton.admin.v1.ClusterService/GetAuditLog", "entries"), json!({}), json!({"page_token": "17"})),
     ] {
-        let (method, whole) = (list.0, read(caller, list, request.clone(), 100).await);
+        let method = list.0;
+        let whole = read(caller, list, request.clone(), 100).await;
         assert!(whole.len() > 2, "{method}: {whole:?}");
         assert_eq!(read(caller, list, request.clone(), 2).await, whole, "{method}");
 

@@ -59,8 +59,10 @@ fn shell(directory: &Path, caller: &Caller, script: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_person_approves_it_and_its_patch_gives_the_same_files() {
     for line_end in ["\n", "\r\n"] {
-        let (shop, directory) = (Shop::open(1, "").await, tempfile::tempdir().unwrap());
-        let (caller, directory) = (&shop.caller, directory.path());
+        let shop = Shop::open(1, "").await;
+        let directory = tempfile::tempdir().unwrap();
+        let caller = &shop.caller;
+        let directory = directory.path();
         std::fs::write(directory.join("shop.yaml"), PUBLISHED.replace('\n', line_end)).unwrap();
         shell(directory, caller, "git init -q; $BATON apply shop.yaml");
         shop.sees([track("ada", "looked", "Looked", &json!({}))]).await;
@@ -126,8 +128,10 @@ async fn an_outdated_or_invalid_proposal_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edit_from_before_a_deletion_does_not_undo_it() {
-    let (shop, file) = (Shop::empty(1).await, tempfile::Builder::new().suffix(".yaml").tempfile().unwrap());
-    let (caller, path) = (&shop.caller, file.path().display());
+    let shop = Shop::empty(1).await;
+    let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
+    let caller = &shop.caller;
+    let path = file.path().display();
     std::fs::write(&file, CHANGED).unwrap();
     caller.applies(PUBLISHED).await;
     propose(caller, CHANGED).await.unwrap();
@@ -145,8 +149,8 @@ async fn a_key_is_one_person_and_a_proposer_sees_no_customer() {
     let (_cluster, admin) = closed("").await;
     admin.applies(PUBLISHED).await;
     admin.client().ingest(vec![track("cleo", "looked", "Looked", &json!({}))]).await;
-    let (author, assistant) =
-        (admin.with_key("create mara --role author").await, admin.with_key("create assistant --role proposer").await);
+    let author = admin.with_key("create mara --role author").await;
+    let assistant = admin.with_key("create assistant --role proposer").await;
     propose(&author, CHANGED).await.unwrap();
     assert!(author.tries("proposal approve 1 --by ben").await.unwrap_err().contains("made by key mara, too"));
     assert_eq!(propose(&assistant, CHANGED).await.unwrap()["author"], "ada (key assistant)");

@@ -72,7 +72,9 @@ async fn everybody_hears_of_a_publish() {
     let preview =
         node.connection().journeys().preview(pb::PreviewRequest { files: files(AFTER), sample_size: 0 }).await.unwrap();
     let course = pb::JourneyPreview { journey: "course".to_owned(), r#move: CUSTOMERS, ..Default::default() };
-    let (journey, enter, send) = ("welcome".to_owned(), CUSTOMERS, CUSTOMERS);
+    let journey = "welcome".to_owned();
+    let enter = CUSTOMERS;
+    let send = CUSTOMERS;
     let welcome = pb::JourneyPreview { journey, enter, send, ..Default::default() };
     assert_eq!(preview.into_inner().journeys, [course, welcome]);
     assert_eq!(stats(&node).await, [on(1)], "nothing was published");
@@ -85,7 +87,8 @@ async fn everybody_hears_of_a_publish() {
     assert_eq!(stats(&node).await, [on(2)], "the journeys are what they were");
     let all = node.connection().journeys().get_stats(pb::GetStatsRequest::default()).await.unwrap().into_inner();
     let version = |journey: &str, version, sent, exited| {
-        let (journey, entered) = (journey.to_owned(), CUSTOMERS);
+        let journey = journey.to_owned();
+        let entered = CUSTOMERS;
         pb::VersionStats { journey, version, entered, sent, exited, ..Default::default() }
     };
     assert_eq!(all.versions, [version("course", 1, 0, 0), version("welcome", 2, CUSTOMERS, CUSTOMERS)]);
@@ -131,7 +134,8 @@ async fn nobody_is_shown_what_would_be_refused() {
             pb::SimulateRequest { customer_id: "ada".to_owned(), files: files(text), ..pb::SimulateRequest::default() };
         let simulated = connection.journeys().simulate(simulation).await.unwrap_err();
         for refused in [previewed, simulated] {
-            let (told, expected) = ((refused.code(), refused.details()), (published.code(), published.details()));
+            let told = (refused.code(), refused.details());
+            let expected = (published.code(), published.details());
             assert_eq!(told, expected, "{text}: {refused:?}");
         }
     }

@@ -116,7 +116,8 @@ async fn check_figures(node: &Node, answers: &Value) {
         serde_json::from_slice(&node.command(words).await.stdout).unwrap_or_default()
     };
     let whole = async || Some(ask(&["journey", "stats"]).await).filter(|stats| stats["is_partial"] == false);
-    let (stats, check) = (eventually("everybody is counted", whole).await, ask(&["cluster", "check"]).await);
+    let stats = eventually("everybody is counted", whole).await;
+    let check = ask(&["cluster", "check"]).await;
     let sum = |name: &str| stats["rows"].as_array().unwrap().iter().map(|row| row[name].as_u64().unwrap()).sum::<u64>();
     let approvals = answers["approvals"]["approvals"].as_array().unwrap().len() as u64;
     // The check also visits aliases, which the statistics leave out.
@@ -138,7 +139,8 @@ async fn check_opt_outs(node: &Node, opt_outs: &Value) {
         let listed = async || String::from_utf8(node.command(&["suppression", "list", address]).await.stdout).unwrap();
         eventually(address, async || listed().await.contains(address).then_some(())).await;
     }
-    let (public, path) = (public_address(&node.sink().with_file_name("node.log")), link.find("/unsubscribe").unwrap());
+    let public = public_address(&node.sink().with_file_name("node.log"));
+    let path = link.find("/unsubscribe").unwrap();
     assert_eq!(get(public, &link[path..]).await.unwrap().status, 200);
 }
 
@@ -171,7 +173,8 @@ async fn check_answers(node: &Node, answers: &Value) {
         let timeline = ask(&["customer", "timeline", id]).await;
         assert!(includes(&timeline, &known["timeline"]), "{id}: {timeline}\ninstead of\n{}", known["timeline"]);
         let messages = ask(&["message", "list", "--customer", id]).await;
-        let (messages, then) = (by_id(&messages, &mut attempts), by_id(&known["messages"], &mut 0));
+        let messages = by_id(&messages, &mut attempts);
+        let then = by_id(&known["messages"], &mut 0);
         assert!(includes(&messages, &then), "{id}: {messages}\ninstead of\n{then}");
     }
     check_addresses(node, customers).await;
@@ -224,10 +227,13 @@ async fn the_data_of_a_release_opens_whole() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_in_a_backup_of_a_release_say_what_they_said() {
-    let (released, folder) = (unpacked(7), Node::folder());
+    let released = unpacked(7);
+    let folder = Node::folder();
     std::fs::copy(released.path().join("node.toml"), folder.path().join("node.toml")).unwrap();
-    let (answers, backup) = (answers(released.path()), released.path().join("backup"));
-    let (old, new) = (Node::open(released).await, Node::open(folder).await);
+    let answers = answers(released.path());
+    let backup = released.path().join("backup");
+    let old = Node::open(released).await;
+    let new = Node::open(folder).await;
     assert!(new.command(&["restore", "--by", "tests", backup.to_str().unwrap()]).await.status.success());
     let messages = answers["customers"]
         .as_object()
@@ -238,7 +244,8 @@ async fn messages_in_a_backup_of_a_release_say_what_they_said() {
     assert!(accepted.len() >= 10, "{accepted:?}");
     for message in accepted {
         let show = ["message", "show", message["customer_id"].as_str().unwrap(), message["id"].as_str().unwrap()];
-        let (said, says) = (old.command(&show).await, new.command(&show).await);
+        let said = old.command(&show).await;
+        let says = new.command(&show).await;
         assert!(said.status.success() && said == says, "{said:?}\n{says:?}");
     }
 }
@@ -246,7 +253,8 @@ async fn messages_in_a_backup_of_a_release_say_what_they_said() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_of_a_release_is_restored_whole() {
     for (format, shard_count) in FORMATS.map(|format| (format, None)).into_iter().chain([(3, Some(2)), (7, Some(5))]) {
-        let (released, folder) = (unpacked(format), Node::folder());
+        let released = unpacked(format);
+        let folder = Node::folder();
         let mut config: toml::Table =
             std::fs::read_to_string(released.path().join("node.toml")).unwrap().parse().unwrap();
         if let Some(count) = shard_count {

@@ -30,7 +30,8 @@ async fn refuses(caller: &Caller, method: &str, valid: &Value, cases: &[(Value, 
         let mut request = valid.as_object().unwrap().clone();
         request.extend(change.as_object().unwrap().clone());
         let reply = caller.post(&format!("/baton.{method}"), &Value::Object(request).to_string()).await;
-        let (status, field) = (reply.json(), expected.split(':').next().unwrap());
+        let status = reply.json();
+        let field = expected.split(':').next().unwrap();
         let details = status["details"].as_array().into_iter().flatten();
         let named: Vec<_> = details.filter_map(|detail| detail["field_violations"][0]["field"].as_str()).collect();
         assert_eq!((reply.status, named), (400, vec![field]), "{method} with {change}: {status}");
@@ -42,13 +43,17 @@ async fn refuses(caller: &Caller, method: &str, valid: &Value, cases: &[(Value, 
 async fn an_action_for_a_customer_needs_an_author_and_a_reason() {
     let (_node, caller) = start().await;
     let signed = |mut request: Value| {
-        (request["customer_id"], request["by"], request["reason"]) = (json!("ada"), json!("grace"), json!("a test"));
+        request["customer_id"] = json!("ada");
+        request["by"] = json!("grace");
+        request["reason"] = json!("a test");
         request
     };
-    let (pause, end) = (signed(json!({})), signed(json!({"journey": "drip"})));
+    let pause = signed(json!({}));
+    let end = signed(json!({"journey": "drip"}));
     let resend = signed(json!({"message_id": "9".repeat(32), "request_id": "1"}));
-    let (pausing, ending, resending) =
-        ("v1.CustomerService/Pause", "v1.JourneyService/EndJourney", "v1.MessageService/Resend");
+    let pausing = "v1.CustomerService/Pause";
+    let ending = "v1.JourneyService/EndJourney";
+    let resending = "v1.MessageService/Resend";
     let erase = ("v1.CustomerService/Erase", &pause);
     let unsigned = [
         (json!({"by": ""}), "by"),
@@ -71,7 +76,8 @@ async fn an_action_for_a_customer_needs_an_author_and_a_reason() {
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_about_customers_and_messages_are_checked() {
     let (_node, caller) = start().await;
-    let (ada, id) = (json!({"customer_id": "ada"}), "9".repeat(32));
+    let ada = json!({"customer_id": "ada"});
+    let id = "9".repeat(32);
     refuses(&caller, "v1.CustomerService/Explain", &ada, &[(json!({}), "subject")]).await;
     let token = [(json!({"page_token": "17"}), "page_token")];
     refuses(&caller, "v1.CustomerService/Export", &ada, &token).await;

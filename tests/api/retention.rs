@@ -250,7 +250,8 @@ async fn leftovers_of_a_source_that_is_gone_expire() {
     let leftover =
         |at| Leftover { kind: LeftoverKind::SetAside, at, offset: None, reason: String::new(), excerpt: String::new() };
     // Leftovers have the time of the machine, which the test clock does not move.
-    let (old, new) = (leftover(Timestamp::UNIX_EPOCH), leftover("2200-01-01T00:00:00Z".parse().unwrap()));
+    let old = leftover(Timestamp::UNIX_EPOCH);
+    let new = leftover("2200-01-01T00:00:00Z".parse().unwrap());
     let written = [vec![old.clone()], vec![old, new.clone()]];
     let written = [0, 1].map(|number| records::leftovers_write(&partition(number), &written[number as usize]));
     with_disk(&mut node, |rows| {

@@ -59,7 +59,8 @@ fn role_table() -> String {
             let grpc =
                 method.path.rsplit_once('.').filter(|_| is_grpc(method)).and_then(|(_, end)| end.split_once('/'));
             let (service, name) = grpc.unwrap_or(("HTTP", method.path));
-            let (names, name) = (services.entry(service).or_default(), format!("`{name}`"));
+            let names = services.entry(service).or_default();
+            let name = format!("`{name}`");
             // Reflection is served in two versions.
             if !names.contains(&name) {
                 names.push(name);

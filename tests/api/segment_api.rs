@@ -28,7 +28,8 @@ async fn the_payloads_of_the_specification_and_of_libraries_are_taken() {
     }
     let calls =
         json!({"batch": clicks("ada", 2).collect::<Vec<_>>(), "context": {"locale": "de"}, "writeKey": shop.key});
-    let (calls, jitsu) = (calls.to_string().into_bytes(), format!("x-write-key: shop:{}", shop.key));
+    let calls = calls.to_string().into_bytes();
+    let jitsu = format!("x-write-key: shop:{}", shop.key);
     for (path, words, body) in [
         ("/v1/batch", &[][..], calls.clone()),
         ("/v1/import", &["-H", "content-encoding: gzip"], gzip(&calls)),
@@ -105,7 +106,9 @@ async fn what_is_wrong_with_a_request_is_said_and_others_are_served_meanwhile() 
     let mut slow = TcpStream::connect(shop.address).await.unwrap();
     slow.write_all(b"POST /v1/batch HTTP/1.1\r\nHost: shop\r\nContent-Length: 100\r\n\r\n{").await.unwrap();
     let reader = shop.operator.does("key create reader --role read").await;
-    let (key, reader, packed) = (format!("{}:", shop.key), format!("{reader}:"), "content-encoding: gzip");
+    let key = format!("{}:", shop.key);
+    let reader = format!("{reader}:");
+    let packed = "content-encoding: gzip";
     let call = br#"{"userId": "ada", "event": "Clicked"}"#.to_vec();
     for (path, words, body, status, code) in [
         ("/v1/track", &[][..], call.clone(), 401, "no_key"),
@@ -144,7 +147,8 @@ async fn without_a_leader_a_batch_waits_and_is_told_to_come_again() {
     let calls = (0..2_200).map(|n| json!({"userId": format!("c{n}"), "event": "E", "messageId": "m"}));
     assert_eq!(taken(&shop, &json!({"batch": calls.collect::<Vec<_>>()})).await.json(), json!({"success": true}));
     shop.cluster.node_mut(2).kill().await.unwrap();
-    let (batch, began) = (json!({"batch": clicks("ada", 3).collect::<Vec<_>>()}), tokio::time::Instant::now());
+    let batch = json!({"batch": clicks("ada", 3).collect::<Vec<_>>()});
+    let began = tokio::time::Instant::now();
     let refused = shop.post("/v1/batch", &batch).await;
     assert!(refused.status == 429 && refused.header("retry-after").is_some(), "{refused:?}");
     assert!(began.elapsed().as_secs() >= 5);

@@ -151,7 +151,8 @@ async fn a_message_is_explained_in_one_sentence() {
     check("offer", &format!("Deferred until 5 March 09:00 in Berlin at the latest: {first}")).await;
 
     let offer = explain(&node, message(&node, "offer").await, None).await;
-    let (message_of, record) = (offer.message.unwrap(), offer.records.last().unwrap());
+    let message_of = offer.message.unwrap();
+    let record = offer.records.last().unwrap();
     let names = ["suppress_while", "require_before"];
     assert_eq!(
         [message_of.reason.as_str(), &message_of.refused_by],
@@ -178,7 +179,8 @@ async fn a_segment_and_a_journey_are_explained_in_one_sentence() {
     let check = async |subject: Subject, expected: &str| {
         assert_eq!(explain(&node, subject, None).await.sentence, expected);
     };
-    let (segment, journey) = (|id: &str| Subject::Segment(id.to_owned()), |id: &str| Subject::Journey(id.to_owned()));
+    let segment = |id: &str| Subject::Segment(id.to_owned());
+    let journey = |id: &str| Subject::Journey(id.to_owned());
     check(segment("known"), "In the segment since 3 March 09:00 in Berlin").await;
     check(segment("pros"), "Not in the segment: customer.traits.plan is missing").await;
     check(journey("orders"), "Not in the journey: the stored history has no event Order Completed").await;

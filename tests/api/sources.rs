@@ -24,7 +24,8 @@ fn signature(sender: &str, secret: &str, body: &[u8], at: Timestamp) -> Vec<Stri
         hmac::sign(&hmac::Key::new(algorithm, secret.as_bytes()), &[before.as_bytes(), body].concat())
     };
     let hex = |tag: hmac::Tag| format!("{:x}", bytes::Bytes::copy_from_slice(tag.as_ref()));
-    let (seconds, time) = (at.as_second(), format!("{at:.0}"));
+    let seconds = at.as_second();
+    let time = format!("{at:.0}");
     match sender {
         "stripe" => {
             vec![format!("Stripe-Signature: t={seconds},v1={}", hex(sign(hmac::HMAC_SHA256, &format!("{seconds}."))))]
@@ -118,7 +119,8 @@ async fn what_is_wrong_with_a_request_is_said_and_others_are_served_meanwhile() 
     let shop = Shop::with_helpdesk(1, "limits.request_seconds = 2").await;
     let mut slow = TcpStream::connect(shop.address).await.unwrap();
     slow.write_all(b"POST /in/helpdesk HTTP/1.1\r\nHost: shop\r\nContent-Length: 100\r\n\r\n{").await.unwrap();
-    let (body, long_ago) = (tickets(&[json!({"user_id": "ada"})]), now() - jiff::Span::new().minutes(6));
+    let body = tickets(&[json!({"user_id": "ada"})]);
+    let long_ago = now() - jiff::Span::new().minutes(6);
     let one = |header: &str| vec![header.to_owned()];
     for (source, headers, body, status, words) in [
         ("nobody", by_helpdesk(&body), body.clone(), 404, "baton source list"),
@@ -143,7 +145,8 @@ async fn what_is_wrong_with_a_request_is_said_and_others_are_served_meanwhile() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_source_whose_signatures_all_fail_is_reported_until_one_is_valid() {
-    let (shop, body) = (Shop::with_helpdesk(1, "").await, tickets(&[json!({"user_id": "ada"})]));
+    let shop = Shop::with_helpdesk(1, "").await;
+    let body = tickets(&[json!({"user_id": "ada"})]);
     assert_eq!(shop.deliver("helpdesk", &[], &body).await.status, 401);
     shop.operator.does("cluster health").await;
     for _ in 0..5 {

@@ -62,7 +62,8 @@ async fn happens(node: &Node, name: &str, what: &str) {
 
 /// The messages of a journey.
 async fn messages(node: &Node, journey: &str) -> Vec<pb::Message> {
-    let (customer_id, journey) = ("ana".to_owned(), journey.to_owned());
+    let customer_id = "ana".to_owned();
+    let journey = journey.to_owned();
     let request = pb::ListMessagesRequest { customer_id, journey, ..Default::default() };
     node.connection().messages().list(request).await.unwrap().into_inner().messages
 }

@@ -93,7 +93,8 @@ async fn a_preview_shows_all_that_is_missing_also_of_what_is_not_published() {
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![identify("ben", "m-1", &json!({"email": "ben@example.com"}))]).await;
     let folder = tempfile::tempdir().unwrap();
-    let (page, event) = (folder.path().join("page.html"), folder.path().join("event.json"));
+    let page = folder.path().join("page.html");
+    let event = folder.path().join("event.json");
     let template = folder.path().join("welcome.yaml");
     let text = "{kind: Template, id: offer, subject: '{{ customer.a }}', text: '{{ event.properties.plan }}{{ context.b }}', html: <p>ü}";
     std::fs::write(&template, text).unwrap();

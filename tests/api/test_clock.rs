@@ -71,7 +71,8 @@ async fn run() -> (BTreeMap<String, Vec<Vec<u8>>>, BTreeMap<String, Vec<String>>
     }
     let sink = read(&node.sink()).unwrap();
     assert_eq!((sink.send_ids().len(), sink.attempts.len()), (3 * customers().count(), 3 * customers().count()));
-    let (mut bytes, mut words) = (BTreeMap::new(), BTreeMap::new());
+    let mut bytes = BTreeMap::new();
+    let mut words = BTreeMap::new();
     for customer in customers() {
         let life = life(node.connection(), &customer).await;
         bytes.insert(customer.clone(), life.records().filter_map(comparable::bytes).collect());
@@ -146,7 +147,8 @@ async fn a_step_past_the_end_of_a_kill_switch_sends_what_it_held() {
     accepted(node.connection(), vec![signed_up("ana")]).await;
     advance(&node, "2024-01-02T08:30:00Z").await.unwrap();
     let scope = Some(admin::set_kill_switch_request::Scope::Channel("app".to_owned()));
-    let (by, reason) = ("ada".to_owned(), "an outage".to_owned());
+    let by = "ada".to_owned();
+    let reason = "an outage".to_owned();
     let request = admin::SetKillSwitchRequest { by, scope, reason, duration_ms: 3_600_000, ..Default::default() };
     node.connection().cluster().set_kill_switch(request).await.unwrap();
     let step = tokio::time::timeout(Duration::from_mins(1), advance(&node, "2024-01-02T11:00:00Z"));

@@ -46,7 +46,8 @@ fn caller(node: &Node) -> Caller {
 }
 
 async fn receipt(node: &Node, customer: &str, order: u64) -> Value {
-    let (key, properties) = (order.to_string(), json!({"order": order}));
+    let key = order.to_string();
+    let properties = json!({"order": order});
     let request =
         json!({"customer_id": customer, "template": "receipt", "idempotency_key": key, "properties": properties});
     let reply = caller(node).post("/baton.v1.MessageService/Send", &request.to_string()).await;
@@ -84,7 +85,8 @@ async fn each_key_sends_one_message_and_keeps_its_id() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_stays_valid_under_both_ids_of_a_merged_customer() {
     let node = start().await;
-    let (old, _) = (delivered(&node, "ada-old", 1).await, delivered(&node, "ada", 2).await);
+    let old = delivered(&node, "ada-old", 1).await;
+    let _ = delivered(&node, "ada", 2).await;
     caller(&node).does("cluster settings --merge on").await;
     caller(&node).does("customer merge ada-old ada --reason duplicate").await;
     for customer in ["ada-old", "ada"] {

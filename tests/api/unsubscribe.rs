@@ -124,7 +124,8 @@ async fn one_click_unsubscribes_and_looking_or_guessing_does_not() {
     let mut node = Node::start_with(&sections).await;
     apply(&node, DOCUMENTS).await;
     let (sent, link) = mail(&node, &sinks).await;
-    let (at, link) = (pages(&node), path(&link));
+    let at = pages(&node);
+    let link = path(&link);
 
     let page = get(at, link).await.unwrap();
     assert_eq!(page.status, 200);

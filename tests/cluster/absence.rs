@@ -24,7 +24,9 @@ async fn nobody_chooses_a_node_that_is_away() {
         let nodes = status["nodes"].as_array().unwrap();
         nodes.iter().find(|node| node["address"] == address).unwrap()["id"].as_u64().unwrap()
     };
-    let (first, second, away) = (id(&first), id(&second), id(&away));
+    let first = id(&first);
+    let second = id(&second);
+    let away = id(&away);
     assert_eq!(status["shards"][0]["id"], 0, "a zero is a number");
     cluster.node_mut(3).kill().await.unwrap();
     sleep(AWAY_AFTER).await;

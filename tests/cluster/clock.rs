@@ -119,11 +119,13 @@ async fn ended(arena: &Arena, customer: &str) -> Life {
 fn judge(life: &Life, began: Timestamp) {
     let mut left = life.verdicts("step_left");
     left.retain(|record| record.step == "wait");
-    let (entered, exited) = (life.verdicts("entered"), life.verdicts("exited"));
+    let entered = life.verdicts("entered");
+    let exited = life.verdicts("exited");
     assert_eq!((entered.len(), left.len(), exited.len()), (1, 1, 1), "once each: {life:?}");
     let waited = at(left[0]).duration_since(at(entered[0]));
     assert!(waited >= WAIT, "it waited {waited} only");
-    let (earliest, latest) = (began - EXACT, now() + EXACT);
+    let earliest = began - EXACT;
+    let latest = now() + EXACT;
     for record in life.records() {
         assert!((earliest..=latest).contains(&at(record)), "decided by a wrong clock: {record:?}");
     }

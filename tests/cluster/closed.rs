@@ -55,8 +55,10 @@ async fn an_open_cluster_is_closed_under_load_and_never_starts_open_again() {
 async fn only_nodes_with_their_own_certificate_join_read_and_vote() {
     let _turn = turn().await;
     let mut cluster = cluster(true, 1).await;
-    let (ours, theirs) = (cluster.folder().join("certs"), cluster.folder().join("foreign"));
-    let (port, id) = (cluster.node(1).peer().to_string(), cluster.cluster_id().unwrap().to_owned());
+    let ours = cluster.folder().join("certs");
+    let theirs = cluster.folder().join("foreign");
+    let port = cluster.node(1).peer().to_string();
+    let id = cluster.cluster_id().unwrap().to_owned();
     cert(&theirs, "ca").await;
     let both = [&ours, &theirs].map(|folder| fs::read_to_string(folder.join("ca.pem")).unwrap()).concat();
     fs::write(theirs.join("ca.pem"), both).unwrap();
@@ -70,7 +72,8 @@ async fn only_nodes_with_their_own_certificate_join_read_and_vote() {
         let mut channel = dialer.clone().lazy(&Endpoint::from_shared(format!("http://{port}")).unwrap(), READY_MAX);
         call(&mut channel, path, &[("baton-cluster", &id), ("baton-node", node)], empty()).await
     };
-    let (expired, expiring) = (bearer(&ours, "127.0.0.1 --for 4s").await, sleep(Duration::from_secs(6)));
+    let expired = bearer(&ours, "127.0.0.1 --for 4s").await;
+    let expiring = sleep(Duration::from_secs(6));
     let good = bearer(&ours, "127.0.0.1").await;
 
     cert(&ours, "node node-4 elsewhere.example").await;
@@ -116,7 +119,9 @@ async fn only_nodes_with_their_own_certificate_join_read_and_vote() {
 async fn authority_certificates_and_keys_rotate_under_load_and_a_lone_node_takes_no_orders() {
     let _turn = turn().await;
     let mut cluster = cluster(true, 0).await;
-    let (admin, old, new) = (Caller::admin(&cluster, 1), cluster.folder().join("certs"), cluster.folder().join("new"));
+    let admin = Caller::admin(&cluster, 1);
+    let old = cluster.folder().join("certs");
+    let new = cluster.folder().join("new");
     let (key, keys) = watch::channel(admin.with_key("create shop --role ingest").await.key);
     let load = [1, 2, 3].map(|node| tokio::spawn(send(Caller::admin(&cluster, node), keys.clone())));
     let reloads =
@@ -160,7 +165,8 @@ async fn authority_certificates_and_keys_rotate_under_load_and_a_lone_node_takes
     for node in [2, 3] {
         cluster.node_mut(node).kill().await.unwrap();
     }
-    let (mut channel, diagnose) = (admin.channel().await, "/baton.admin.v1.ClusterService/GetDiagnostics");
+    let mut channel = admin.channel().await;
+    let diagnose = "/baton.admin.v1.ClusterService/GetDiagnostics";
     assert_eq!(call(&mut channel, diagnose, &[], empty()).await, "OK");
     eventually("it doubts its keys", async || {
         (call(&mut channel, diagnose, &[], empty()).await == "OUT_OF_TOUCH").then_some(())

@@ -12,7 +12,8 @@ static VERSION: AtomicUsize = AtomicUsize::new(0);
 /// Publishes, turns a kill switch on and off, suppresses an address and takes a backup, through one healthy node. The load is not affected.
 pub(crate) async fn works_at(node: &Node) {
     let directory = tempfile::tempdir().unwrap();
-    let (journey, backup) = (directory.path().join("canary.yaml"), directory.path().join("backup"));
+    let journey = directory.path().join("canary.yaml");
+    let backup = directory.path().join("backup");
     let event = format!("Canary {}", VERSION.fetch_add(1, Ordering::Relaxed));
     let text = format!(
         "kind: Journey\nid: canary\ncategory: transactional\nentry: {{event: {event}}}\nsteps:\n  - {{id: done, exit: done}}\n"

@@ -29,7 +29,8 @@ async fn a_customer_who_was_erased_through_a_follower_stays_erased_after_the_lea
     let mut arena = Arena::start().await;
     arena.publish("patient.yaml", DOCUMENTS.to_owned()).await;
     let (leader, shards) = arena.everybody_agrees().await.busiest();
-    let (erased, other) = (arena.customer_of(shards[0]), arena.customer_of(shards[0]));
+    let erased = arena.customer_of(shards[0]);
+    let other = arena.customer_of(shards[0]);
     for customer in [&erased, &other] {
         let traits = json!({"email": format!("{customer}@example.org")});
         let events = vec![identify(customer, "traits", &traits), track(customer, "joined", "Joined", &json!({}))];
@@ -38,7 +39,8 @@ async fn a_customer_who_was_erased_through_a_follower_stays_erased_after_the_lea
     }
 
     let follower = Caller::to(arena.cluster.node(leader % 3 + 1).endpoint()).client();
-    let (by, reason) = ("dpo".to_owned(), "ticket 7".to_owned());
+    let by = "dpo".to_owned();
+    let reason = "ticket 7".to_owned();
     let request = pb::EraseCustomerRequest { customer_id: erased.clone(), by, reason, ..Default::default() };
     let response = follower.ask(request, async |node, request| node.customers().erase(request).await).await;
     assert!(response.unwrap().erasure.is_some());

@@ -59,7 +59,8 @@ async fn a_wrong_token_is_named_with_what_to_write() {
 async fn a_token_that_was_renewed_lets_nobody_join_any_more() {
     let _turn = turn().await;
     let mut config = Config::new(baton(), 2);
-    (config.shard_count, config.later) = (SHARDS, 1);
+    config.shard_count = SHARDS;
+    config.later = 1;
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let endpoint = cluster.endpoints()[0].clone();
     let token = async |flags: &str| {
@@ -95,7 +96,8 @@ async fn a_token_that_was_renewed_lets_nobody_join_any_more() {
 async fn a_node_is_not_removed_before_its_successor_has_the_suppression_list() {
     let _turn = turn().await;
     let mut config = Config::new(baton(), 2);
-    (config.shard_count, config.later) = (2, 1);
+    config.shard_count = 2;
+    config.later = 1;
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let [first, second] = [1, 2].map(|number| Caller::to(cluster.node(number).endpoint()));
     let list = tempfile::Builder::new().suffix(".csv").tempfile().unwrap();

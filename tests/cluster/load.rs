@@ -49,7 +49,9 @@ impl Load {
         let began = now();
         let name = name.replace(' ', "-");
         let (stop, stopped) = watch::channel(false);
-        let (mut progress, mut clients, mut registers) = (Vec::new(), Vec::new(), Vec::new());
+        let mut progress = Vec::new();
+        let mut clients = Vec::new();
+        let mut registers = Vec::new();
         for (number, manner) in CLIENTS.into_iter().enumerate() {
             let client = Client::new(&name, number, manner);
             progress.push(client.progress());
@@ -79,7 +81,8 @@ impl Load {
     /// Ends it, on a cluster to which nothing happens any more: what patient clients have left is sent until it is taken.
     pub(crate) async fn stop(self, cluster: &Cluster) -> Loaded {
         self.stop.send(true).unwrap();
-        let (mut clients, mut registers) = (Vec::new(), Vec::new());
+        let mut clients = Vec::new();
+        let mut registers = Vec::new();
         for client in self.clients {
             let mut client = client.await.unwrap();
             client.finish(cluster).await;

@@ -115,7 +115,8 @@ async fn it_is_filled_again_while_nodes_die(arena: &mut Arena) {
     arena.client.ask(request, call).await.unwrap();
     let moves = apply_plan(arena).await;
 
-    let (began, mut deaths) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut deaths = 0;
     while !all_are_done(arena).await || deaths == 0 {
         assert!(began.elapsed() < OPERATIONS_MAX, "not done after {deaths} deaths: {:?}", operations(arena).await);
         let number = deaths % NODES + 1;
@@ -170,7 +171,8 @@ async fn replicas_become_even(arena: &Arena, nodes: usize) {
 
 /// So many nodes have replicas, each as many as the others.
 fn are_even(counts: &BTreeMap<u64, usize>, nodes: usize) -> bool {
-    let (most, fewest) = (counts.values().max(), counts.values().min());
+    let most = counts.values().max();
+    let fewest = counts.values().min();
     counts.len() == nodes && most.zip(fewest).is_some_and(|(most, fewest)| most - fewest <= 1)
 }
 

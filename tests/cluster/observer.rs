@@ -135,7 +135,8 @@ async fn a_message_stays_in_flight_while_its_shard_changes_leader() {
     eventually("the request has arrived", async || providers.arrivals(Medium::Sms).pop()).await;
 
     let shard = crate::arena::shard_of(&customer);
-    let (before, operator) = (arena.everybody_agrees().await, &campaign.operator);
+    let before = arena.everybody_agrees().await;
+    let operator = &campaign.operator;
     let status: Value = serde_json::from_str(&operator.does("cluster status -o json").await).unwrap();
     let leader = &status["shards"][shard as usize]["leader"];
     let other = status["nodes"].as_array().unwrap().iter().map(|node| &node["id"]).find(|id| *id != leader).unwrap();
@@ -155,9 +156,11 @@ const CODE: &str = "{kind: Journey, id: code, category: transactional, entry: {e
 
 /// Starts a journey, and returns the state of its message once it has ended or has waited for [`FAULT`].
 async fn state_after(node: &Caller, customer: &str, event: &str, journey: &str) -> String {
-    let (client, end) = (node.client(), Instant::now() + FAULT);
+    let client = node.client();
+    let end = Instant::now() + FAULT;
     assert!(client.ingest(vec![track(customer, event, event, &json!({}))]).await.iter().all(campaign::is_taken));
-    let (customer_id, journey) = (customer.to_owned(), journey.to_owned());
+    let customer_id = customer.to_owned();
+    let journey = journey.to_owned();
     let request = pb::ListMessagesRequest { customer_id, journey, ..Default::default() };
     eventually("the message is listed", async || {
         let listed = client.ask(request.clone(), async |node, request| node.messages().list(request).await);
@@ -191,7 +194,8 @@ async fn a_node_that_returns_sends_nothing_to_who_opted_out_meanwhile() {
 async fn only_transactional_messages_go_out_while_the_list_has_no_quorum() {
     let providers = Providers::start().await;
     let mut arena = Arena::start_with(|config| {
-        (config.nodes, config.shard_count) = (5, 1);
+        config.nodes = 5;
+        config.shard_count = 1;
         providers.configure(config);
     })
     .await;

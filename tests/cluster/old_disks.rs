@@ -41,7 +41,8 @@ pub(crate) async fn an_old_disk_is_put_back(arena: &mut Arena) {
     let (number, _) = arena.everybody_agrees().await.busiest();
     let node = arena.cluster.node_mut(number);
     node.kill().await.unwrap();
-    let (data, old) = (node.home().join("data"), copied(node, "old"));
+    let data = node.home().join("data");
+    let old = copied(node, "old");
     node.start().unwrap();
     node.wait_until_ready(READY_MAX).await.unwrap();
     tokio::time::sleep(HEARD_WITHIN).await;
@@ -73,7 +74,8 @@ pub(crate) async fn a_running_disk_is_copied(arena: &mut Arena) {
     // A snapshot is of one instant. Files that are copied one by one while they change are damaged, and refused as that.
     pause(arena, number).await;
     let node = arena.cluster.node_mut(number);
-    let (process, copy) = (node.process_id(), copied(node, "copy"));
+    let process = node.process_id();
+    let copy = copied(node, "copy");
     node.resume().unwrap();
     let ended = tokio::task::spawn_blocking(move || serve(&settings, &copy)).await.unwrap();
     let told = String::from_utf8_lossy(&ended.stderr);
@@ -97,7 +99,9 @@ fn serve(settings: &Path, data: &Path) -> Output {
 async fn what_an_old_disk_has_lost_is_told_and_replicas_are_compared() {
     let mut arena = Arena::start().await;
     let cluster = &mut arena.cluster;
-    let (knowing, old, behind) = (1, 2, 3);
+    let knowing = 1;
+    let old = 2;
+    let behind = 3;
     cluster.node_mut(behind).kill().await.unwrap();
     cluster.node_mut(old).kill().await.unwrap();
     let copy = copied(cluster.node(old), "old");

@@ -85,7 +85,8 @@ impl Once {
     pub(crate) async fn judge(mut self, arena: &Arena) {
         self.stop.send_replace(true);
         self.sending.take().unwrap().await.unwrap();
-        let (mut sends, mut in_doubt) = (BTreeSet::new(), 0);
+        let mut sends = BTreeSet::new();
+        let mut in_doubt = 0;
         for number in 0..CUSTOMERS {
             let life: Life = settled(&arena.client, &customer(number)).await;
             sends.extend(life.fates("released").into_iter().map(|record| record.send.clone()));

@@ -35,7 +35,8 @@ const KINDS: usize = 13;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing() {
-    let (seed, seconds) = (setting("BATON_CLUSTER_SEED", SEED), setting("BATON_CLUSTER_SECONDS", SECONDS));
+    let seed = setting("BATON_CLUSTER_SEED", SEED);
+    let seconds = setting("BATON_CLUSTER_SECONDS", SECONDS);
     println!(
         "again: BATON_CLUSTER_SEED={seed} BATON_CLUSTER_SECONDS={seconds} cargo test -p tests --test cluster in_any_order"
     );

@@ -36,7 +36,8 @@ async fn a_node_with_an_empty_disk_replaces_its_predecessor() {
 async fn the_controller_loses_its_disk_twice(arena: &mut Arena) {
     let before = view(&arena.cluster, 1).await;
     let number = number_of(&arena.cluster, &before, before.controller);
-    let (other, third) = (number % 3 + 1, (number + 1) % 3 + 1);
+    let other = number % 3 + 1;
+    let third = (number + 1) % 3 + 1;
     let operator = Caller::to(arena.cluster.node(other).endpoint());
     arena.cluster.replace_disk(number).await.unwrap();
     let is_moving =
@@ -85,7 +86,8 @@ async fn a_node_that_only_claims_the_address_of_another_does_not_join() {
 async fn a_node_that_gets_its_disk_back_replaces_its_replacement() {
     let _turn = turn().await;
     let mut cluster = start(3, 0).await;
-    let (old, operator) = (id_of(&cluster, 3).await, Caller::to(cluster.node(1).endpoint()));
+    let old = id_of(&cluster, 3).await;
+    let operator = Caller::to(cluster.node(1).endpoint());
     // Keeps the old node from being removed.
     operator.does("cluster pause-balancer --reason test --for 1h").await;
     cluster.node_mut(3).stop().await.unwrap();
@@ -179,7 +181,9 @@ async fn a_replica_that_died_after_catching_up_gets_no_vote() {
 /// A cluster with one shard and no load, of which the last nodes are not started yet.
 async fn start(nodes: usize, later: usize) -> LocalCluster {
     let mut config = Config::new(baton(), nodes);
-    (config.shard_count, config.later, config.elections) = (1, later, Some(Elections::CALM));
+    config.shard_count = 1;
+    config.later = later;
+    config.elections = Some(Elections::CALM);
     LocalCluster::start(config).await.unwrap()
 }
 

@@ -25,7 +25,8 @@ async fn a_leader_runs_out_of_files(arena: &mut Arena) {
     let process = arena.cluster.node_mut(sick).process_id().unwrap();
     let allowed = starve(process);
     let well = if sick == 1 { 2 } else { 1 };
-    let (address, endpoint) = (arena.cluster.node(sick).grpc().to_string(), arena.cluster.node(well).endpoint());
+    let address = arena.cluster.node(sick).grpc().to_string();
+    let endpoint = arena.cluster.node(well).endpoint();
     let told = eventually("health names the node", async || {
         let status: Value = serde_json::from_str(&say("baton cluster status -o json", &endpoint).await).ok()?;
         let id = status["nodes"].as_array()?.iter().find(|node| node["address"] == address.as_str())?["id"].as_u64()?;

@@ -72,7 +72,8 @@ struct Scene {
 async fn long_sweep_a_move_ends_cleanly_after_a_crash_at_any_step() {
     // Without a load, which other tests have, it takes half of the time.
     let mut scene = Scene::start().await;
-    let (mut shards, mut met) = ((0..SHARDS).cycle(), BTreeSet::new());
+    let mut shards = (0..SHARDS).cycle();
+    let mut met = BTreeSet::new();
     for state in STATES {
         for trouble in Trouble::ALL {
             let began = Instant::now();
@@ -226,8 +227,8 @@ impl Scene {
 
     /// How far a move is, as soon as somebody can say.
     async fn state(&self, id: u64) -> String {
-        let (client, call) =
-            (self.awake(), async |node: baton_client::Node, request| node.cluster().list_operations(request).await);
+        let client = self.awake();
+        let call = async |node: baton_client::Node, request| node.cluster().list_operations(request).await;
         eventually("operations are listed", async || {
             let listed = client.ask(admin::ListOperationsRequest {}, call).await.ok()?;
             listed.operations.into_iter().find(|operation| operation.id == id).map(|operation| operation.state)

@@ -166,7 +166,8 @@ pub(crate) async fn life(cluster: &Cluster, customer: &str) -> Life {
 
 /// Everything was decided between the beginning of the load and now.
 fn judge_times(customer: &str, life: &Life, began: Timestamp) {
-    let (earliest, latest) = (began - WRONG_MAX, now() + WRONG_MAX);
+    let earliest = began - WRONG_MAX;
+    let latest = now() + WRONG_MAX;
     for record in life.records() {
         let at = instant::from_pb(record.at.unwrap()).unwrap();
         assert!(

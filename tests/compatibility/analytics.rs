@@ -24,10 +24,12 @@ use crate::{stored, text};
 
 #[test]
 fn trials_and_stopwatches_are_written_and_read_as_ever() {
-    let (mut enrolments, segments) = (with_experiments(), vec!["vip".parse().unwrap()]);
+    let mut enrolments = with_experiments();
+    let segments = vec!["vip".parse().unwrap()];
     enrolments.open_goals[0].context = Some(Packed::default());
     let trial = enrolments.experiments.assignments[0].trial.as_mut().unwrap();
-    (trial.value, trial.segments) = (2.5, segments.clone());
+    trial.value = 2.5;
+    trial.segments = segments.clone();
     let weighting = Arc::new(Weighting::Fit { number: 2, group: segments.first().cloned() });
     trial.stratum = Some(Stratum { version: DefinitionsVersion(4), weighting, until: Some(Timestamp::UNIX_EPOCH) });
     let side = Side { held_out: true, trial: trial.clone() };
@@ -43,7 +45,8 @@ fn trials_and_stopwatches_are_written_and_read_as_ever() {
 
 #[test]
 fn statistics_of_measures_segments_and_channels_are_written_and_read_as_ever() {
-    let (cart, vip) = (Scope::Journey("cart".parse().unwrap()), || "vip".parse().unwrap());
+    let cart = Scope::Journey("cart".parse().unwrap());
+    let vip = || "vip".parse().unwrap();
     let of_journey = [
         Measure::Squares { held_out: true },
         Measure::Stayed(Bound(60_000)),
@@ -83,8 +86,8 @@ pub(crate) fn check_figures(figures: impl Iterator<Item = (Scope, Figure)>, name
 
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let store = Engine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
-    let (shard, mut rows) =
-        (store.open(&KeyspaceName::new("shard").unwrap()).unwrap(), vec![records::journal_write(1, &entry)]);
+    let shard = store.open(&KeyspaceName::new("shard").unwrap()).unwrap();
+    let mut rows = vec![records::journal_write(1, &entry)];
     shard.write(&rows).unwrap();
     rows.extend(records::fold(&*shard, &Calendar { zone: TimeZone::UTC, now: Timestamp::UNIX_EPOCH }).unwrap().writes);
     let written: Vec<_> = rows.iter().map(text).collect();
@@ -154,7 +157,8 @@ fn external_lists_are_written_and_read_as_ever() {
 
     let at = "2026-03-02T09:00:00Z".parse().unwrap();
     let target = ExternalList { provider: "meta".to_owned(), list: "7".to_owned(), key: "email".to_owned() };
-    let (sync, version) = ("retarget".parse().unwrap(), DefinitionsVersion(3));
+    let sync = "retarget".parse().unwrap();
+    let version = DefinitionsVersion(3);
     let list = ListRecord { target: target.clone(), sync, version, repeat_after_seconds: 900, behind_since: Some(at) };
     let sent = [
         ("ada", Some(u64::MAX), Response::Accepted),

@@ -22,7 +22,8 @@ fn a_restore_and_its_catch_up_are_written_and_read_as_ever() {
     let mut written = added(|decision| decision.history = vec![input.clone()]);
     written.extend([records::caught_up_write(at(5)), records::restoration_write(&restoration)].iter().map(text));
     assert_eq!(written, golden("catch-up-1.txt", &written));
-    let (folder, customer) = (tempfile::tempdir().unwrap(), everything(Format::NEWEST).0);
+    let folder = tempfile::tempdir().unwrap();
+    let customer = everything(Format::NEWEST).0;
     let read = stored(&folder, "catch-up-1.txt");
     assert_eq!(records::inputs(read.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [input]);
     assert_eq!(records::restoration(read.as_ref()).unwrap(), Some(restoration));

@@ -54,8 +54,11 @@ fn full_tombstone() -> Tombstone {
 
 #[test]
 fn tombstones_and_returns_are_written_and_read_as_ever() {
-    let (full, ben) = (full_tombstone(), CustomerId::new("ben").unwrap());
-    let (kept, addresses, tokens) = (Kept::default(), Vec::new(), Vec::new());
+    let full = full_tombstone();
+    let ben = CustomerId::new("ben").unwrap();
+    let kept = Kept::default();
+    let addresses = Vec::new();
+    let tokens = Vec::new();
     let bare = Tombstone { allowed: None, suppressed_at: None, kept, addresses, tokens, expiry: None, ..full.clone() };
     let input = HistoryRow { input: Input::Returned(full.kept.clone()), ..not_asked() };
     let mut written = added(|decision| decision.history = vec![input.clone()]);
@@ -63,7 +66,8 @@ fn tombstones_and_returns_are_written_and_read_as_ever() {
     assert_eq!(written, golden("erasures-1.txt", &written));
     assert_eq!(Some(erasures::encode(&full)), row(&written[1]).value, "a backup has the value of the row");
 
-    let (directory, customer) = (tempfile::tempdir().unwrap(), everything(Format::NEWEST).0);
+    let directory = tempfile::tempdir().unwrap();
+    let customer = everything(Format::NEWEST).0;
     let read = stored(&directory, "erasures-1.txt");
     assert_eq!(records::inputs(read.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [input]);
     assert_eq!(erasures::tombstone(read.as_ref(), full.id).unwrap(), Some(full));
@@ -110,15 +114,18 @@ fn the_privacy_role_is_written_and_read_as_ever() {
 
 #[test]
 fn scrubs_and_receipts_are_written_and_read_as_ever() {
-    let (id, tombstone) = (ScrubId(77), full_tombstone());
-    let (rewritten, waits_for) = (BTreeMap::from([(NodeId(2), ReplicaId(9))]), vec!["shard 1".to_owned()]);
+    let id = ScrubId(77);
+    let tombstone = full_tombstone();
+    let rewritten = BTreeMap::from([(NodeId(2), ReplicaId(9))]);
+    let waits_for = vec!["shard 1".to_owned()];
     let in_stage = |stage| {
         let last = Scrub { id, started_at: at(6), stage, rewritten: rewritten.clone(), waits_for: waits_for.clone() };
         Scrubs { erase_days: 3, oldest_erasure: Some(at(3)), last: Some(last) }
     };
     let all = [Stage::Sweeping, Stage::Rewriting, Stage::Confirming(at(7)), Stage::Finished(at(7))].map(in_stage);
     let shard = ShardReport { swept: id, waiting: Some(at(1)), covered: Some(at(2)), obstacle: Some("a".to_owned()) };
-    let (shards, rewritten) = ([(ShardId(1), shard)].into(), Some((id, ReplicaId(9))));
+    let shards = [(ShardId(1), shard)].into();
+    let rewritten = Some((id, ReplicaId(9)));
     let report = NodeReport { shards, rewritten, obstacle: Some("b".to_owned()) };
     let mut rows: Vec<_> = all.iter().map(scrubs::scrubs_write).collect();
     rows.extend([sweep::swept_write(id), RowWrite { key: "report".into(), value: Some(report.encode()) }]);
@@ -146,7 +153,8 @@ fn the_time_of_the_last_activity_is_written_and_read_as_ever() {
     let head = Head { silent_since: Some(at(7)), ..*known.sections().head };
     let sections = StoredSections { head, ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
-    (decision.sections, decision.history) = (SectionSet::HEAD, Vec::new());
+    decision.sections = SectionSet::HEAD;
+    decision.history = Vec::new();
     let written = decision_writes(&customer, &decision, FORMAT_8);
     let known_rows = rows(FORMAT_8);
     let written: Vec<_> = written.iter().filter(|row| !known_rows.contains(row)).map(text).collect();

@@ -180,7 +180,8 @@ fn enrolments() -> Enrolments {
 }
 
 fn ledger(format: Format) -> Ledger {
-    let (epoch, hold) = (Epoch(70_000), Some(Hold { reason: reason(), wake: Some(at(23)) }));
+    let epoch = Epoch(70_000);
+    let hold = Some(Hold { reason: reason(), wake: Some(at(23)) });
     let states = [
         SendState::Deferred { wake: Some(at(22)), reason: reason() },
         SendState::Released { at: at(24), epoch },
@@ -254,7 +255,8 @@ pub fn armed(customer: &CustomerId) -> Vec<(Timestamp, CustomerId, TimerKey)> {
 }
 
 fn inputs() -> Vec<HistoryRow> {
-    let (send, by): (_, Owner) = (RELEASED, id("ops"));
+    let send = RELEASED;
+    let by: Owner = id("ops");
     let kinds = EventKind::ALL.into_iter().zip(1..);
     let mut inputs: Vec<Input> = kinds
         .map(|(kind, number)| Input::Event { event: event(number, kind), traits: fields(), from_the_future: true })
@@ -305,7 +307,8 @@ fn inputs() -> Vec<HistoryRow> {
 
 fn verdicts() -> Vec<Verdict> {
     let enrolled = || Enrolled { enrolment: ENROLMENT, journey: id("cart"), version: DefinitionsVersion(2) };
-    let (step, why) = (|| id("mail"), reason);
+    let step = || id("mail");
+    let why = reason;
     let mut verdicts = vec![
         Verdict::Entered(enrolled()),
         Verdict::EntryRefused { journey: id("cart"), reason: why() },
@@ -519,7 +522,8 @@ pub fn on_its_way() -> (PlacementRecord, Operation, DutyRecord) {
         begun_at: at(59),
         changed_at: at(60),
     };
-    let (by, reason) = ("ada".to_owned(), "old disk".to_owned());
+    let by = "ada".to_owned();
+    let reason = "old disk".to_owned();
     (placement, operation, DutyRecord { node: NodeId(1), duty: Duty::Leaves, by, reason, since: at(61) })
 }
 

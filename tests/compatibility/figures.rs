@@ -90,7 +90,8 @@ pub(crate) fn check_enrolments(enrolments: &Enrolments, format: Format, name: &s
     let (known, mut decision) = everything(Format::NEWEST);
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
-    (decision.sections, decision.history) = (SectionSet::ENROLMENTS, Vec::new());
+    decision.sections = SectionSet::ENROLMENTS;
+    decision.history = Vec::new();
     let known_rows = rows(FORMAT_8);
     let folder = tempfile::tempdir().unwrap();
     let written = decision_writes(&customer, &decision, format);
@@ -102,7 +103,8 @@ pub(crate) fn check_enrolments(enrolments: &Enrolments, format: Format, name: &s
 
 /// All that format 7 can store of experiments.
 pub(crate) fn with_experiments() -> Enrolments {
-    let (version, at) = (DefinitionsVersion(300), jiff::Timestamp::UNIX_EPOCH);
+    let version = DefinitionsVersion(300);
+    let at = jiff::Timestamp::UNIX_EPOCH;
     let trial = |converted, watch| Trial { converted, ..Trial::new(version, watch) };
     let context = Some(baton_model::value::Packed::default());
     let watched = Watch::Goal { until: Some(at), key: "cart-1".parse().ok(), context };
@@ -110,7 +112,8 @@ pub(crate) fn with_experiments() -> Enrolments {
     let side = |(journey, trial): (&str, _)| {
         ((journey.parse().unwrap(), format!("holdout {journey}")), Side { held_out: journey == "a", trial })
     };
-    let (journey, trial) = ("a".parse().unwrap(), Some(trial(false, Watch::Enrolment)));
+    let journey = "a".parse().unwrap();
+    let trial = Some(trial(false, Watch::Enrolment));
     let assignments = vec![Assignment { enrolment: EnrolmentId(7), journey, variant: variant(), at, trial }];
     let experiments = Experiments { holdouts: trials.map(side).into(), assignments, ..Experiments::default() };
     Enrolments { experiments, ..everything(Format::NEWEST).0.sections().enrolments.clone() }
@@ -123,12 +126,14 @@ fn experiments_are_written_and_read_as_ever() {
 
 #[test]
 fn unknown_messages_are_written_and_read_as_ever() {
-    let ((known, mut decision), at) = (everything(Format::FIGURES), jiff::Timestamp::UNIX_EPOCH);
+    let (known, mut decision) = everything(Format::FIGURES);
+    let at = jiff::Timestamp::UNIX_EPOCH;
     let ledger = known.sections().ledger.clone().with_unknown([(SendId(1), at)].into());
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     decision.sections = SectionSet::LEDGER;
-    let (known_rows, folder) = (rows(Format::FIGURES), tempfile::tempdir().unwrap());
+    let known_rows = rows(Format::FIGURES);
+    let folder = tempfile::tempdir().unwrap();
     let mut written = decision_writes(&customer, &decision, Format::UNKNOWN_COUNTED);
     written.retain(|row| !known_rows.contains(row));
     let mut entry = JournalEntry::default();

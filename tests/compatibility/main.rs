@@ -143,7 +143,8 @@ fn unsigned_values_are_written_and_read_as_ever() {
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     let known_rows = rows(FORMAT_8);
-    (decision.sections, decision.history) = (SectionSet::PROFILE, Vec::new());
+    decision.sections = SectionSet::PROFILE;
+    decision.history = Vec::new();
     let written = |format| -> Vec<String> {
         let rows = decision_writes(&customer, &decision, format);
         rows.iter().filter(|row| !known_rows.contains(row)).map(text).collect()
@@ -203,7 +204,8 @@ fn where_schedules_and_rules_stand_is_written_and_read_as_ever() {
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     let known_rows = rows(FORMAT_8);
-    (decision.sections, decision.history) = (SectionSet::ENROLMENTS, Vec::new());
+    decision.sections = SectionSet::ENROLMENTS;
+    decision.history = Vec::new();
     let written = |format| -> Vec<String> {
         let rows = decision_writes(&customer, &decision, format);
         rows.iter().filter(|row| !known_rows.contains(row)).map(text).collect()
@@ -267,14 +269,17 @@ fn what_support_does_is_written_and_read_as_ever() {
     let (known, mut decision) = everything(Format::NEWEST);
     let sections = known.sections();
     let carried = sections.enrolments.live.values().next().unwrap().carried();
-    let (send, again) = (SendId(4), SendId(300));
+    let send = SendId(4);
+    let again = SendId(300);
     let resends = [(SendId(1), Some(carried.clone())), (again, None)];
     let resends = resends.map(|(id, carried)| (id, Resend { of: send, carried })).into();
     let ledger = sections.ledger.clone().with_resends(resends);
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
-    let (by, reason): (Owner, _) = ("ops".parse().unwrap(), "it never came".to_owned());
-    let (journey, key) = ("cart".parse().unwrap(), Some("cart-1".parse().unwrap()));
+    let by: Owner = "ops".parse().unwrap();
+    let reason = "it never came".to_owned();
+    let journey = "cart".parse().unwrap();
+    let key = Some("cart-1".parse().unwrap());
     let inputs = [
         Input::Resent { send, again, carried, by: by.clone(), reason: reason.clone() },
         Input::JourneyEnded { journey, key, by, reason },
@@ -412,7 +417,8 @@ fn the_backup_of_which_a_shard_is_is_written_and_read_as_ever() {
 
 #[test]
 fn what_a_shard_knows_of_segments_and_documents_is_written_and_read_as_ever() {
-    let (vip, ana) = ("vip".parse().unwrap(), "ana".parse().unwrap());
+    let vip = "vip".parse().unwrap();
+    let ana = "ana".parse().unwrap();
     let adoption =
         records::Adoption { everybody: DefinitionsVersion(2), reached: Some((DefinitionsVersion(300), ana)) };
     let rows = [records::segment_size_write(&vip, 300), records::adoption_write(&adoption)];

@@ -23,7 +23,9 @@ use crate::{
 #[test]
 fn aliases_steps_and_requests_are_written_and_read_as_ever() {
     let (full, base) = everything(Format::NEWEST);
-    let (id, other, at) = (full.id().clone(), CustomerId::new("ben").unwrap(), Timestamp::from_second(9).unwrap());
+    let id = full.id().clone();
+    let other = CustomerId::new("ben").unwrap();
+    let at = Timestamp::from_second(9).unwrap();
     let cause = MergeCause::Operator { by: "eve".parse().unwrap(), reason: "why".to_owned() };
     let claim = Claim { secondary: other.clone(), number: InputNumber(4), at, cause: cause.clone() };
     let state = Some(Arc::new(full.handover(at)));

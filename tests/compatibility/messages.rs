@@ -18,13 +18,15 @@ use crate::{
 #[test]
 fn inbox_places_and_names_are_written_and_read_as_ever() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
-    let ((known, mut decision), mut ledger) = (everything(Format::NEWEST), Ledger::default());
+    let (known, mut decision) = everything(Format::NEWEST);
+    let mut ledger = Ledger::default();
     ledger.reserve_inbox_place(SendId(2), at, None);
     ledger.reserve_inbox_place(SendId(1), at, Some(at));
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     decision.sections = SectionSet::LEDGER;
-    let (mut names, fields) = (EventNames::default(), Packed::from_iter([("total".to_owned(), Value::Int(1))]));
+    let mut names = EventNames::default();
+    let fields = Packed::from_iter([("total".to_owned(), Value::Int(1))]);
     names.count("Paid", &fields, &fields, at);
 
     let known_rows = rows(FORMAT_8);

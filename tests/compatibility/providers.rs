@@ -22,7 +22,8 @@ use crate::{
 fn numbers_and_ids_are_written_and_read_as_ever() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
     let number = |kind| Number::new(kind, "+49 30 1").unwrap();
-    let (said, send) = (OptOut { is_stopped: true, at, by: "twilio".to_owned() }, ("ana".parse().unwrap(), SendId(7)));
+    let said = OptOut { is_stopped: true, at, by: "twilio".to_owned() };
+    let send = ("ana".parse().unwrap(), SendId(7));
     let rows = [
         records::opt_out_write(&number(ChannelKind::Sms), &said),
         records::provider_id_write("vonage", "0B01", at, &send),
@@ -43,7 +44,8 @@ fn numbers_and_ids_are_written_and_read_as_ever() {
 
 #[test]
 fn items_and_the_outcomes_with_contents_are_written_and_read_as_ever() {
-    let (catalog, id) = ("teas".parse().unwrap(), "sencha".parse().unwrap());
+    let catalog = "teas".parse().unwrap();
+    let id = "sencha".parse().unwrap();
     let fields: Packed = [("price".to_owned(), Value::from(9.5))].into_iter().collect();
     let written = [records::item_write(&catalog, &id, Some(&fields)), records::item_count_write(&catalog, 1)];
     let written = written.each_ref().map(text);
@@ -66,7 +68,8 @@ fn the_newer_reports_are_written_and_read_as_ever() {
     let mut ledger = known.sections().ledger.clone();
     let sends: Vec<_> = ledger.sends().iter().collect();
     for mut send in [true, false].map(|is_over| sends.iter().find(|send| send.is_final() == is_over).unwrap().clone()) {
-        let (undelivered, unsubscribed) = (Some(send.decided_at), Some(send.decided_at + SignedDuration::from_secs(1)));
+        let undelivered = Some(send.decided_at);
+        let unsubscribed = Some(send.decided_at + SignedDuration::from_secs(1));
         send.engagement = Engagement { undelivered, unsubscribed, ..send.engagement.get() }.into();
         ledger.put(send);
     }

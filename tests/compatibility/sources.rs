@@ -39,7 +39,8 @@ fn how_far_a_partition_is_read_is_written_and_read_as_ever() {
     assert_eq!(records::leftovers(keyspace.as_ref(), &partition).unwrap(), leftovers);
 
     let mark = Some(Mark { last: Stamp { offset: 499, millis: 30_000 }, latest_millis: 40_000 });
-    let (marked, folder) = (Progress { mark, ..progress }, tempfile::tempdir().unwrap());
+    let marked = Progress { mark, ..progress };
+    let folder = tempfile::tempdir().unwrap();
     let written = [text(&records::progress_write(&marked))];
     assert_eq!(written.as_slice(), golden("offsets-2.txt", &written));
     assert_eq!(records::progress(stored(&folder, "offsets-2.txt").as_ref(), &partition).unwrap(), Some(marked));
@@ -78,7 +79,8 @@ fn an_event_that_waits_is_written_and_read_as_ever() {
         context: fields("c").into(),
         traits: fields("t"),
     };
-    let (ana, deferred) = ("ana".parse().unwrap(), Deferred { received_at: at(30), event });
+    let ana = "ana".parse().unwrap();
+    let deferred = Deferred { received_at: at(30), event };
     let written = [text(&records::deferred_write(&ana, 300, Some(&deferred)))];
     assert_eq!(written.as_slice(), golden("backlog-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();

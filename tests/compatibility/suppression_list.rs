@@ -16,7 +16,9 @@ fn entries_and_token_owners_are_written_and_read_as_ever() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
     let address = CanonicalAddress { kind: ChannelKind::Sms, text: "+49301".to_owned() };
     let state = |action| {
-        let (id, by, detail) = ("SM1".to_owned(), "twilio".to_owned(), "why".to_owned());
+        let id = "SM1".to_owned();
+        let by = "twilio".to_owned();
+        let detail = "why".to_owned();
         let statement = Statement { address: address.clone(), action, at: Some(at), id, by, detail };
         Change::State { key: ListKey(1), national: Some(ListKey(2)), statement }
     };

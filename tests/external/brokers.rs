@@ -46,7 +46,8 @@ impl Shop {
 
     async fn start_as(cluster_id: Option<String>, nodes: usize, connection: &str, settings: &str) -> Self {
         let mut config = Config { cluster_id, ..Config::new(baton(), nodes) };
-        (config.shard_count, config.elections) = (3, Some(Elections::CALM));
+        config.shard_count = 3;
+        config.elections = Some(Elections::CALM);
         config.every_node.settings =
             format!("sources.connections.shop = {{{connection}}}\n{settings}").parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();
@@ -63,7 +64,8 @@ impl Shop {
 
     /// How the source does, once it is so. It may take any time while it gets on.
     async fn until(&self, what: &str, is_so: impl Fn(&pb::SourceStatus) -> bool) -> pb::SourceStatus {
-        let (mut most, mut since) = (0, Instant::now());
+        let mut most = 0;
+        let mut since = Instant::now();
         loop {
             let request = pb::ListSourcesRequest { workspace: 0, source: "orders".to_owned() };
             let listed = self.client.ask(request, async |node, request| node.sources().list(request).await).await;
@@ -72,7 +74,8 @@ impl Shop {
                 return status;
             }
             if status.payloads > most {
-                (most, since) = (status.payloads, Instant::now());
+                most = status.payloads;
+                since = Instant::now();
             }
             assert!(since.elapsed() < STILL_MAX, "never: {what}: {status:?}");
             sleep(Duration::from_millis(50)).await;

@@ -39,7 +39,8 @@ const OLD: &str = "baton_old00000000000000000000000000000";
 
 pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
     let temporary = tempfile::tempdir().unwrap();
-    let (folder, release) = (temporary.path(), render(temporary.path()).await?);
+    let folder = temporary.path();
+    let release = render(temporary.path()).await?;
     require(folder, "python3 -m venv .\nbin/pip install --no-compile kubernetes-validate==1.37.0").await?;
     for (version, values) in [("1.27", ""), ("1.36", EVERYTHING), ("1.36", PLATFORM)] {
         let commands = format!(
@@ -68,7 +69,8 @@ pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
         try_run(folder, &format!("helm template baton {CHART} --set {mistake}")).await.expect_err(mistake);
     }
     for pod in [node(&release), backup(&release)].map(|template| &template["spec"]) {
-        let (outer, inner) = (&pod["securityContext"], &pod["containers"][0]["securityContext"]);
+        let outer = &pod["securityContext"];
+        let inner = &pod["containers"][0]["securityContext"];
         assert!(outer["runAsNonRoot"] == true && outer["seccompProfile"]["type"] == "RuntimeDefault", "{outer}");
         assert!(inner["allowPrivilegeEscalation"] == false && inner["capabilities"] == json!({"drop": ["ALL"]}));
     }
@@ -109,7 +111,8 @@ pub(crate) async fn it_runs_a_secured_cluster() -> Result<String, Skipped> {
     eventually("the pod has started", readiness).await;
     sleep(Duration::from_secs(3)).await;
     assert!(readiness().await.unwrap().body.contains("no_cluster"));
-    (pods[1], pods[2]) = (start(&release, 1), start(&release, 2));
+    pods[1] = start(&release, 1);
+    pods[2] = start(&release, 2);
     assert_eq!(until_healthy(&release).await, first);
 
     // Without another node, every quorum needs the new one.
@@ -133,7 +136,8 @@ pub(crate) async fn it_runs_a_secured_cluster() -> Result<String, Skipped> {
 
 async fn keys_work(release: &Release) {
     let key = |secret: &str| release.secret(secret).remove("key").unwrap();
-    let (shop, ada) = (key("baton-key-shop"), r#"{"userId": "ada", "traits": {"last_name": "Lovelace"}}"#);
+    let shop = key("baton-key-shop");
+    let ada = r#"{"userId": "ada", "traits": {"last_name": "Lovelace"}}"#;
     let public = format!("https://baton-public.{NAMESPACE}.svc:7403/v1/identify");
     assert_eq!(call(release, &public, Some(&shop), &["--json", ada]).await.status, 200);
     let admin = key("baton-key-admin");
@@ -194,7 +198,8 @@ fn socket(release: &Release) -> Caller {
 
 /// Calls the first pod under the name in the URL, which its certificate must have.
 async fn call(release: &Release, url: &str, key: Option<&str>, words: &[&str]) -> Reply {
-    let (authority, key) = (Some(release.root(0).join("etc/baton/tls/ca.crt")), key.map(str::to_owned));
+    let authority = Some(release.root(0).join("etc/baton/tls/ca.crt"));
+    let key = key.map(str::to_owned);
     let route = ["--noproxy", "*", "--connect-to", &format!("::{}:", address(0))];
     Caller { authority, key, ..Caller::default() }.curl(url, &[&route, words].concat()).await
 }

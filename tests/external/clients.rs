@@ -49,7 +49,8 @@ pub(crate) async fn python() -> Result<String, Skipped> {
 }
 
 async fn check(Language { heading, probe, customer, tests }: Language) -> Result<String, Skipped> {
-    let (folder, text) = (tempfile::tempdir().unwrap(), page::read("docs/guides/send-events.md"));
+    let folder = tempfile::tempdir().unwrap();
+    let text = page::read("docs/guides/send-events.md");
     require(folder.path(), probe).await?;
     let [("sh", install), (language, program), ("sh", start), ("text", output)] =
         page::blocks(page::section(&text, heading))[..]
@@ -76,7 +77,8 @@ async fn check(Language { heading, probe, customer, tests }: Language) -> Result
     let admin = Caller::admin(&cluster, 1);
     admin.until_settled().await;
     std::fs::copy(cluster.authority().unwrap(), shop.join("ca.pem")).unwrap();
-    let (key, endpoints) = (admin.does("key create shop --role ingest,read").await, cluster.endpoints().join(","));
+    let key = admin.does("key create shop --role ingest,read").await;
+    let endpoints = cluster.endpoints().join(",");
     let exports = format!("export BATON_KEY={key} BATON_CA=ca.pem BATON_ENDPOINT={endpoints}");
     let blocks = page::blocks(page::section(&text, "TLS and API keys"));
     let (_, secured) = blocks.iter().find(|(of, _)| *of == language).unwrap();

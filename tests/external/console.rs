@@ -36,7 +36,8 @@ pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
     for role in ["read", "author", "approver", "operator", "privacy", "admin"] {
         keys[role] = troubles.admin.does(&format!("key create {role}s --role {role}")).await.into();
     }
-    let (admin, key) = (&troubles.admin, troubles.admin.does("key create proposers --role proposer").await);
+    let admin = &troubles.admin;
+    let key = troubles.admin.does("key create proposers --role proposer").await;
     let assistant = json!({"baton": baton(), "endpoint": admin.endpoint, "ca": admin.authority, "key": key});
     let stage =
         json!({"assistant": assistant, "demo": said, "troubles": troubles.console(1), "keys": keys, "odd": ODD});
@@ -45,7 +46,8 @@ pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
 
 /// `console/work.mjs` does the tasks of marketers and support agents on a node of its own, with an independent identity provider.
 pub(crate) async fn work_gets_done() -> Result<String, Skipped> {
-    let (folder, ports) = (tempfile::tempdir().unwrap(), [(); 5].map(|()| Port::reserve().unwrap()));
+    let folder = tempfile::tempdir().unwrap();
+    let ports = [(); 5].map(|()| Port::reserve().unwrap());
     install(folder.path()).await?;
     std::fs::write(folder.path().join("shop.mjs"), include_str!("console/shop.mjs")).unwrap();
     let stage = json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port())});

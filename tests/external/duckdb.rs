@@ -97,7 +97,8 @@ async fn kill_an_export(endpoint: &str, to: &Path) {
     // A file that is still being written has a suffix.
     let is_published = |file: &fs::DirEntry| file.path().extension().is_some_and(|extension| extension == "gz");
     let count = || fs::read_dir(to.join("events")).into_iter().flatten().flatten().filter(is_published).count();
-    let (before, mut command) = (count().max(1), Command::new(baton()));
+    let before = count().max(1);
+    let mut command = Command::new(baton());
     command.args(["export", "--endpoint", endpoint, "--part-mib", "1"]).arg(to).kill_on_drop(true);
     let mut run = command.spawn().unwrap();
     while count() <= before {
@@ -135,7 +136,8 @@ fn compare(rows: &[Value], statistics: &[Value]) {
         assert!(rows.iter().any(|row| number(&row[column]) > 0.0), "{column}");
         for journey in statistics {
             let row = rows.iter().find(|row| row["journey"] == journey["journey"]);
-            let (found, expected) = (row.map_or(0.0, |row| number(&row[column])), number(&journey[column]));
+            let found = row.map_or(0.0, |row| number(&row[column]));
+            let expected = number(&journey[column]);
             assert!((found - expected).abs() < 0.001, "{column} of {}: {found}, not {expected}", journey["journey"]);
         }
     }

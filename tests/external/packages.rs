@@ -17,8 +17,11 @@ const VERSIONED: [(&str, &str); 5] = [
 ];
 
 pub(crate) async fn they_run_the_demo() -> Result<String, Skipped> {
-    let (temporary, xtask) = (tempfile::tempdir().unwrap(), baton().with_file_name("xtask"));
-    let (folder, baton, xtask) = (temporary.path(), baton().display(), xtask.display());
+    let temporary = tempfile::tempdir().unwrap();
+    let xtask = baton().with_file_name("xtask");
+    let folder = temporary.path();
+    let baton = baton().display();
+    let xtask = xtask.display();
     require(folder, &format!("dpkg-shlibdeps --version\ntest -x '{xtask}'")).await?;
     // Compressing the symbols of a debug build would take most of the time.
     let build = format!(

@@ -79,9 +79,12 @@ pub(crate) async fn cdnow() -> Result<String, Skipped> {
 }
 
 pub(crate) async fn complete_journey() -> Result<String, Skipped> {
-    let (mut documents, mut households) = (String::new(), BTreeMap::<_, BTreeSet<_>>::new());
+    let mut documents = String::new();
+    let mut households = BTreeMap::<_, BTreeSet<_>>::new();
     for row in read("complete-journey/campaigns.csv", ',')? {
-        let (id, from, until) = (&row[0], &row[2], row[3].parse::<Date>().unwrap() + 1.day());
+        let id = &row[0];
+        let from = &row[2];
+        let until = row[3].parse::<Date>().unwrap() + 1.day();
         writeln!(
             documents,
             "---\n{{kind: Journey, id: c{id}, category: service, valid: {{from: {from}, until: {until}}}, \
@@ -121,13 +124,16 @@ steps:
 
 /// Each customer gets an id that Baton assigns to the arm that they were really in.
 pub(crate) async fn hillstrom() -> Result<String, Skipped> {
-    let (rows, mut ids) = (read("hillstrom/customers.csv", ',')?, (0..).map(|number| format!("c{number}")));
+    let rows = read("hillstrom/customers.csv", ',')?;
+    let mut ids = (0..).map(|number| format!("c{number}"));
     let arm_of = |id: &str| match (V2.place("holdout mailing", id) < 0.333_333, V2.place("mail", id) < 0.5) {
         (true, _) => "No E-Mail",
         (false, true) => "Mens E-Mail",
         (false, false) => "Womens E-Mail",
     };
-    let (mut chosen, mut orders, mut arms) = (Vec::new(), Vec::new(), BTreeMap::<_, [u64; 2]>::new());
+    let mut chosen = Vec::new();
+    let mut orders = Vec::new();
+    let mut arms = BTreeMap::<_, [u64; 2]>::new();
     for row in &rows {
         let [.., arm, _, conversion, spend] = row.as_slice() else { panic!("{row:?}") };
         let id = ids.find(|id| arm_of(id) == arm).unwrap();

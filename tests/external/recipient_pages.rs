@@ -31,9 +31,11 @@ pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
          delivery.providers.file = {{type = 'file', path = '{}/messages.jsonl'}}\ndelivery.channels.email.providers = ['file']",
         folder.path().display()
     );
-    (config.shard_count, config.every_node.settings) = (1, settings.parse().unwrap());
+    config.shard_count = 1;
+    config.every_node.settings = settings.parse().unwrap();
     let cluster = LocalCluster::start(config).await.unwrap();
-    let (operator, guide) = (Caller::to(cluster.node(1).endpoint()), page::read("docs/guides/recipient-pages.md"));
+    let operator = Caller::to(cluster.node(1).endpoint());
+    let guide = page::read("docs/guides/recipient-pages.md");
     let documents = page::blocks(&guide).into_iter().filter(|(language, _)| *language == "yaml").map(|(_, text)| text);
     operator.applies(&documents.chain([WELCOME]).collect::<Vec<_>>().join("\n---\n")).await;
     let origin = format!("http://{}", public_address(cluster.node(1).log()));

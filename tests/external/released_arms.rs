@@ -56,7 +56,8 @@ async fn arms(program: PathBuf) -> Vec<Value> {
     let cluster = LocalCluster::start(Config::new(program, 1)).await.unwrap();
     let caller = Caller::to(cluster.node(1).endpoint());
     caller.applies(&documents).await;
-    let (client, mut all) = (caller.client(), Vec::new());
+    let client = caller.client();
+    let mut all = Vec::new();
     let looked =
         |number| track(&format!("c{number}"), "looked", "Looked", &json!({"household": format!("h{}", number / 2)}));
     client.ingest((0..CUSTOMERS).map(looked).collect()).await;

@@ -90,7 +90,8 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
 
 /// Sends an event and an opt-out after the other until it is stopped. Returns how many of each were acknowledged.
 async fn keep_loading(operator: Caller, stop: watch::Receiver<bool>, progress: watch::Sender<usize>) -> usize {
-    let (client, mut count) = (operator.client(), 0);
+    let client = operator.client();
+    let mut count = 0;
     while !*stop.borrow() {
         let event = identify(&format!("reader-{count}"), "traits", &json!({"phone": phone(count)}));
         let has_event = client.ingest(vec![event]).await.iter().all(is_taken);
@@ -143,7 +144,8 @@ fn name(customer: usize) -> String {
 /// A program that is the released one, and today's for each node that was replaced.
 fn either(folder: &Path, released: &str) -> std::path::PathBuf {
     let path = folder.join("baton");
-    let (today, folder) = (baton().display(), folder.display());
+    let today = baton().display();
+    let folder = folder.display();
     let script = format!(
         "#!/bin/sh\nfor number in 1 2 3; do\n  case \"$*\" in *node-$number.toml*)\n    \
          [ ! -e '{folder}/replaced-'$number ] || exec '{today}' \"$@\";;\n  esac\ndone\nexec '{released}' \"$@\"\n"

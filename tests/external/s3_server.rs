@@ -167,7 +167,11 @@ impl S3Server {
         fs::create_dir_all(folder.path().join(".aws")).unwrap();
         let mut reserved = Vec::new();
         let mut port = || reserved.push_mut(Port::reserve().unwrap()).address().port();
-        let (master, master_grpc, filer, https, plain) = (port(), port(), port(), port(), port());
+        let master = port();
+        let master_grpc = port();
+        let filer = port();
+        let https = port();
+        let plain = port();
         let ports = [
             ("master.port", master),
             ("master.port.grpc", master_grpc),

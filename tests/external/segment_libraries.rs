@@ -48,7 +48,8 @@ pub(crate) async fn each_event_is_there_once() -> Result<String, Skipped> {
     let folder = tempfile::tempdir().unwrap();
     install(folder.path()).await?;
     let mut config = Config::new(baton(), 3);
-    (config.shard_count, config.elections) = (3, Some(Elections::CALM));
+    config.shard_count = 3;
+    config.elections = Some(Elections::CALM);
     config.every_node.settings = "telemetry.json = true\npublic.listen = '127.0.0.1:0'".parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();

@@ -77,7 +77,8 @@ impl SmallDisk {
 
 /// A `baton` that starts each of these nodes, which have their disk and their home, where the disk is seen. It lies in `folder`.
 pub(crate) fn baton_on(folder: &Path, nodes: &[(usize, &SmallDisk, PathBuf)]) -> PathBuf {
-    let (baton, path) = (baton().display(), folder.join("baton"));
+    let baton = baton().display();
+    let path = folder.join("baton");
     let on_its_disk = |(node, disk, home): &(usize, &SmallDisk, PathBuf)| {
         let launcher: Vec<String> = disk.launcher(home).iter().map(|word| format!("'{word}'")).collect();
         format!("*node-{node}.toml*) exec {} '{baton}' \"$@\";;\n", launcher.join(" "))

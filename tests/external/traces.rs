@@ -52,13 +52,16 @@ struct Span {
 }
 
 pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
-    let (folder, port) = (tempfile::tempdir().unwrap(), Port::reserve().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let port = Port::reserve().unwrap();
     require(folder.path(), "python3 -m venv .\nbin/pip install --no-compile oteltest==0.49.0").await?;
-    let (received, mut receiver) = (folder.path().join("received"), Command::new(folder.path().join("bin/python")));
+    let received = folder.path().join("received");
+    let mut receiver = Command::new(folder.path().join("bin/python"));
     receiver.arg(format!("{SOURCES}/tests/external/traces/receiver.py")).arg(port.address().port().to_string());
     let _receiver = receiver.stdout(fs::File::create(&received).unwrap()).kill_on_drop(true).spawn().unwrap();
     eventually("the receiver listens", async || TcpStream::connect(port.address()).ok()).await;
-    let ((header, headers), has_failed) = (mpsc::sync_channel(1_000), AtomicBool::new(false));
+    let (header, headers) = mpsc::sync_channel(1_000);
+    let has_failed = AtomicBool::new(false);
     let provider = StandIn::start(move |asked| {
         let traced = asked.headers.get("traceparent").map(|value| header.send(value.clone()).unwrap());
         let status = if traced.is_none() || has_failed.swap(true, Ordering::Relaxed) { 200 } else { 500 };
@@ -80,7 +83,8 @@ pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
         |spans: &BTreeMap<_, Span>| spans.values().filter(|span| span.name == "send" && !span.has_failed).count();
     eventually("all messages are sent", async || (sends(&read(&received)) == 2 * CUSTOMERS).then_some(())).await;
     cluster.stop().await.unwrap();
-    let (spans, mut paths) = (read(&received), BTreeSet::new());
+    let spans = read(&received);
+    let mut paths = BTreeSet::new();
     for header in headers.try_iter() {
         let ids: Vec<_> = header.split('-').map(|part| u128::from_str_radix(part, 16).unwrap()).collect();
         let mut path: Vec<_> = std::iter::successors(spans.get(&ids[2]), |span| spans.get(&span.parent)).collect();
@@ -151,13 +155,16 @@ fn read(file: &Path) -> BTreeMap<u128, Span> {
         let bytes = BASE64_STANDARD.decode(value.as_str().unwrap_or_default()).unwrap();
         bytes.into_iter().fold(0, |id, byte| id << 8 | u128::from(byte))
     };
-    let (text, mut spans) = (fs::read_to_string(file).unwrap(), BTreeMap::new());
+    let text = fs::read_to_string(file).unwrap();
+    let mut spans = BTreeMap::new();
     for batch in text.lines().flat_map(str::parse::<Value>).flat_map(|request| list(&request["resourceSpans"])) {
         let attributes = list(&batch["resource"]["attributes"]);
         let node = attributes.iter().find(|attribute| attribute["key"] == "service.instance.id").unwrap();
         for span in list(&batch["scopeSpans"][0]["spans"]) {
-            let (trace, parent) = (id(&span["traceId"]), id(&span["parentSpanId"]));
-            let (name, node) = (span["name"].as_str().unwrap().to_owned(), node.to_string());
+            let trace = id(&span["traceId"]);
+            let parent = id(&span["parentSpanId"]);
+            let name = span["name"].as_str().unwrap().to_owned();
+            let node = node.to_string();
             let has_failed = span["status"]["code"] == "STATUS_CODE_ERROR";
             spans.insert(id(&span["spanId"]), Span { trace, parent, name, node, has_failed });
         }

@@ -39,7 +39,8 @@ fn main() -> anyhow::Result<ExitCode> {
         check_readme()?;
         check_language()?;
     }
-    let (mut passed, mut failed) = (0, 0);
+    let mut passed = 0;
+    let mut failed = 0;
     for path in scenarios()? {
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         if !selection.includes(&name) {

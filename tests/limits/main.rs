@@ -28,7 +28,8 @@ fn for_seeds(count: u64, property: impl Fn(&mut Seeded) -> Result<(), String>) {
     let seeds = chosen.map_or(0..count, |(from, to)| from.parse().expect("a seed")..to.parse().expect("a seed"));
     for seed in seeds {
         if let Err(failure) = property(&mut Seeded::new(seed)) {
-            let (next, test) = (seed + 1, std::thread::current().name().unwrap_or_default().to_owned());
+            let next = seed + 1;
+            let test = std::thread::current().name().unwrap_or_default().to_owned();
             panic!("{failure}\nreplay it: BATON_SEEDS={seed}..{next} cargo test -p tests --test limits {test}");
         }
     }

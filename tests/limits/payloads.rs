@@ -33,13 +33,15 @@ fn a_body_is_read_within_the_limit() {
 }
 
 fn source(mut fields: Value) -> Source {
-    (fields["id"], fields["webhook"]) = (json!("shop"), json!({}));
+    fields["id"] = json!("shop");
+    fields["webhook"] = json!({});
     serde_json::from_value::<SourceDocument>(fields).expect("it is a source").compile().expect("it is valid")
 }
 
 #[test]
 fn a_large_value_is_not_copied_for_each_item() {
-    let (text, numbers) = (format!("[\"{}\"]", "x".repeat(100_000)), json::list("0", 200_000));
+    let text = format!("[\"{}\"]", "x".repeat(100_000));
+    let numbers = json::list("0", 200_000);
     let copies: Value = (0..8).map(|number| (format!("p{number}"), json!("body.large"))).collect();
     for (field, formula, items, large) in [
         ("customer", json!("body.large"), 150, &text),

@@ -150,7 +150,8 @@ fn any_json_in_any_list_or_message_of_any_method_is_parsed_within_the_limit() {
 #[test]
 fn a_batch_of_the_segment_api_is_parsed_within_the_limit() {
     for_seeds(24, |rng| {
-        let (own, shared) = (pick(rng, &[10, 4_000, 32_000]), pick(rng, &[10, 10, 50_000, 400_000]));
+        let own = pick(rng, &[10, 4_000, 32_000]);
+        let shared = pick(rng, &[10, 10, 50_000, 400_000]);
         let call = format!(r#"{{"type":"page","userId":"ada","properties":{}}}"#, json::object(rng, own));
         let calls = if rng.once_in(10) { json::list("0", 90_000) } else { json::list(&call, 3 * own) };
         let body = format!(r#"{{"batch":{calls},"context":{}}}"#, json::object(rng, shared));

@@ -46,7 +46,9 @@ fn condition(rng: &mut Seeded, depth: u32) -> String {
 
 #[test]
 fn an_expression_takes_memory_and_work_in_proportion_to_its_steps() {
-    let (numbers, objects, text) = (json::list("0", 6_000), json::list(r#"{"":[[]]}"#, 20_000), "ab".repeat(10_000));
+    let numbers = json::list("0", 6_000);
+    let objects = json::list(r#"{"":[[]]}"#, 20_000);
+    let text = "ab".repeat(10_000);
     let body: Value =
         serde_json::from_str(&format!(r#"{{"list":{numbers},"objects":{objects},"text":"{text}"}}"#)).unwrap();
     let exhausted = Cell::new(false);

@@ -123,8 +123,8 @@ impl Server {
 
     /// Appends a NATS message with a header that no client library would send.
     pub async fn produce_with_header(&self, header: &[u8]) {
-        let (headers, mut stream) =
-            ([b"NATS/1.0\r\n", header, b"\r\n\r\n"].concat(), TcpStream::connect(&self.address).await.unwrap());
+        let headers = [b"NATS/1.0\r\n", header, b"\r\n\r\n"].concat();
+        let mut stream = TcpStream::connect(&self.address).await.unwrap();
         let login = format!(r#"{{"verbose":false,"headers":true,"user":"baton","pass":"{PASSWORD}"}}"#);
         let head = format!("CONNECT {login}\r\nHPUB orders.raw {0} {0}\r\n", headers.len());
         stream.write_all(&[head.as_bytes(), &headers, b"\r\nPING\r\n"].concat()).await.unwrap();

@@ -71,7 +71,8 @@ impl Caller {
 
     /// A client with new connections.
     pub fn client(&self) -> Client {
-        let (authority, key) = (self.authority.clone(), self.key.as_ref().map(|key| key.parse().unwrap()));
+        let authority = self.authority.clone();
+        let key = self.key.as_ref().map(|key| key.parse().unwrap());
         Client::connect(ClientConfig { authority, key, ..ClientConfig::to(self.endpoint.split(',')) }).unwrap()
     }
 

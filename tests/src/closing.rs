@@ -17,7 +17,8 @@ const READY_MAX: Duration = Duration::from_mins(1);
 
 /// Closes it, and says how many events were sent meanwhile: each was taken.
 pub async fn close_under_load(cluster: &mut LocalCluster) -> usize {
-    let (stranger, socket) = (Caller::to(cluster.endpoints().join(",")), Caller::to(cluster.node(2).socket()));
+    let stranger = Caller::to(cluster.endpoints().join(","));
+    let socket = Caller::to(cluster.node(2).socket());
     let (service, client) = watch::channel(stranger.client());
     let (rounds, mut round) = watch::channel(0);
     let load = tokio::spawn(send(client, rounds));

@@ -39,7 +39,8 @@ pub async fn curl(words: &[&str], input: &[u8]) -> Reply {
     let mut running = curl.spawn().expect("curl is installed");
     running.stdin.take().unwrap().write_all(input).await.unwrap();
     let output = running.wait_with_output().await.unwrap();
-    let (body, about) = (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
+    let body = String::from_utf8(output.stdout).unwrap();
+    let about = String::from_utf8(output.stderr).unwrap();
     let (status, headers) = about.split_once(' ').unwrap();
     Reply { status: status.parse().unwrap(), body, headers: serde_json::from_str(headers).unwrap_or_default() }
 }

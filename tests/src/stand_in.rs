@@ -52,11 +52,14 @@ impl StandIn {
     /// Listens on a free port of the loopback address.
     pub async fn start(answer: impl Fn(Asked) -> Told + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, answer, mut server) = (listener.local_addr().unwrap(), Arc::new(answer), JoinSet::new());
+        let address = listener.local_addr().unwrap();
+        let answer = Arc::new(answer);
+        let mut server = JoinSet::new();
         server.spawn(async move {
             let mut connections = JoinSet::new();
             for connection in 0.. {
-                let (stream, answer) = (listener.accept().await.unwrap().0, Arc::clone(&answer));
+                let stream = listener.accept().await.unwrap().0;
+                let answer = Arc::clone(&answer);
                 stream.set_nodelay(true).unwrap();
                 let service = service_fn(move |request| serve(request, connection, Arc::clone(&answer)));
                 connections.spawn(async move {
@@ -83,7 +86,8 @@ async fn serve(
         .headers
         .iter()
         .map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned()));
-    let (headers, line) = (headers.collect(), format!("{} {}", head.method, head.uri.path_and_query().unwrap()));
+    let headers = headers.collect();
+    let line = format!("{} {}", head.method, head.uri.path_and_query().unwrap());
     let body = body.collect().await.map_err(|_| "the request broke off")?.to_bytes();
     let told = answer(Asked { connection, is_http2: head.version == Version::HTTP_2, line, headers, body });
     if !told.after.is_zero() {

@@ -117,7 +117,8 @@ impl Troubles {
         let admin = Caller::admin(&cluster, 1);
         admin.applies(&format!("{DOCUMENTS}---\n{}", panicking_journey("Asked"))).await;
 
-        let (client, [id, name, note]) = (admin.client(), ODD);
+        let client = admin.client();
+        let [id, name, note] = ODD;
         let mut events = vec![
             identify(
                 "ada",

@@ -26,7 +26,8 @@ fn main() {
 /// what it returns is dropped after.
 fn case<S, R>(name: &str, set_up: impl Fn() -> S, work: impl Fn(S) -> R) {
     black_box(work(set_up()));
-    let (mut state, mut result) = (Some(set_up()), None);
+    let mut state = Some(set_up());
+    let mut result = None;
     counted(&mut || result = black_box(state.take()).map(&work));
     black_box(result);
     writeln!(std::io::stdout(), "{name}").expect("somebody reads the names");

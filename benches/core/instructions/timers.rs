@@ -28,7 +28,8 @@ steps:
 
 pub fn count() {
     let shop = Shop::open_with(WAIT);
-    let (mut memory, now) = (Memory::default(), Shop::morning());
+    let mut memory = Memory::default();
+    let now = Shop::morning();
     for number in 0..CUSTOMERS {
         let mut customer = Customer::new(CustomerId::new(&format!("customer-{number}")).expect("it is short"));
         let begins = event("begin", EventKind::Track, "Wait Begun", &json!({}));

@@ -27,8 +27,8 @@ pub(crate) async fn init(config: &Config, first: &Node) -> Result<Birth, String>
     // Asked once: a second call after one whose answer was lost would find a cluster and know no token.
     let wait = tokio::time::timeout(config.start_max, until_it_listens(first.grpc()));
     wait.await.map_err(|_| format!("was not run: nothing is listening on {}", first.grpc()))?;
-    let (endpoint, nodes) =
-        (if config.closed { first.socket() } else { first.endpoint() }, (config.nodes - config.later).to_string());
+    let endpoint = if config.closed { first.socket() } else { first.endpoint() };
+    let nodes = (config.nodes - config.later).to_string();
     let mut words = vec!["cluster", "init", "--by", "baton-local-cluster", "--output", "json"];
     words.extend(["--endpoint", &endpoint, "--nodes", &nodes]);
     words.extend(config.cluster_id.iter().flat_map(|id| ["--cluster-id", id]));

@@ -256,6 +256,7 @@ fn launch(config: &Config, folder: &Folder, number: usize) -> Launch {
     arguments.extend((config.nodes == 1).then(|| "--init".to_owned()));
     arguments.extend(settings::options(config, number).flat_map(|options| options.flags.clone()));
     let environment = settings::options(config, number).flat_map(|options| options.environment.clone()).collect();
-    let (home, log) = (folder.home(number), folder.log(number));
+    let home = folder.home(number);
+    let log = folder.log(number);
     Launch { binary: config.binary.clone(), arguments, environment, home, log, has_tls: config.closed }
 }

@@ -226,7 +226,9 @@ impl Node {
             let process = self.process.as_mut().ok_or(NodeError::NotRunning { number: self.number })?;
             if let Ok(Some(status)) = process.ended() {
                 self.process = None;
-                let (number, log, tail) = (self.number, self.log().to_path_buf(), self.log_tail());
+                let number = self.number;
+                let log = self.log().to_path_buf();
+                let tail = self.log_tail();
                 return Err(NodeError::Ended { number, status, log, tail });
             }
             match probe::get_soon(self.http(), path).await {
@@ -263,7 +265,9 @@ impl Node {
     }
 
     fn waited(&self, awaited: &'static str, waited: Duration, said: String) -> NodeError {
-        let (number, log, tail) = (self.number, self.log().to_path_buf(), self.log_tail());
+        let number = self.number;
+        let log = self.log().to_path_buf();
+        let tail = self.log_tail();
         NodeError::Waited { number, awaited, waited, said, log, tail }
     }
 }

@@ -139,7 +139,8 @@ impl Relay {
             listener.set_nonblocking(true)?;
             let listener = tokio::net::TcpListener::from_std(listener)?;
             self.settings.send_modify(|settings| settings.is_cut = false);
-            let (settings, counters) = (self.settings.subscribe(), Arc::clone(&self.counters));
+            let settings = self.settings.subscribe();
+            let counters = Arc::clone(&self.counters);
             *accepting = Some(tokio::spawn(accept::run(listener, self.target, settings, counters)));
         }
         Ok(())

@@ -115,8 +115,10 @@ async fn a_node_ends_in_order_when_asked_also_when_it_is_paused() {
 #[tokio::test]
 async fn nothing_is_left_behind() {
     let mut cluster = start().await;
-    let (folder, node) = (cluster.folder().to_path_buf(), cluster.node_mut(1));
-    let (process, grpc) = (node.process_id().unwrap(), node.grpc());
+    let folder = cluster.folder().to_path_buf();
+    let node = cluster.node_mut(1);
+    let process = node.process_id().unwrap();
+    let grpc = node.grpc();
     node.pause().await.unwrap();
     drop(cluster);
     assert!(!exists(process) && !folder.exists());

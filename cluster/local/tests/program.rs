@@ -32,7 +32,8 @@ impl Program {
         command.args(["--nodes", "1", "--shards", "2", "-o", "json", "--keep"]).arg(folder.path());
         command.arg("--baton").arg(binary).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
-        let (stdin, stdout) = (child.stdin.take().unwrap(), BufReader::new(child.stdout.take().unwrap()));
+        let stdin = child.stdin.take().unwrap();
+        let stdout = BufReader::new(child.stdout.take().unwrap());
         let mut program = Self { child, stdin, stdout, folder };
         let shown = program.read();
         (program, shown)

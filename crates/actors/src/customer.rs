@@ -137,7 +137,8 @@ impl ActiveCustomer {
 
     /// Decides a command or gives it back, unless it must wait. A panic affects only this customer.
     fn step(self: &Rc<Self>, decide: Decide) -> Option<Wait> {
-        let (number, state) = (decide.number, &mut *self.state.borrow_mut());
+        let number = decide.number;
+        let state = &mut *self.state.borrow_mut();
         let wait = catch_unwind(AssertUnwindSafe(|| self.try_step(state, decide))).unwrap_or_else(|panic| {
             *state = self.fault("a command failed", &panic_text(panic.as_ref()));
             self.give_back(number, Failure::NotDecided);
@@ -224,7 +225,8 @@ impl ActiveCustomer {
     /// Reads the events that are only on disk.
     async fn read_events(self: Rc<Self>, inputs: Range<u64>) {
         self.context.ports.observer.read(1);
-        let (id, replica) = (self.id.clone(), Arc::clone(&self.context.ports.replica));
+        let id = self.id.clone();
+        let replica = Arc::clone(&self.context.ports.replica);
         let events = read_rows(replica, move |rows| records::load_events(rows, &id, inputs)).await;
         let state = &mut *self.state.borrow_mut();
         let State::Ready(customer) = state else { return };

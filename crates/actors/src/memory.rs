@@ -106,14 +106,16 @@ mod tests {
     #[test]
     fn nothing_must_go_while_there_is_room() {
         let memory = Arc::new(CustomerMemory::new(1_000));
-        let (mut one, mut other) = (Share::new(Arc::clone(&memory)), Share::new(memory));
+        let mut one = Share::new(Arc::clone(&memory));
+        let mut other = Share::new(memory);
         assert_eq!((one.note(600), other.note(400)), (0, 0));
     }
 
     #[test]
     fn standbys_evict_before_active_customers_are() {
         let memory = Arc::new(CustomerMemory::new(1_000));
-        let (mut active, mut standby) = (Share::new(Arc::clone(&memory)), Share::of_standby(memory));
+        let mut active = Share::new(Arc::clone(&memory));
+        let mut standby = Share::of_standby(memory);
         assert_eq!((active.note(600), standby.note(400)), (0, 0));
         assert_eq!((active.note(900), standby.note(400)), (0, 200), "the rest goes next time");
         assert_eq!((active.note(1_500), standby.note(400)), (500, 400));
@@ -123,7 +125,8 @@ mod tests {
     #[test]
     fn a_standby_admits_nobody_until_there_is_room_for_many() {
         let memory = Arc::new(CustomerMemory::new(1_000));
-        let (mut active, mut standby) = (Share::new(Arc::clone(&memory)), Share::of_standby(memory));
+        let mut active = Share::new(Arc::clone(&memory));
+        let mut standby = Share::of_standby(memory);
         active.note(800);
         assert!(standby.has_room());
         standby.note(100);
@@ -135,7 +138,8 @@ mod tests {
     #[test]
     fn each_shard_gives_its_part_and_what_is_given_back_is_room() {
         let memory = Arc::new(CustomerMemory::new(1_000));
-        let (mut one, mut other) = (Share::new(Arc::clone(&memory)), Share::new(memory));
+        let mut one = Share::new(Arc::clone(&memory));
+        let mut other = Share::new(memory);
         one.note(1_500);
         assert_eq!(other.note(500), 250);
         assert_eq!(one.note(1_500), 750);

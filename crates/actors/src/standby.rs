@@ -124,7 +124,8 @@ impl WarmStandby {
     /// The part of the shard's housekeeping tick that is for the standby: evicts customers, admits others if this replica is the preferred
     /// successor, and has them read.
     pub(crate) fn housekeeping_tick(self: &Arc<Self>, ports: &ShardPorts, leads: bool, config: &ActorsConfig) {
-        let (now, is_successor) = (ports.clock.machine_now(), !leads && ports.replica.is_in_succession());
+        let now = ports.clock.machine_now();
+        let is_successor = !leads && ports.replica.is_in_succession();
         let mut state = self.state();
         state.read_at_once = if ports.replica.is_preferred_leader() { READ_AT_ONCE_AWAITED } else { READ_AT_ONCE };
         if is_successor || leads {

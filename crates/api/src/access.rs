@@ -71,9 +71,11 @@ impl pb::access_service_server::AccessService for AccessService {
         by: &Actor,
     ) -> Result<Response<pb::IssuedKey>, Status> {
         let here = async |request: pb::RotateKeyRequest| {
-            let (name, overlap) = (name(&request.name)?, length("overlap_ms", request.overlap_ms)?);
+            let name = name(&request.name)?;
+            let overlap = length("overlap_ms", request.overlap_ms)?;
             let call = Call::new("key rotate", by);
-            let (reports, (secret, hash)) = (self.keys.reports(false).await, draw_secret());
+            let reports = self.keys.reports(false).await;
+            let (secret, hash) = draw_secret();
             let rotate = |keyring: &mut Keyring| {
                 *keyring = with_uses(keyring, &reports);
                 keyring.rotate(&name, hash, draw_signing_secret(), overlap, to_millis(self.keys.system.now()))

@@ -203,8 +203,8 @@ impl pb::backup_service_server::BackupService for BackupService {
     ) -> Result<Response<pb::RestoreErasuresResponse>, Status> {
         let shard = ShardId(request.get_ref().shard);
         self.check_shard(shard).map_err(Failure::from)?;
-        let (here, there) =
-            (|request| self.restore_erasures_here(request), method!(BackupServiceClient::restore_erasures));
+        let here = |request| self.restore_erasures_here(request);
+        let there = method!(BackupServiceClient::restore_erasures);
         self.forwarder.ask_leader(shard, request, here, there).await
     }
 }
@@ -322,6 +322,7 @@ fn piece(request: pb::RestorePieceRequest, by: &Actor) -> Result<Piece, RequestE
 fn as_of_from_pb(as_of: pb::AsOf) -> Result<Gate, RequestError> {
     let pb::AsOf { epoch, seq, definitions_version, at } = as_of;
     let at = request::instant("as_of.at", at)?.ok_or_else(|| wrong("as_of.at", "is required"))?;
-    let (epoch, definitions_version) = (Epoch(epoch), DefinitionsVersion(definitions_version));
+    let epoch = Epoch(epoch);
+    let definitions_version = DefinitionsVersion(definitions_version);
     Ok(Gate { epoch, seq: Seq(seq), definitions_version, at })
 }

@@ -62,7 +62,9 @@ impl CatalogService {
             )
             .into());
         }
-        let (mut changes, mut places, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
+        let mut changes = Vec::new();
+        let mut places = Vec::new();
+        let mut rejected = Vec::new();
         for (index, item) in (0..).zip(&items) {
             match change(item, replace_fields) {
                 Ok(change) => {
@@ -94,10 +96,12 @@ impl CatalogService {
         let catalog = self.catalog(request.workspace, &request.catalog)?;
         let list = format!("items {catalog}");
         let after = page::place(&list, &request.page_token)?.map(|id| id.parse().map_err(|_| page::invalid()));
-        let (after, limit): (Option<ItemId>, _) = (after.transpose()?, page::size(request.page_size)?);
+        let after: Option<ItemId> = after.transpose()?;
+        let limit = page::size(request.page_size)?;
         let read = self.system.read(move |records| {
             let item_count = u32::try_from(item_count(records, &catalog)?).unwrap_or(u32::MAX);
-            let (mut page, mut weight) = (pb::ListItemsResponse { item_count, ..Default::default() }, 0);
+            let mut page = pb::ListItemsResponse { item_count, ..Default::default() };
+            let mut weight = 0;
             for item in items(records, &catalog, after.as_ref()) {
                 if let Some(last) = page.items.last().filter(|_| page.items.len() == limit || weight > PAGE_WEIGHT_MAX)
                 {

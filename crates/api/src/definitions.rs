@@ -97,8 +97,8 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
         by: &Actor,
     ) -> Result<Response<pb::RollOutResponse>, Status> {
         answer(async {
-            let (deadline, here) =
-                (Deadline::of(request.metadata(), WALK_MAX)?, |request| self.roll_out_here(request, by));
+            let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+            let here = |request| self.roll_out_here(request, by);
             self.forwarder
                 .ask_system(deadline, request.into_inner(), here, method!(DefinitionServiceClient::roll_out))
                 .await

@@ -151,7 +151,8 @@ impl LocalEvents {
         if !self.definitions.newest().current().classifiers.is_empty() {
             Box::pin(self.add_labels(&mut events, is_embedded)).await;
         }
-        let (odd, watched) = (self.odd(&events), self.list.watch(&events));
+        let odd = self.odd(&events);
+        let watched = self.list.watch(&events);
         let names: Vec<_> = events.iter().map(|one| names_of(&one.event)).collect();
         let mut answers = served.handle.ingest(events, parked).await;
         let accepted = names.into_iter().zip(&answers).filter(|(_, answer)| matches!(answer, EventAnswer::Accepted(_)));

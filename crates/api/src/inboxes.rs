@@ -112,7 +112,8 @@ impl pb::inbox_service_server::InboxService for InboxService {
             let primary = primary.and_then(|id| CustomerId::new(str::from_utf8(&id).ok()?).ok());
             return answer(here(request.into_inner(), primary.unwrap_or(customer))).await;
         }
-        let ((metadata, _, message), mut customer) = (request.into_parts(), customer);
+        let (metadata, _, message) = request.into_parts();
+        let mut customer = customer;
         for _ in 0..ALIAS_HOPS_MAX {
             let there = |channel, mut request: Request<_>| {
                 request.metadata_mut().insert_bin(PRIMARY_KEY, MetadataValue::from_bytes(customer.as_str().as_bytes()));
@@ -170,7 +171,8 @@ impl InboxService {
         };
         let mut filed = known.sections().ledger.inbox();
         // Retention removes them some weeks later at the latest.
-        let (now, retention) = (self.clock.now(), self.customers.settings().history_retention);
+        let now = self.clock.now();
+        let retention = self.customers.settings().history_retention;
         filed.retain(|(.., place)| place.is_shown(now) && now.duration_since(place.released_at) <= retention);
         filed.reverse();
         if !has_links {
@@ -184,7 +186,8 @@ impl InboxService {
 
     async fn act(&self, customer: CustomerId, send: SendId, act: InboxAct) -> Result<(), AskError> {
         if let Some(status) = status(act) {
-            let (at, detail) = (self.clock.now(), String::new());
+            let at = self.clock.now();
+            let detail = String::new();
             return self.customers.done(customer, Command::Report { send, status, at, detail, attempted: true }).await;
         }
         match self.events.ingest(vec![IngestEvent { customer, event: dismissal(send) }], WhenParked::Retry).await.pop()

@@ -140,8 +140,8 @@ impl pb::model_service_server::ModelService for ModelService {
 
     async fn train(&self, request: Request<pb::TrainRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
         answer(async {
-            let (deadline, here) =
-                (self.begin(request.get_ref().workspace, &request)?, |request| self.train_here(request));
+            let deadline = self.begin(request.get_ref().workspace, &request)?;
+            let here = |request| self.train_here(request);
             self.publisher
                 .forwarder
                 .ask_system(deadline, request.into_inner(), here, method!(ModelServiceClient::train))

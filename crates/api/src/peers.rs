@@ -85,8 +85,8 @@ impl pb::peer_service_server::PeerService for PeerService {
     ) -> Result<Response<pb::ReadClockResponse>, Status> {
         let leads = self.customers.led().into_iter();
         let leads = leads.map(|served| pb::Lead { shard: served.shard.0, epoch: served.group.gate().epoch.0 });
-        let (Configured { grpc_address, zone, capacity }, caller) =
-            (self.configured.clone(), caller(request.metadata()));
+        let Configured { grpc_address, zone, capacity } = self.configured.clone();
+        let caller = caller(request.metadata());
         self.note_caller(caller);
         Ok(Response::new(pb::ReadClockResponse {
             status: Some(status_to_pb(self.leadership.system.own_status())),
@@ -296,7 +296,8 @@ impl PeerService {
 
     /// Whether this node cannot connect to that one, although it reaches a majority of the cluster.
     fn cannot_reach(&self, node: NodeId) -> bool {
-        let (topology, peers) = (self.leadership.system.topology(), &self.leadership.peers);
+        let topology = self.leadership.system.topology();
+        let peers = &self.leadership.peers;
         match topology.nodes.get(&node).and_then(|old| topology.replacement_of(old)) {
             // It still runs somewhere, and its address leads to the new node.
             Some(new) => peers.of(new.node).is_some_and(|peer| peer.away.is_none()),

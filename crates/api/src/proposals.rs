@@ -150,7 +150,8 @@ impl ProposalService {
     ) -> Result<pb::Proposal, Failure> {
         let pb::CreateProposalRequest { files, title, reason, evidence, edited_version, .. } = request;
         let title = bounded("title", &title.split_whitespace().collect::<Vec<_>>().join(" "), TITLE_MAX)?;
-        let (reason, evidence) = (bounded("reason", &reason, REASON_MAX)?, bounded("evidence", &evidence, REASON_MAX)?);
+        let reason = bounded("reason", &reason, REASON_MAX)?;
+        let evidence = bounded("evidence", &evidence, REASON_MAX)?;
         if title.is_empty() {
             return Err(wrong("title", "is required: say in one line what you propose").into());
         }

@@ -41,7 +41,8 @@ pub(crate) async fn replayed(
     until: Timestamp,
 ) -> Result<Replayed, AskError> {
     let begins_late = recorded.inputs.first().is_some_and(|first| first.number > InputNumber(1));
-    let (settings, cluster) = (without_holds(customers.settings()), customers.cluster);
+    let settings = without_holds(customers.settings());
+    let cluster = customers.cluster;
     let records = blocking(move || replay(recorded, documents, cluster, &settings, until)).await?;
     let records = records.map_err(|error| AskError::Invalid { field: "until", message: error.to_string() })?;
     Ok(Replayed { records, begins_late })

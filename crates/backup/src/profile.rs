@@ -36,8 +36,8 @@ impl Profile {
             None => Some(Path::new(variables.get("HOME")?).join(".aws").join(name)),
         };
         let read = |file: Option<PathBuf>| file.map_or(Ok(Sections::new()), |file| sections_of(&file));
-        let (config, credentials) =
-            (read(file("AWS_CONFIG_FILE", "config"))?, read(file("AWS_SHARED_CREDENTIALS_FILE", "credentials"))?);
+        let config = read(file("AWS_CONFIG_FILE", "config"))?;
+        let credentials = read(file("AWS_SHARED_CREDENTIALS_FILE", "credentials"))?;
         let wanted = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"].iter().find_map(|name| variables.get(*name));
         let name = wanted.map_or(DEFAULT, String::as_str);
         if wanted.is_some() && !config.contains_key(name) && !credentials.contains_key(name) {
@@ -78,7 +78,8 @@ fn sections_of(file: &Path) -> Result<Sections, BackupError> {
 /// Reads `[profile name]` as `name`, and a line that is indented below `key =` as `key.inner`.
 fn sections(text: &str) -> Sections {
     let mut sections = Sections::new();
-    let (mut section, mut above) = (String::new(), String::new());
+    let mut section = String::new();
+    let mut above = String::new();
     for line in text.lines() {
         let said = line.split(" #").next().unwrap_or_default().trim();
         if let Some(name) = said.strip_prefix('[').and_then(|rest| rest.split(']').next()) {
@@ -87,7 +88,8 @@ fn sections(text: &str) -> Sections {
             above.clear();
             sections.entry(section.clone()).or_default();
         } else if let Some((key, value)) = said.split_once('=').filter(|_| !said.starts_with(['#', ';'])) {
-            let (mut key, value) = (key.trim().to_lowercase(), value.trim().to_owned());
+            let mut key = key.trim().to_lowercase();
+            let value = value.trim().to_owned();
             if line.starts_with([' ', '\t']) && !above.is_empty() {
                 key = format!("{above}.{key}");
             } else {
@@ -123,7 +125,8 @@ s3 =
 
     #[test]
     fn a_profile_is_read_as_the_aws_tools_read_it() {
-        let (config, credentials) = (sections(CONFIG), sections(CREDENTIALS));
+        let config = sections(CONFIG);
+        let credentials = sections(CREDENTIALS);
         let profile = |name: &str| Profile::of(name, &config, &credentials);
         let get = |profile: &Profile, key: &str| profile.get(key).cloned().unwrap_or_default();
         let default = profile("default");

@@ -221,7 +221,8 @@ mod tests {
 
     #[test]
     fn uploads_to_amazon_have_a_checksum() {
-        let (checksum, amazon) = (AmazonS3ConfigKey::Checksum, ("AWS_CONFIG_FILE", "/nowhere"));
+        let checksum = AmazonS3ConfigKey::Checksum;
+        let amazon = ("AWS_CONFIG_FILE", "/nowhere");
         check(&[amazon], &[(checksum, Some("sha256"))]);
         check(&[amazon, ("AWS_CHECKSUM_ALGORITHM", "crc64nvme")], &[(checksum, Some("crc64nvme"))]);
         check(&[], &[(checksum, None)]);

@@ -52,7 +52,8 @@ pub(crate) fn with_groups(program: Command) -> Command {
 }
 
 fn grouped(command: Command, groups: &[Group]) -> Command {
-    let (header, literal) = (*command.get_styles().get_header(), *command.get_styles().get_literal());
+    let header = *command.get_styles().get_header();
+    let literal = *command.get_styles().get_literal();
     let width = command.get_subcommands().map(|subcommand| subcommand.get_name().len()).max().unwrap_or_default();
     let mut lines = Vec::new();
     for (heading, names) in groups {

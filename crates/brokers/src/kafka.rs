@@ -41,7 +41,9 @@ impl Kafka {
         topic: &str,
         question: impl FnOnce(&Client, &str) -> KafkaResult<T> + Send + 'static,
     ) -> BoxFuture<'_, Result<T, BrokerError>> {
-        let (config, asker, topic) = (self.config.clone(), Arc::clone(&self.asker), topic.to_owned());
+        let config = self.config.clone();
+        let asker = Arc::clone(&self.asker);
+        let topic = topic.to_owned();
         let ask = move || {
             let client = {
                 let mut asker = asker.lock().unwrap_or_else(PoisonError::into_inner);
@@ -80,7 +82,8 @@ impl Broker for Kafka {
     }
 
     fn sample(&self, topic: &str, partition: u32, from: u64) -> BoxFuture<'_, Result<Option<Stamp>, BrokerError>> {
-        let (mut config, topic) = (self.config.clone(), topic.to_owned());
+        let mut config = self.config.clone();
+        let topic = topic.to_owned();
         config.set("group.id", &self.group).set("enable.partition.eof", "true");
         blocking(move || {
             let client = Client::new(&config)?;

@@ -126,7 +126,8 @@ impl Nats {
         let bytes = AHEAD_BYTES.max(2 * client.server_info().max_payload);
         let limit = |count: i64| usize::try_from(count).ok().filter(|count| *count > 0).unwrap_or(usize::MAX);
         let granted = &consumer.cached_info().config;
-        let (batch, window) = (FETCH_RECORDS_MAX.min(limit(granted.max_batch)), limit(granted.max_ack_pending));
+        let batch = FETCH_RECORDS_MAX.min(limit(granted.max_batch));
+        let window = limit(granted.max_ack_pending);
         let asked = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(batch);
         let messages =
             asked.heartbeat(HEARTBEAT).messages().await.map_err(|error| failed("cannot request messages", error))?;

@@ -62,7 +62,8 @@ impl Client {
             return Err(ConfigError::NoCalls);
         }
         let routes = Mutex::new(Routes::new(endpoints.clone()));
-        let (nodes, began) = (Nodes::new(&config)?, Instant::now());
+        let nodes = Nodes::new(&config)?;
+        let began = Instant::now();
         Ok(Self { shared: Arc::new(Shared { config, endpoints, nodes, routes, began }) })
     }
 

@@ -28,7 +28,9 @@ impl Hint {
     /// The hint in the headers of an answer.
     pub(crate) fn of_headers(headers: &MetadataMap) -> Option<Self> {
         let mut parts = headers.get(OWNER_HEADER)?.to_str().ok()?.split(';');
-        let (_node, address, shard) = (parts.next()?, parts.next()?, parts.next()?);
+        let _node = parts.next()?;
+        let address = parts.next()?;
+        let shard = parts.next()?;
         let shard = ShardId(shard.trim().parse().ok()?);
         Some(Self { shard, address: Address::parse(address.trim()).ok()?, epoch: Epoch(0) })
     }

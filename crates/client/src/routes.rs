@@ -121,7 +121,8 @@ impl Routes {
         }
         for shard in &cluster.shards {
             if let Some(address) = nodes.get(&shard.leader) {
-                let (id, epoch) = (ShardId(shard.id), Epoch(shard.epoch));
+                let id = ShardId(shard.id);
+                let epoch = Epoch(shard.epoch);
                 self.learn(Hint { shard: id, address: address.clone(), epoch });
             }
         }

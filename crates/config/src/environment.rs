@@ -13,7 +13,8 @@ const PREFIX: &str = "BATON__";
 pub(super) fn read(variables: impl IntoIterator<Item = (OsString, OsString)>, heard: impl Fn(&str) -> bool) -> Written {
     let mut all = Written::nothing();
     for (variable, value) in variables {
-        let (variable, value) = (variable.to_string_lossy(), value.to_string_lossy());
+        let variable = variable.to_string_lossy();
+        let value = value.to_string_lossy();
         if let Some(key) = key(&variable).filter(|key| heard(key)) {
             let place = Place::Environment { variable: Arc::from(&*variable) };
             all.lay_over(Written { place, data: Data::Text(inline::text(&value)) }.at(&key));

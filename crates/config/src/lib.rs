@@ -258,7 +258,9 @@ impl Default for ActorsSection {
 impl Config {
     /// The bounds of the actors, as several sections set them.
     pub fn actors(&self) -> ActorsConfig {
-        let (section, delivery, default) = (&self.actors, &self.delivery, ActorsConfig::default());
+        let section = &self.actors;
+        let delivery = &self.delivery;
+        let default = ActorsConfig::default();
         ActorsConfig {
             customer_queue_max: section.customer_queue_max,
             shard_queue_max: section.shard_queue_max,

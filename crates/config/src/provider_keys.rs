@@ -67,7 +67,8 @@ impl ProviderKeys {
             ProviderType::Smtp => SMTP_TIMEOUT_SECONDS,
             ProviderType::File | ProviderType::Webhook | ProviderType::Call | ProviderType::Http => TIMEOUT_SECONDS,
         });
-        let (in_flight_max, per_second) = (self.in_flight_max.unwrap_or(32), self.per_second);
+        let in_flight_max = self.in_flight_max.unwrap_or(32);
+        let per_second = self.per_second;
         let kind = match self.r#type {
             ProviderType::Http => ProviderKind::Http(self.recipe()?),
             ProviderType::File => ProviderKind::File { path: self.path.ok_or("path")? },

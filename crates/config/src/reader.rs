@@ -135,7 +135,8 @@ impl<'de> Deserializer<'de> for Reader {
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, ConfigError> {
-        let (key, written) = (self.key.clone(), self.written.clone());
+        let key = self.key.clone();
+        let written = self.written.clone();
         visitor.visit_newtype_struct(self).map_err(|error: ConfigError| error.within(&key, &written))
     }
 

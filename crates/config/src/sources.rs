@@ -149,7 +149,8 @@ impl ConnectionConfig {
 
     /// The first key that is wrong, and why.
     fn fault(&self) -> Option<(&'static str, String)> {
-        let (is_kafka, is_plain) = (self.r#type == BrokerKind::Kafka, self.security == BrokerSecurity::Plaintext);
+        let is_kafka = self.r#type == BrokerKind::Kafka;
+        let is_plain = self.security == BrokerSecurity::Plaintext;
         let logins = [self.user.is_some(), self.token.is_some(), self.credentials.is_some()];
         let faults = [
             ("servers", self.servers.is_empty(), "is empty: expected a list such as `[\"host:port\"]`"),

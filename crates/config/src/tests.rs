@@ -29,7 +29,8 @@ struct Row {
 }
 
 fn rows() -> Vec<Row> {
-    let (mut heading, mut rows) = ("", Vec::new());
+    let mut heading = "";
+    let mut rows = Vec::new();
     for line in PAGE.lines() {
         if line.starts_with('#') {
             heading = line.trim_matches(['#', ' ', '`']);
@@ -62,7 +63,8 @@ fn compare(code: &BTreeSet<(String, String)>, is_meant: impl Fn(&Row) -> bool) {
     // A key that stands again further below has that default.
     let page: BTreeMap<_, _> = rows().into_iter().filter(is_meant).map(|row| (row.key, row.default)).collect();
     let page: BTreeSet<_> = page.into_iter().map(|(key, default)| (key.to_owned(), default.to_owned())).collect();
-    let (missing, unknown): (Vec<_>, Vec<_>) = (code.difference(&page).collect(), page.difference(&code).collect());
+    let missing: Vec<_> = code.difference(&page).collect();
+    let unknown: Vec<_> = page.difference(&code).collect();
     assert!(missing.is_empty() && unknown.is_empty(), "the page lacks {missing:?}, the code does not know {unknown:?}");
 }
 

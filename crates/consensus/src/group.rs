@@ -220,7 +220,8 @@ impl Group {
         &self,
         read: impl FnOnce(&dyn Records) -> Result<T, RecordError> + Send + 'static,
     ) -> Result<T, ReadError> {
-        let (replica, trouble) = (self.inner.replica.clone(), Arc::clone(&self.inner.trouble));
+        let replica = self.inner.replica.clone();
+        let trouble = Arc::clone(&self.inner.trouble);
         let job = move || {
             let records = replica.view().inspect_err(|error| trouble.note(error))?;
             read(&Watched { records: &*records, trouble: &trouble })

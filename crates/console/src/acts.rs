@@ -183,8 +183,12 @@ impl Act {
 /// Does what a form says, and gives the page that shows it.
 pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Address) -> Result<Shown, Problem> {
     let act = Act::named(&form.page).ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, "this form does not exist"))?;
-    let (api, workspace, by) = (&visitor.api, 0, visitor.name.clone());
-    let (customer_id, id, reason) = (form.owned("customer"), form.owned("id"), form.owned("reason"));
+    let api = &visitor.api;
+    let workspace = 0;
+    let by = visitor.name.clone();
+    let customer_id = form.owned("customer");
+    let id = form.owned("id");
+    let reason = form.owned("reason");
     match act {
         Act::Pause => {
             let mut until = None;
@@ -252,7 +256,9 @@ pub(crate) async fn carry_out(visitor: &Visitor, form: &Address, mut back: Addre
 
 /// Resends or retries the message that a form names, and returns the page of the new message if there is one.
 pub(crate) async fn send_again(visitor: &Visitor, form: &Address, act: Act) -> Result<Option<Address>, Problem> {
-    let (mut messages, workspace, by) = (visitor.api.messages(), 0, visitor.name.clone());
+    let mut messages = visitor.api.messages();
+    let workspace = 0;
+    let by = visitor.name.clone();
     let [customer_id, message_id, reason, request_id] =
         ["customer", "id", "reason", "request"].map(|name| form.owned(name));
     let new = if act == Act::Resend {
@@ -270,7 +276,8 @@ pub(crate) async fn send_again(visitor: &Visitor, form: &Address, act: Act) -> R
 
 /// A merge that is still in progress leads back to its preview, which says so.
 async fn merge(visitor: &Visitor, form: &Address) -> Result<Shown, Problem> {
-    let (id, from) = (form.get("customer"), form.get("from"));
+    let id = form.get("customer");
+    let from = form.get("from");
     let request = pb::MergeCustomersRequest {
         workspace: 0,
         customer_id: id.to_owned(),
@@ -312,7 +319,8 @@ async fn decide(visitor: &Visitor, form: &Address, approves: bool) -> Result<(),
 }
 
 pub(crate) async fn review(visitor: &Visitor, form: &Address, act: Act) -> Result<(), Problem> {
-    let (mut proposals, by) = (visitor.api.proposals(), visitor.name.clone());
+    let mut proposals = visitor.api.proposals();
+    let by = visitor.name.clone();
     let request =
         pb::DecideProposalRequest { workspace: 0, number: form.number("id"), by, comment: form.owned("comment") };
     match act {

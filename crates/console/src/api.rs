@@ -165,8 +165,8 @@ impl Api {
 
     /// The published documents of a kind, or of all kinds, without their texts.
     pub(crate) async fn documents(&self, kind: &str) -> Result<Vec<pb::Definition>, Status> {
-        let (mut request, mut all) =
-            (pb::ListDefinitionsRequest { kind: kind.to_owned(), page_size: 1_000, ..Default::default() }, Vec::new());
+        let mut request = pb::ListDefinitionsRequest { kind: kind.to_owned(), page_size: 1_000, ..Default::default() };
+        let mut all = Vec::new();
         loop {
             let page = self.definitions().list(request.clone()).await?.into_inner();
             all.extend(page.definitions);

@@ -34,9 +34,12 @@ pub(crate) async fn mail(visitor: &Visitor, address: &Address) -> Result<Respons
 
 /// As JSON, in which no spreadsheet finds a formula. With a reason, the export is recorded in the audit log.
 pub(crate) async fn export(visitor: &Visitor, id: &str, mut reason: Option<String>) -> Result<Response, Problem> {
-    let (mut whole, mut customers) = (pb::ExportCustomerResponse::default(), visitor.api.customers());
+    let mut whole = pb::ExportCustomerResponse::default();
+    let mut customers = visitor.api.customers();
     for _ in 0..PAGES_MAX {
-        let (customer_id, page_token, by) = (id.to_owned(), whole.next_page_token.clone(), visitor.name.clone());
+        let customer_id = id.to_owned();
+        let page_token = whole.next_page_token.clone();
+        let by = visitor.name.clone();
         let page = match reason.take() {
             Some(reason) => {
                 customers.start_export(pb::StartExportRequest { workspace: 0, customer_id, by, reason }).await?
@@ -69,7 +72,8 @@ pub(crate) async fn patch(visitor: &Visitor, address: &Address) -> Result<Respon
 
 /// Streamed. An error after the first page breaks the download off, so that the browser does not keep a partial file.
 pub(crate) async fn members(visitor: &Visitor, address: &Address) -> Result<Response, Problem> {
-    let (mut customers, segment) = (visitor.api.customers(), address.owned("segment"));
+    let mut customers = visitor.api.customers();
+    let segment = address.owned("segment");
     let sizes = customers.list_segments(pb::ListSegmentsRequest::default()).await?.into_inner().segments;
     if sizes.iter().any(|size| size.id == segment && size.building) {
         return Err(Status::unavailable("the segment is still being built after a publish").into());

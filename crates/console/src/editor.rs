@@ -71,7 +71,8 @@ pub(crate) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 /// The editor with a notice at its top.
 async fn page(Forms { visitor, page }: Forms<'_>, notice: &Markup) -> Result<Page, Problem> {
     let editor = Editor::open(visitor, page).await?;
-    let (content, draft) = (Box::pin(editor.content(&visitor.api)).await?, &editor.draft);
+    let content = Box::pin(editor.content(&visitor.api)).await?;
+    let draft = &editor.draft;
     let state = [
         ("token", visitor.token()),
         ("back", editor.page.to_string()),
@@ -110,7 +111,8 @@ async fn page(Forms { visitor, page }: Forms<'_>, notice: &Markup) -> Result<Pag
 
 impl Editor {
     async fn open(visitor: &Visitor, page: &Address) -> Result<Self, Problem> {
-        let (api, mut draft) = (&visitor.api, Draft::load(visitor, page.get("draft"), 0).await?);
+        let api = &visitor.api;
+        let mut draft = Draft::load(visitor, page.get("draft"), 0).await?;
         let names = Names::load(api).await;
         let check = Check::of(api, &draft, &names).await?;
         let document = draft.tree(&draft.main).unwrap_or_default();
@@ -125,7 +127,8 @@ impl Editor {
                 users.insert(name.clone(), copies::other_users(api, &draft, &name).await?);
             }
         }
-        let (may_edit, may_publish) = (visitor.may(Act::Create.method()), visitor.may(Act::Publish.method()));
+        let may_edit = visitor.may(Act::Create.method());
+        let may_publish = visitor.may(Act::Publish.method());
         Ok(Self {
             page: page.clone().with("done", "").with("saved", ""),
             draft,
@@ -187,7 +190,8 @@ impl Editor {
     }
 
     fn tabs(&self) -> Markup {
-        let (file, (kind, id)) = (self.document(), split(self.document()));
+        let file = self.document();
+        let (kind, id) = split(self.document());
         let is_published = self.draft.published(file).is_some();
         let own: &[_] = match kind {
             "Journey" if self.draft.is_broadcast() => &[("", "Setup"), ("steps", "Steps")],

@@ -47,7 +47,8 @@ pub(crate) async fn waiting(visitor: &Visitor) -> Vec<(Section, u64)> {
         visitor.api.conversations().list(within(COUNTING_MAX, request)).await.map_or(0, |listed| listed.get_ref().count)
     };
     let (open, stats, proposals) = futures::join!(Box::pin(open), stats, visitor.api.open_proposals(COUNTING_MAX));
-    let (stats, proposals) = (stats.unwrap_or_default(), proposals.unwrap_or_default().len() as u64);
+    let stats = stats.unwrap_or_default();
+    let proposals = proposals.unwrap_or_default().len() as u64;
     let (asking, dead) = stats.rows.iter().fold((0, 0), |(asking, dead), row| (asking + row.asking, dead + row.dead));
     vec![
         (Section::Conversations, open),

@@ -30,7 +30,8 @@ pub(crate) fn watch(visitor: Visitor, address: Address) -> Result<Response, Prob
     let place = PLACES
         .try_acquire()
         .map_err(|_| Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many pages are receiving live updates"))?;
-    let (stopped, end) = (visitor.api.node.stopped(), Instant::now() + LASTS);
+    let stopped = visitor.api.node.stopped();
+    let end = Instant::now() + LASTS;
     let changes =
         stream::unfold((visitor, address, String::new(), place), move |(visitor, address, last, place)| async move {
             while Instant::now() < end {

@@ -22,7 +22,8 @@ const KEY_SESSION: SignedDuration = SignedDuration::from_hours(12);
 pub(crate) const NAME_CHARS_MAX: usize = 40;
 
 pub(crate) async fn begin(caller: &Caller, form: &Address, back: &Address) -> Response {
-    let (name, key) = (one_line(form.get("name"), NAME_CHARS_MAX), form.get("key").trim());
+    let name = one_line(form.get("name"), NAME_CHARS_MAX);
+    let key = form.get("key").trim();
     // The API takes anything else for no key at all.
     let is_key = key.starts_with(KEY_PREFIX) && key.bytes().all(|byte| byte.is_ascii_graphic());
     let admitted =

@@ -112,7 +112,8 @@ impl SingleSignOn {
     }
 
     async fn begin(&self, caller: &Caller, address: &Address) -> Result<Response, Failure> {
-        let (client, (challenge, verifier)) = (self.client().await?, PkceCodeChallenge::new_random_sha256());
+        let client = self.client().await?;
+        let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let (url, state, nonce) = client
             .authorize_url(CoreAuthenticationFlow::AuthorizationCode, CsrfToken::new_random, Nonce::new_random)
             .add_scopes(self.scopes.iter().cloned().map(Scope::new))
@@ -188,7 +189,8 @@ impl SingleSignOn {
 
     async fn client(&self) -> Result<Client, Failure> {
         let metadata = CoreProviderMetadata::discover_async(IssuerUrl::new(self.issuer.clone())?, &fetch).await?;
-        let (id, secret) = (ClientId::new(self.client_id.clone()), ClientSecret::new(self.client_secret.clone()));
+        let id = ClientId::new(self.client_id.clone());
+        let secret = ClientSecret::new(self.client_secret.clone());
         Ok(CoreClient::from_provider_metadata(metadata, id, Some(secret))
             .set_redirect_uri(RedirectUrl::new(self.redirect_url.clone())?))
     }
@@ -207,8 +209,10 @@ async fn fetch(request: HttpRequest) -> io::Result<HttpResponse> {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let client =
             reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).timeout(REQUEST_MAX).build()?;
-        let (mut response, mut whole) = (client.execute(request.try_into()?).await?, HttpResponse::default());
-        (*whole.status_mut(), *whole.headers_mut()) = (response.status(), response.headers().clone());
+        let mut response = client.execute(request.try_into()?).await?;
+        let mut whole = HttpResponse::default();
+        *whole.status_mut() = response.status();
+        *whole.headers_mut() = response.headers().clone();
         while let Some(chunk) = response.chunk().await? {
             if whole.body().len() + chunk.len() > RESPONSE_BYTES_MAX {
                 return Err(Failure::from("the response is too large"));

@@ -131,7 +131,8 @@ impl Caller {
     }
 
     fn open(&self, name: &str, kind: &str) -> Option<(Session, String)> {
-        let (wanted, all) = (self.cookie_name(name), self.headers.get_all(COOKIE).iter());
+        let wanted = self.cookie_name(name);
+        let all = self.headers.get_all(COOKIE).iter();
         let mut cookies = all.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(';'));
         let sealed = cookies.find_map(|cookie| cookie.trim().strip_prefix(&wanted)?.strip_prefix('='))?;
         let opened = String::from_utf8(self.node.open(kind, sealed)?).ok()?;

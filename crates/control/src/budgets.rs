@@ -118,9 +118,12 @@ impl NodeBudgets {
     /// Draws a portion that covers the charge, in exchange for what is left of the last one.
     async fn refill(&self, portion: &mut Portion, charge: &Charge) -> Result<(), BudgetError> {
         portion.messages = (portion.messages * 2).clamp(1, MESSAGES_MAX);
-        let (limit, cost, end) = (charge.budget.amount.0, charge.cost.0, Instant::now() + HELD_MAX);
+        let limit = charge.budget.amount.0;
+        let cost = charge.cost.0;
+        let end = Instant::now() + HELD_MAX;
         loop {
-            let (messages, Money(returned)) = (portion.messages, std::mem::take(&mut portion.left));
+            let messages = portion.messages;
+            let Money(returned) = std::mem::take(&mut portion.left);
             let draw = BudgetDraw { limit, cost, messages, returned, ..self.request(&charge.account) };
             match self.draw(draw).await.map_err(BudgetError::Unavailable)? {
                 BudgetGrant { amount: 0, others_hold: true } if Instant::now() < end => sleep(DRAW_AGAIN_AFTER).await,

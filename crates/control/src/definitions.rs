@@ -192,7 +192,8 @@ impl DefinitionStore {
         &self,
         job: impl FnOnce(&Library, &Arc<StoredVersions>) -> Result<T, LoadDefinitionsError> + Send + 'static,
     ) -> Result<T, LoadDefinitionsError> {
-        let (library, archive) = (self.newest(), Arc::clone(&self.archive));
+        let library = self.newest();
+        let archive = Arc::clone(&self.archive);
         let done = tokio::task::spawn_blocking(move || job(&library, &archive)).await;
         done.map_err(|error| LoadDefinitionsError::Rows { reason: error.to_string() })?
     }
@@ -264,7 +265,8 @@ impl DefinitionStore {
     ) -> Result<ApplyReport, DefinitionsError> {
         let version = self.version();
         let checked = self.check(version, request).await?;
-        let ([changed, deleted], next) = (self.changes(&checked, request.edited).await?, checked.next);
+        let [changed, deleted] = self.changes(&checked, request.edited).await?;
+        let next = checked.next;
         let mut rows = self.rows(&checked);
         let exits = |name: &str| name.strip_prefix("Journey/").is_some_and(|id| checked.exited.contains(id));
         let changes =
@@ -349,8 +351,8 @@ impl DefinitionStore {
         id: String,
         version: Option<DefinitionsVersion>,
     ) -> Result<DocumentView, DefinitionsError> {
-        let (name, version) =
-            ((kind.clone(), id.clone()), version.map_or(self.version(), |asked| asked.min(self.version())));
+        let name = (kind.clone(), id.clone());
+        let version = version.map_or(self.version(), |asked| asked.min(self.version()));
         let row = self.system.read(move |records| revision_at(records, &name.0, &name.1, version)).await;
         match row.map_err(|error| unavailable(&error))? {
             Some(row) if row.is_deletion() => Err(DefinitionsError::Deleted { kind, id, version: row.version }),

@@ -74,7 +74,8 @@ impl PeerWatch {
 
     /// A node answered. Its clock is ahead of this one's by so much, if that can be told.
     pub fn answered(&self, node: NodeId, clock_offset: Option<SignedDuration>, cannot_reach_this: bool) {
-        let (now, mut peers) = (self.clock.machine_now(), self.peers());
+        let now = self.clock.machine_now();
+        let mut peers = self.peers();
         let peer = peers.entry(node).or_default();
         let complained = peer.complains();
         peer.complaints = cannot_reach_this.then(|| (peer.complaints.map_or(now, |(first, _)| first), now));
@@ -115,9 +116,11 @@ impl PeerWatch {
         for replica in lock(&self.statuses).get_mut(&node).into_iter().flat_map(|status| status.replicas.values_mut()) {
             replica.lag = None;
         }
-        let (now, mut peers) = (self.clock.machine_now(), self.peers());
+        let now = self.clock.machine_now();
+        let mut peers = self.peers();
         let peer = peers.entry(node).or_default();
-        (peer.clock_offset, peer.complaints) = (None, None);
+        peer.clock_offset = None;
+        peer.complaints = None;
         let since = || Away { since: self.clock.wall_now(), missed_at: now, is_told: false };
         let away = peer.away.get_or_insert_with(since);
         if !away.is_told && now.since(away.missed_at) >= TOLD_AFTER {

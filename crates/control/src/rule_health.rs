@@ -43,14 +43,16 @@ impl FailingRules {
 
     /// Notes that a rule of a document, such as `segment buyers`, had no value in one decision.
     pub fn note(&self, document: &str, customer: &CustomerId) {
-        let (now, version) = (self.clock.machine_now(), self.definitions.version());
+        let now = self.clock.machine_now();
+        let version = self.definitions.version();
         let mut all = self.recent();
         if all.len() >= DOCUMENTS_MAX && !all.contains_key(document) {
             return;
         }
         let failing =
             all.entry(document.to_owned()).or_insert(Failing { decisions: 0, version, last: now, logged: now });
-        (failing.decisions, failing.last) = (failing.decisions + 1, now);
+        failing.decisions = failing.decisions + 1;
+        failing.last = now;
         self.metrics.rules.set_failing(document, true);
         if failing.decisions == 1 || now.since(failing.logged) >= LOG_EVERY {
             failing.logged = now;
@@ -76,7 +78,8 @@ impl FailingRules {
     }
 
     fn recent(&self) -> MutexGuard<'_, BTreeMap<String, Failing>> {
-        let (now, version) = (self.clock.machine_now(), self.definitions.version());
+        let now = self.clock.machine_now();
+        let version = self.definitions.version();
         let mut all = self.by_document.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|document, failing| {
             let is_recent = failing.version == version && now.since(failing.last) < REPORTED_FOR;

@@ -49,7 +49,8 @@ pub(crate) fn decision_settings(
     };
     // The zone was checked when the cluster was founded; a later time zone database may still have lost it.
     if let Some(zone) = zone {
-        (settings.fallback_zone, settings.fallback_zone_name) = (zone, cluster.fallback_zone.clone());
+        settings.fallback_zone = zone;
+        settings.fallback_zone_name = cluster.fallback_zone.clone();
     }
     let (backed_up, on) = topology.kill_switches.on.iter().cloned().partition(|switch| topology.is_backed_up(switch));
     settings.backed_up_holds = backed_up;

@@ -280,7 +280,8 @@ impl SuppressionList {
         &self,
         read: impl FnOnce(&dyn Records, &Hasher) -> Result<T, ReadError> + Send + 'static,
     ) -> Result<T, ListError> {
-        let (group, hasher) = (self.running().await?, self.hasher()?);
+        let group = self.running().await?;
+        let hasher = self.hasher()?;
         read_rows(Arc::new(group), move |records| read(records, &hasher))
             .await
             .map_err(ListError::of)?

@@ -87,7 +87,8 @@ impl SystemGroup {
     pub fn new(group: Group, clock: Arc<dyn Clock>, node: NodeId, local: LocalNode) -> Arc<Self> {
         let replica: Arc<dyn Replica> = Arc::new(group.clone());
         let writer = SoleWriter::new(Arc::clone(&replica), Arc::clone(&clock), node, "the system group");
-        let (topology, term) = (watch::Sender::default(), std::sync::Mutex::new(None));
+        let topology = watch::Sender::default();
+        let term = std::sync::Mutex::new(None);
         Arc::new(Self {
             peers: PeerWatch::new(Arc::clone(&clock)),
             local,
@@ -156,7 +157,8 @@ impl SystemGroup {
     /// node joined.
     pub(crate) fn silence(&self, topology: &Topology) -> BTreeMap<NodeId, Duration> {
         let Some((_, led_for)) = self.led() else { return BTreeMap::new() };
-        let (silence, now) = (self.group.silence(), self.now());
+        let silence = self.group.silence();
+        let now = self.now();
         let silence_of = |node: &NodeRecord| {
             let heard = silence.get(&node.system_replica).copied().flatten();
             heard.unwrap_or_else(|| led_for.min(now.duration_since(node.joined_at).unsigned_abs()))

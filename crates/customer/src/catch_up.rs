@@ -115,7 +115,8 @@ fn step_until(
     environment: &Environment<'_>,
 ) -> Option<(Command, Timestamp)> {
     let sections = customer.sections();
-    let (at, ledger) = (sections.head.at, sections.ledger);
+    let at = sections.head.at;
+    let ledger = sections.ledger;
     let overdue = |send: &Send| {
         let drop = can_be_dropped(send, &environment.library.current().taxonomy)
             && finish.drop_before.is_some_and(|before| at < before);

@@ -154,7 +154,8 @@ impl Customer {
 
     /// What the customer takes in memory, roughly, in bytes.
     pub fn memory(&self) -> usize {
-        let (sends, enrolments) = (self.state.ledger.sends(), self.state.enrolments.live.len());
+        let sends = self.state.ledger.sends();
+        let enrolments = self.state.enrolments.live.len();
         let sends = sends.pending().len() * SEND_BYTES + sends.ended().memory();
         EMPTY_BYTES + self.log.memory() + self.state_rows.memory() + enrolments * ENROLMENT_BYTES + sends
     }
@@ -201,7 +202,8 @@ impl Customer {
         match decided {
             Ok((answer, finished)) => {
                 let Turn { state, output, budget, at, .. } = turn;
-                let (work, format) = (budget.spent(), environment.settings.format);
+                let work = budget.spent();
+                let format = environment.settings.format;
                 if self.only_looked(&state, &output, &finished) {
                     // The next decision should not have to read the history again.
                     let sections = self.log.save_rules((&self.state.head, &self.state.head), false, format);
@@ -210,7 +212,8 @@ impl Customer {
                 self.take(state, output, Written { answer, finished, at, work, format })
             }
             Err(given_up) => {
-                let (at, work) = (turn.at, turn.budget.spent());
+                let at = turn.at;
+                let work = turn.budget.spent();
                 self.log.take_back(first_new);
                 // A catch-up ends even if its last step changes nothing.
                 let given_up =
@@ -303,7 +306,8 @@ impl Customer {
             Vec::new()
         };
         let requests = merge::claim::requests(&self.id, &self.state.identity, &state.identity);
-        (self.state, self.absence) = (state, None);
+        self.state = state;
+        self.absence = None;
         self.log.seen.forget(removed.seen.len());
         for seen in &removed.outliving {
             self.log.seen.insert(seen.clone());

@@ -49,7 +49,8 @@ pub(crate) fn after(
 ) -> Result<Option<Profile>, Rejection> {
     let statement = statement(event, moment.occurred_at)?;
     let change = reserved(event).filter(|_| !is_unsigned(event));
-    let (joins, stated_at) = (event.kind == EventKind::Group, moment.occurred_at);
+    let joins = event.kind == EventKind::Group;
+    let stated_at = moment.occurred_at;
     let trusted_locale =
         (profile.unsigned.locale && !is_unsigned(event)).then(|| event.context.text("locale")).flatten();
     let context = event.context.contains(device::FIELD) || last_seen::is_news(profile, &event.context);

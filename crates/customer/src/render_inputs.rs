@@ -154,7 +154,8 @@ impl RenderInputs {
 
     /// A permit that renders the same message. It is only for showing: it lacks what delivery needs.
     pub fn into_permit(self, send: &Send) -> Permitted {
-        let (kind, carried) = (&*send.kind, self.carried(None));
+        let kind = &*send.kind;
+        let carried = self.carried(None);
         Permitted {
             send: send.id,
             attempt: Attempt { epoch: Epoch(0), number: 1, failed: 0 },

@@ -269,7 +269,8 @@ impl Replay {
         if let MergeStep::Absorb(piece) = &mut step {
             piece.events = std::mem::take(&mut self.absorbed);
             if let Some(state) = piece.state.as_mut().filter(|_| self.versions.is_none()) {
-                let (profile, aliases) = (state.profile.clone(), state.aliases.clone());
+                let profile = state.profile.clone();
+                let aliases = state.aliases.clone();
                 *state = Arc::new(Handover { profile, aliases, ..Handover::default() });
             }
         }
@@ -306,13 +307,15 @@ impl Replay {
     /// Sends what nobody sent then.
     fn send(&mut self) -> Result<(), TooMuch> {
         loop {
-            let (at, attempted) = (self.at, &self.then.attempted);
+            let at = self.at;
+            let attempted = &self.then.attempted;
             let alone = |send: &&SendId| attempted.get(*send).is_none_or(|last| *last < at);
             let Some(send) = self.released.iter().find(alone).copied() else { return Ok(()) };
             self.released.remove(&send);
             let answer = self.decide(Command::Permit { send, epoch: self.epoch })?;
             if matches!(answer, Answer::Permit(PermitAnswer::Given(_))) {
-                let (outcome, asked) = (AttemptOutcome::Accepted, Asked::default());
+                let outcome = AttemptOutcome::Accepted;
+                let asked = Asked::default();
                 self.decide(Command::Settle { send, attempt: None, outcome, asked })?;
             }
         }

@@ -155,7 +155,8 @@ fn text_of(turn: &mut Turn<'_>, visiting: Visiting<'_>, expression: &Expression)
 }
 
 fn on_error(turn: &Turn<'_>, visiting: Visiting<'_>, why: &str) -> Outcome {
-    let (step, position) = (visiting.step, visiting.position);
+    let step = visiting.step;
+    let position = visiting.position;
     match &step.on_error {
         OnError::Continue => Outcome::Go(Transition::to(step.next, format!("error: {why}"), position.base)),
         OnError::Goto(target) => Outcome::Go(Transition::to(*target, format!("error: {why}"), position.base)),
@@ -182,7 +183,8 @@ pub(crate) fn park(turn: &mut Turn<'_>, id: EnrolmentId, why: &str) {
     let Some(enrolment) = turn.enrolment(id) else {
         return;
     };
-    let (enrolled, step) = (enrolment.enrolled(), enrolment.position.step.clone());
+    let enrolled = enrolment.enrolled();
+    let step = enrolment.position.step.clone();
     let detail = format!("{} at {step}: {why}", enrolled.journey);
     turn.record_bound(Reason::new(ReasonCode::Internal, detail));
 }

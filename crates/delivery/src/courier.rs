@@ -73,7 +73,8 @@ impl Courier for NodeCourier {
     }
 
     fn obstacle(&self, route: &Route) -> Obstacle {
-        let (list, obstacle) = (&self.0.list, self.0.providers.courier.obstacle(route));
+        let list = &self.0.list;
+        let obstacle = self.0.providers.courier.obstacle(route);
         if list.allows(route.category) {
             obstacle
         } else {
@@ -104,7 +105,8 @@ impl Admission for NodeAdmission {
 
     fn attempt(&mut self, mut delivery: Delivery, screening: Screening) -> BoxFuture<'_, Result<Attempted, Reason>> {
         let attempt = async move {
-            let (parts, later) = (&*self.parts, |reason| Ok(Obstacle { provider: None, reason }.into()));
+            let parts = &*self.parts;
+            let later = |reason| Ok(Obstacle { provider: None, reason }.into());
             let Some(slot) = &mut self.slot else { return later("the channel is no longer an inbox".to_owned()) };
             track(&parts.links, &mut delivery);
             let address = screening.destination.as_ref().map(|destination| destination.address.clone());
@@ -125,7 +127,8 @@ impl Admission for NodeAdmission {
             // Tokens of devices end all the time, and nobody minds.
             let is_judged = address.as_ref().is_some_and(|address| address.kind != ChannelKind::Chat);
             if is_judged && matches!(attempted.outcome, Outcome::Accepted { .. } | Outcome::NoAddress { .. }) {
-                let (reputation, now) = (&parts.providers.reputation, parts.providers.clock.now());
+                let reputation = &parts.providers.reputation;
+                let now = parts.providers.clock.now();
                 reputation.sent(&stream, shard, now);
                 if let Outcome::NoAddress { .. } = attempted.outcome {
                     reputation.reported(&stream, [shard], now, MessageStatus::Bounced);
@@ -134,10 +137,8 @@ impl Admission for NodeAdmission {
             if let Outcome::NoAddress { reason } = &attempted.outcome
                 && parts.list.exists()
             {
-                let (by, action) = (
-                    attempted.provider.clone().unwrap_or_default(),
-                    Action::Suppress(Cause::Bounce, Scope::Everything),
-                );
+                let by = attempted.provider.clone().unwrap_or_default();
+                let action = Action::Suppress(Cause::Bounce, Scope::Everything);
                 let bounce = address.map(|address| Statement {
                     address,
                     action,

@@ -60,7 +60,8 @@ impl ProviderHealth {
     }
 
     pub(crate) fn measure_delays(&self, list: &SuppressionList) {
-        let (waiting, refusing) = (self.waiting.all(), self.refusing());
+        let waiting = self.waiting.all();
+        let refusing = self.refusing();
         for provider in self.courier.names() {
             let oldest = |is_counted: fn(Category) -> bool| {
                 let theirs = waiting

@@ -174,7 +174,8 @@ impl Links {
         };
         let (send, texts) = contents.split_first_chunk()?;
         let mut texts = str::from_utf8(texts).ok()?.splitn(4, '\0');
-        let (customer, topic) = (texts.next()?.parse().ok()?, texts.next()?.parse().ok()?);
+        let customer = texts.next()?.parse().ok()?;
+        let topic = texts.next()?.parse().ok()?;
         Some(Named { customer, topic, send: Some(SendId(u128::from_be_bytes(*send))), address: address(texts) })
     }
 
@@ -213,7 +214,8 @@ impl UnsubscribeLinks for Links {
         send: SendId,
         address: Option<&CanonicalAddress>,
     ) -> Option<String> {
-        let (url, topology) = (self.url.as_ref()?, self.system.topology());
+        let url = self.url.as_ref()?;
+        let topology = self.system.topology();
         let link = if topology.format() >= Some(Format::SUPPRESSION_LIST) {
             let address = address.into_iter().flat_map(|address| [address.kind.name(), &address.text]);
             let texts: Vec<&str> = [customer.as_str(), topic.as_str()].into_iter().chain(address).collect();

@@ -72,7 +72,8 @@ impl ProviderHealth {
 
     /// Those that are asked in vain.
     pub fn failing(&self) -> Vec<FailingProvider> {
-        let (now, machine_now) = (self.clock.wall_now(), self.clock.machine_now());
+        let now = self.clock.wall_now();
+        let machine_now = self.clock.machine_now();
         // To the second: nobody wants more, and two clocks are read.
         let at = |at: MachineTime| {
             let at = now.checked_sub(machine_now.since(at)).unwrap_or(now);
@@ -100,7 +101,8 @@ impl ProviderHealth {
             for line in told.lines(&failing, self.clock.machine_now()) {
                 match line {
                     Line::Fails(FailingProvider { provider, since, answer, waiting, .. }) => {
-                        let (paused, answer) = (answer.ends_with(PAUSED), without_provider_words(&answer));
+                        let paused = answer.ends_with(PAUSED);
+                        let answer = without_provider_words(&answer);
                         tracing::warn!(provider, %since, answer, waiting, paused, "a provider is failing");
                     }
                     Line::Works(provider) => tracing::info!(provider, "a provider has recovered"),
@@ -193,7 +195,8 @@ mod tests {
     use super::*;
 
     fn failing(provider: &str) -> FailingProvider {
-        let (since, answer) = (Timestamp::UNIX_EPOCH, "535 no".to_owned());
+        let since = Timestamp::UNIX_EPOCH;
+        let answer = "535 no".to_owned();
         FailingProvider { provider: provider.to_owned(), since, answer, answered_at: since, waiting: 3 }
     }
 

@@ -133,7 +133,8 @@ pub async fn watch<F, E>(
 {
     let ProviderHealth { reputation, clock, metrics, .. } = &*providers;
     loop {
-        let (now, topology) = (clock.now(), system.topology());
+        let now = clock.now();
+        let topology = system.topology();
         for channel in definitions.newest().current().taxonomy.channels.keys() {
             let mut switches =
                 topology.kill_switches.on.iter().filter(|switch| switch.hold.until.is_none_or(|until| until > now));
@@ -184,7 +185,8 @@ mod tests {
             (0..reports).for_each(|_| reputation.reported(&stream, [ShardId(9), ShardId(shard)], at(1), status));
             reputation.beyond(&DeliveryConfig::default(), at(now)).pop().map(|(_, reason)| reason).unwrap_or_default()
         };
-        let (bounced, complained) = (MessageStatus::Bounced, MessageStatus::Complained);
+        let bounced = MessageStatus::Bounced;
+        let complained = MessageStatus::Complained;
         assert_eq!(judged(200, (21, bounced), 0, 24), "21 of 200 messages bounced, more than 10 %");
         assert_eq!(judged(800, (5, complained), 0, 1), "5 of 800 messages drew complaints, more than 0.5 %");
         assert_eq!(judged(200, (20, bounced), 0, 1), "");

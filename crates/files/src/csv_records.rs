@@ -82,7 +82,8 @@ impl<R: BufRead> Records<R> {
             let mut again = draft.after;
             // Reading from memory cannot fail.
             let _ = self.again.read_to_end(&mut again);
-            (self.again, self.at) = (Cursor::new(again), after);
+            self.again = Cursor::new(again);
+            self.at = after;
         }
         error
     }
@@ -190,7 +191,8 @@ impl Draft {
             if is_line_end {
                 return Step::More;
             }
-            (self.state, self.line) = (State::Cell, line);
+            self.state = State::Cell;
+            self.line = line;
         }
         match self.state {
             State::Quoted if byte == b'"' => self.state = State::Quote,
@@ -207,7 +209,8 @@ impl Draft {
             State::Cell if byte == b'"' => {
                 // The spaces before a quote are none of the cell's.
                 self.text.truncate(self.ends.last().copied().unwrap_or(0));
-                (self.state, self.quote_line) = (State::Quoted, line);
+                self.state = State::Quoted;
+                self.quote_line = line;
                 self.after.clear();
                 self.after_line = None;
             }

@@ -54,7 +54,10 @@ impl<'a> Events<'a> {
     }
 
     fn event(&mut self, mut row: Row) -> Result<Imported, RowError> {
-        let (line, bytes, earlier, options) = (row.line, row.bytes, row.earlier, &self.import.options);
+        let line = row.line;
+        let bytes = row.bytes;
+        let earlier = row.earlier;
+        let options = &self.import.options;
         let as_written = if options.file.integer_ids {
             let as_written = row.clone();
             ids::make_integers(&mut row.said, &options.columns).then_some(as_written)

@@ -42,7 +42,8 @@ impl Import {
             Table::Csv(table) => Arc::make_mut(&mut table.heading),
             Table::Workbook(workbook) => Arc::make_mut(&mut workbook.heading),
         };
-        let (columns, named) = (&mut import.options.columns, heading.places.clone());
+        let columns = &mut import.options.columns;
+        let named = heading.places.clone();
         for (place, name) in heading.names.iter().enumerate().filter(|(place, _)| !named.contains(place)) {
             let words = name.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty());
             let field = words.collect::<Vec<_>>().join("_").to_lowercase();
@@ -98,7 +99,9 @@ impl Import {
     }
 
     fn item(&self, row: Row) -> Result<ImportedItem, RowError> {
-        let (line, bytes, columns) = (row.line, row.bytes, &self.options.columns);
+        let line = row.line;
+        let bytes = row.bytes;
+        let columns = &self.options.columns;
         let (values, mut fields) = self.values(row)?;
         let mut values = values.into_iter();
         let id = values.next();

@@ -116,7 +116,8 @@ impl Import {
                 format!("CSV delimited by {separator}, with the header on line {}", table.heading.line)
             }
             Table::Workbook(workbook) => {
-                let (line, sheet) = (workbook.heading.line, &workbook.sheet);
+                let line = workbook.heading.line;
+                let sheet = &workbook.sheet;
                 format!("Excel workbook, with the header on line {line} of sheet `{sheet}`")
             }
         }

@@ -108,7 +108,8 @@ fn every_form_of_a_file_gives_the_same_events() {
             "{{\"userId\":\"{customer}\",\"event\":\"Order Completed\",\"timestamp\":\"2026-03-01T{hour}:00:00Z\",\"properties\":{{\"total\":{total}}}}}"
         )
     };
-    let (one, other) = (object("k1", "09", "1042.5"), object("k2", "10", "7"));
+    let one = object("k1", "09", "1042.5");
+    let other = object("k2", "10", "7");
     let files: Vec<(&str, Vec<u8>)> = vec![
         ("a.csv", csv.replace('\n', "\r\n").into_bytes()),
         ("a.txt", csv.replace('\n', "\r").into_bytes()),
@@ -147,7 +148,8 @@ fn a_workbook_has_dates_and_sheets() {
     let columns =
         ["customer_id=customer", "timestamp=when", "properties.total=total:number", "traits.birthday=birthday:date"];
     let read = |more: &[&str], sheet: Option<&str>| {
-        let (columns, sheet) = (mappings(&[&columns, more].concat()), sheet.map(str::to_owned));
+        let columns = mappings(&[&columns, more].concat());
+        let sheet = sheet.map(str::to_owned);
         let file = FileOptions { timezone: baton_model::time::zone("Europe/Berlin"), sheet, ..FileOptions::default() };
         let constants = mappings(&["name=Seen"]);
         import_with("orders.xlsx", WORKBOOK, Options { columns, constants, file })

@@ -103,7 +103,8 @@ fn row(heading: &Heading, row: &SheetRow) -> Result<Row, RowError> {
 fn rows(workbook: &mut Xlsx<Cursor<Vec<u8>>>, sheet: &str, most: usize) -> Result<Vec<SheetRow>, String> {
     let broken = |error: XlsxError| format!("sheet `{sheet}` cannot be read: {error}");
     let mut cells = workbook.worksheet_cells_reader(sheet).map_err(broken)?;
-    let (mut rows, mut count) = (Vec::<SheetRow>::new(), 0);
+    let mut rows = Vec::<SheetRow>::new();
+    let mut count = 0;
     while let Some(cell) = cells.next_cell().map_err(broken)? {
         let (row, column) = cell.get_position();
         let value = value(&Data::from(cell.get_value().clone()));

@@ -132,7 +132,9 @@ pub(crate) fn applicable<'a>(world: &World<'a>, message: &Message<'a>) -> impl I
 
 /// The same, with those that a trial waives for the customer.
 pub(crate) fn concerning<'a>(world: &World<'a>, message: &Message<'a>) -> impl Iterator<Item = &'a Policy> + use<'a> {
-    let (named, segments, undecided) = (message.policies, world.segments, world.undecided);
+    let named = message.policies;
+    let segments = world.segments;
+    let undecided = world.undecided;
     let is_named = move |policy: &Policy| policy.applies_to_all || named.contains(&policy.id);
     world.policies.values().filter(move |policy| is_named(policy) && policy.is_for(segments, undecided))
 }

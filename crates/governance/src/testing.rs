@@ -36,7 +36,8 @@ pub(crate) fn check(text: &str) {
         .filter(|line| !line.trim().is_empty())
         .map(|line| line.get(base(text)..).unwrap_or(line.trim_start()).trim_end().to_owned())
         .collect();
-    let (played, expected) = (played.join("\n"), expected.join("\n"));
+    let played = played.join("\n");
+    let expected = expected.join("\n");
     assert!(played == expected, "\nplayed:\n{played}\n\nexpected:\n{expected}\n");
 }
 

@@ -84,7 +84,8 @@ impl Held<'_> {
     }
 
     async fn arrive(&mut self, body: Body, bytes_max: usize) -> Result<Vec<u8>, Refused> {
-        let (mut chunks, mut bytes) = (body.into_data_stream(), Vec::new());
+        let mut chunks = body.into_data_stream();
+        let mut bytes = Vec::new();
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.map_err(|_| Refused::Malformed("the body is truncated".to_owned()))?;
             if bytes.len() + chunk.len() > bytes_max {
@@ -110,7 +111,8 @@ mod tests {
 
     #[tokio::test]
     async fn when_large_bodies_hold_the_budget_small_ones_are_read() {
-        let (budget, headers) = (Budget::new(READ_MAX), HeaderMap::new());
+        let budget = Budget::new(READ_MAX);
+        let headers = HeaderMap::new();
         let read = async |bytes: usize| budget.hold().read(&headers, Body::from("x".repeat(bytes)), usize::MAX).await;
         let mut large = budget.hold();
         large.grow_to(CALL_BYTES_MAX + BUDGET_BYTES).unwrap();

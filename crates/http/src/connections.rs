@@ -69,7 +69,8 @@ impl Listener for BoundedListener {
 
     async fn accept(&mut self) -> (Connection, ()) {
         let stream = self.incoming.next().await.expect("connections never end");
-        let (patience, end) = (self.patience, Box::pin(sleep(self.patience.idle_max)));
+        let patience = self.patience;
+        let end = Box::pin(sleep(self.patience.idle_max));
         (Connection { stream, patience, is_asking: false, end }, ())
     }
 

@@ -56,7 +56,8 @@ pub(crate) async fn guard(
     if refusal == Refusal::ManyFailures {
         tokio::time::sleep(FAILURE_DELAY).await;
     }
-    let (status, text) = (status_of(&refusal), format!("{refusal}\n"));
+    let status = status_of(&refusal);
+    let text = format!("{refusal}\n");
     match status {
         StatusCode::UNAUTHORIZED => (status, [(WWW_AUTHENTICATE, "Bearer realm=\"baton\"")], text).into_response(),
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {

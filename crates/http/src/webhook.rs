@@ -80,7 +80,8 @@ impl WebhookApi {
         }
         let mut held = self.budget.hold();
         let Arrived { unpacked, packed } = held.read(&head.headers, body, PAYLOAD_BYTES_MAX).await?;
-        let (url, headers) = (url_of(self.url.as_deref(), origin, &head, 2), without_credentials(&head.headers));
+        let url = url_of(self.url.as_deref(), origin, &head, 2);
+        let headers = without_credentials(&head.headers);
         // A signature is verified only later, so its sender must not choose what is sampled.
         let span =
             Span::server("POST /in/{source}", &if proof == Proof::Key { head.headers } else { HeaderMap::new() });

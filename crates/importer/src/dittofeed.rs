@@ -134,7 +134,8 @@ pub(crate) fn journey(resource: &Value, file: &str, segments: &Segments, report:
         report.note(&place, text);
     }
     let (entry, reentry) = entry(resource, &place, segments, report);
-    let (exit, timezone) = (unsubscribed(&nodes), nodes.values().find_map(|node| step::timezone(node)));
+    let exit = unsubscribed(&nodes);
+    let timezone = nodes.values().find_map(|node| step::timezone(node));
     let journey =
         Journey { id, category, topic, purpose, entry, audience: None, reentry, exit, goal: None, timezone, steps };
     report.add(Document::Journey(Box::new(journey)));
@@ -150,7 +151,8 @@ fn unsubscribed(nodes: &BTreeMap<&str, &Value>) -> Vec<Value> {
 
 /// What lets customers in, and whether they may come back: by default not.
 fn entry(resource: &Value, place: &str, segments: &Segments, report: &mut Report) -> (Value, Option<Value>) {
-    let (entry, once) = (&definition(resource)["entryNode"], Some(json!({"policy": "never"})));
+    let entry = &definition(resource)["entryNode"];
+    let once = Some(json!({"policy": "never"}));
     let several = resource["canRunMultiple"] == true;
     if let Some(event) = entry["event"].as_str() {
         let Some(key) = entry["key"].as_str() else {

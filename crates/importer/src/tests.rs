@@ -31,7 +31,8 @@ fn faults(yaml: &str) -> Vec<String> {
 /// Compares with the file that has what came out last; `BATON_GOLDEN=write` writes it.
 fn check(names: &[&str], golden: &str) -> String {
     let imported = import(&names.iter().map(|name| read(name)).collect::<Vec<_>>()).unwrap();
-    let (yaml, path) = (imported.to_yaml(), Path::new(FOLDER).join(golden));
+    let yaml = imported.to_yaml();
+    let path = Path::new(FOLDER).join(golden);
     if env::var_os("BATON_GOLDEN").is_some() {
         fs::write(&path, &yaml).unwrap();
     }

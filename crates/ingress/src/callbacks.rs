@@ -100,7 +100,8 @@ impl ProviderCallbacks {
     /// Verifies and reads a request, away from the threads that answer others: it may have a thousand items.
     async fn read(&self, known: &RecipeAccount, mut callback: Callback) -> Result<Told, WebhookError> {
         callback.reference.take_if(|reference| self.links.referred(reference).is_none());
-        let (account, now) = (Arc::clone(&known.account), self.providers.clock.wall_now());
+        let account = Arc::clone(&known.account);
+        let now = self.providers.clock.wall_now();
         let read = tokio::task::spawn_blocking(move || {
             let Callback { reference, url, headers, password, body, .. } = &callback;
             let webhook = Webhook {

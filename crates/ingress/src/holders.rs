@@ -95,7 +95,8 @@ pub(crate) async fn holders(
         return Ok(Vec::new());
     }
     let found = retry(async || calls.find(spellings.clone()).await.map_err(|reason| OwnCallError { reason })).await?;
-    let (exact, national) = (Address::new(AddressKind::Phone, &address.text), destination::national_digits(address));
+    let exact = Address::new(AddressKind::Phone, &address.text);
+    let national = destination::national_digits(address);
     let mut holders = Vec::new();
     for (spelling, Holders(customers)) in spellings.iter().zip(found) {
         for customer in customers {

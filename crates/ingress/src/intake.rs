@@ -78,7 +78,8 @@ impl LibraryIntake {
         if key.browser.is_none() {
             return Ok(posted.event);
         }
-        let (library, now) = (self.definitions.newest(), self.clock.wall_now());
+        let library = self.definitions.newest();
+        let now = self.clock.wall_now();
         let (event, warning) = browser::as_trusted(key, posted, &library.current().taxonomy, now)?;
         if let Some(warning) = warning {
             self.warnings.note(&warning, Some(&event.customer));

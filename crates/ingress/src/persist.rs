@@ -19,10 +19,12 @@ pub(crate) const TRY_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// The last answer to each event. One that was never tried, because those before it took the time, is `unknown`.
 pub(crate) async fn persist(calls: &OwnCalls, events: &[&IngestEvent]) -> Vec<EventAnswer> {
-    let (began, mut answers) = (Instant::now(), vec![EventAnswer::Unknown; events.len()]);
+    let began = Instant::now();
+    let mut answers = vec![EventAnswer::Unknown; events.len()];
     let mut waiting: VecDeque<usize> = (0..events.len()).collect();
     while !waiting.is_empty() && began.elapsed() < WAIT_MAX {
-        let (waited, before) = (began.elapsed(), waiting.len());
+        let waited = began.elapsed();
+        let before = waiting.len();
         let tried: Vec<usize> = waiting.drain(..before.min(OwnCalls::EVENTS_MAX)).collect();
         let sent = tried.iter().map(|place| sent_later(events[*place].clone(), waited)).collect();
         let answered = calls.ingest(sent, WhenParked::Store, WAIT_MAX.saturating_sub(waited).max(TRY_MIN)).await;

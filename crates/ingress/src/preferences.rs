@@ -163,7 +163,8 @@ impl CustomerPreferences {
         let is_gone = self.calls.customer(&named.customer, FIRST_LOOK_MAX).await.is_ok_and(|known| known.id.is_none());
         // First, so that it holds even if the customer's shard does not answer.
         self.tell_list(named.address.clone(), named, wish, &[], is_gone).await?;
-        let (mut rounds, mut salt) = (0, String::new());
+        let mut rounds = 0;
+        let mut salt = String::new();
         loop {
             let known = self.customer(named, end).await?;
             let mut in_effect = self.in_effect(named, &known).await?;
@@ -190,7 +191,8 @@ impl CustomerPreferences {
             }
             if rejection.is_some() || answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))) {
                 self.count(named, wish).await;
-                let (at, source) = (self.clock.now(), source(wish));
+                let at = self.clock.now();
+                let source = source(wish);
                 in_effect.extend(missing.into_iter().map(|(topic, value)| (topic, Stated::new(value, at, source))));
                 return Ok(self.shown(named, &known, &in_effect));
             }
@@ -200,7 +202,8 @@ impl CustomerPreferences {
                 return Err(unavailable("the customer's preference changes did not take effect"));
             } else {
                 // It was made before, and taken back within the same instant, as may be while customer time stands still.
-                (rounds, salt) = (rounds + 1, self.salt());
+                rounds = rounds + 1;
+                salt = self.salt();
             }
         }
     }
@@ -217,7 +220,8 @@ impl CustomerPreferences {
         known: &KnownCustomer,
         in_effect: &Statements,
     ) -> Vec<(TopicId, Subscription)> {
-        let (library, nothing) = (self.definitions.newest(), Statements::new());
+        let library = self.definitions.newest();
+        let nothing = Statements::new();
         let stated = match wish {
             Wish::Choose(chosen) if known.is_parked => {
                 let published =
@@ -246,7 +250,8 @@ impl CustomerPreferences {
     async fn count(&self, named: &Named, wish: &Wish) {
         let leaves = if let Wish::Choose(chosen) = wish { chosen.get(&named.topic) == Some(&false) } else { true };
         let Some(send) = named.send.filter(|_| leaves) else { return };
-        let (customer, detail) = (named.customer.clone(), source(wish).to_owned());
+        let customer = named.customer.clone();
+        let detail = source(wish).to_owned();
         let report = OutcomeReport { detail, ..OutcomeReport::new(customer, send, MessageStatus::Unsubscribed) };
         if let Err(error) = self.calls.report(report).await {
             tracing::warn!(%error, "cannot attribute an unsubscribe to its message");

@@ -67,7 +67,8 @@ pub(crate) async fn take_reply(
     message: &SentMessage,
     reply: &Event,
 ) -> Result<bool, OwnCallError> {
-    let (id, reply) = (&reply.message_id, reply.properties.text("text").unwrap_or_default());
+    let id = &reply.message_id;
+    let reply = reply.properties.text("text").unwrap_or_default();
     if reply.trim_start().starts_with(|first: char| first.is_ascii_digit())
         && let Some(question) = question_of(definitions, message).await?
         && let Some(answer) = question.answer_in(reply)

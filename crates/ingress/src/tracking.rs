@@ -55,7 +55,8 @@ impl Tracker for LinkTracker {
         let (send, texts) = contents.split_first_chunk()?;
         // Ids hold no control characters.
         let mut texts = str::from_utf8(texts).ok()?.splitn(3, '\0');
-        let (customer, purpose): (CustomerId, PurposeId) = (texts.next()?.parse().ok()?, texts.next()?.parse().ok()?);
+        let customer: CustomerId = texts.next()?.parse().ok()?;
+        let purpose: PurposeId = texts.next()?.parse().ok()?;
         let page = texts.next()?;
         let (status, followed) = match page {
             "" => (MessageStatus::Opened, Followed::Image),

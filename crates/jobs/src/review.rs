@@ -79,8 +79,8 @@ impl Reviewer {
     /// Gives the proposals that it has added, newest first.
     pub async fn review(&self, backend: &dyn Backend, deadline: Deadline) -> Result<Vec<pb::Proposal>, Failure> {
         let _alone = self.reviewing.lock().await;
-        let (base_version, known) =
-            (self.customers.definitions.version().0, self.customers.definitions.proposals().await?);
+        let base_version = self.customers.definitions.version().0;
+        let known = self.customers.definitions.proposals().await?;
         let evidence = backend.evidence(deadline).await?;
         let mut found = findings::find(&evidence.journeys, &evidence.held_back, &self.customers.calendar());
         self.withdraw(&known, &found).await?;

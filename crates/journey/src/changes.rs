@@ -61,7 +61,8 @@ pub fn excludes(text: &str, segment: &str) -> bool {
 
 /// The `text` of a journey that no longer admits the members of a segment.
 pub fn exclude(text: &str, segment: &str) -> Result<String, NotEditable> {
-    let (path, excluded) = (Path::root().field("audience"), json!({"not": {"segment": segment}}));
+    let path = Path::root().field("audience");
+    let excluded = json!({"not": {"segment": segment}});
     match edit::get(text, &path) {
         None => edit::set(text, &path, &excluded),
         Some(audience) => edit::set(text, &path, &json!({"all": [audience, excluded]})),

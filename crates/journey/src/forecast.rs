@@ -89,7 +89,8 @@ impl Forecast {
 
 /// Follows every way through the steps, for at most `limit` seconds. A wait whose length the document does not fix takes no time.
 fn offsets(journey: &Journey, limit: i64) -> BTreeSet<i64> {
-    let (mut visited, mut pending) = (BTreeSet::new(), BTreeSet::from([(0, Journey::FIRST_STEP)]));
+    let mut visited = BTreeSet::new();
+    let mut pending = BTreeSet::from([(0, Journey::FIRST_STEP)]);
     let mut offsets = BTreeSet::new();
     while let Some((elapsed, index)) = pending.pop_first().filter(|_| visited.len() < VISITS_MAX) {
         let Some(step) = journey.step(index).filter(|_| elapsed <= limit && visited.insert((elapsed, index))) else {

@@ -200,7 +200,8 @@ impl Library {
     ) -> impl Iterator<Item = (DefinitionsVersion, &'l Arc<Journey>)> {
         std::iter::from_fn(move || {
             let at = Some(version).filter(|at| *at > after)?;
-            let (form, since) = (self.version(at)?.journeys.get(journey)?, self.since(journey, at));
+            let form = self.version(at)?.journeys.get(journey)?;
+            let since = self.since(journey, at);
             version = DefinitionsVersion(since.0.saturating_sub(1));
             (since > after).then_some((since, form))
         })

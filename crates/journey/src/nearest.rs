@@ -11,7 +11,8 @@ pub fn nearest<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
 /// Long names are not compared.
 pub fn edits(left: &str, right: &str) -> usize {
     const LETTERS_MAX: usize = 64;
-    let (left, right): (Vec<char>, Vec<char>) = (left.chars().collect(), right.chars().collect());
+    let left: Vec<char> = left.chars().collect();
+    let right: Vec<char> = right.chars().collect();
     if left.len().max(right.len()) > LETTERS_MAX {
         return usize::MAX / 3;
     }

@@ -50,10 +50,12 @@ impl Recommender {
         });
         let mut events: Vec<_> = events.collect();
         events.sort_by_key(|(event, _)| std::cmp::Reverse((event.occurred_at, event.number)));
-        let (mut basket, mut known, recent) =
-            (Basket::default(), BTreeSet::new(), before(jiff::Span::new().days(RECENT_DAYS).into()));
+        let mut basket = Basket::default();
+        let mut known = BTreeSet::new();
+        let recent = before(jiff::Span::new().days(RECENT_DAYS).into());
         for (event, path) in events {
-            let (mut items, is_latest) = (path.texts(&event.properties), basket.items.is_empty());
+            let mut items = path.texts(&event.properties);
+            let is_latest = basket.items.is_empty();
             basket.newest.retain(|id| !items.contains(id));
             items.retain(|id| ItemId::new(id).is_ok() && known.len() < OWN_MAX && known.insert(id.clone()));
             basket.recent += if event.occurred_at > recent { items.len() } else { 0 };

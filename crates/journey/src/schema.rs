@@ -99,7 +99,8 @@ pub(crate) fn allow_shorthand(schema: &mut Schema) {
     let Some(Value::Array(forms)) = schema.get_mut("oneOf") else { return };
     let shorthand = |form: &Value| {
         let name = form["required"][0].as_str()?;
-        let (title, description) = (format!("`{name} ID`"), format!("Short for `{{{name}: ID}}`."));
+        let title = format!("`{name} ID`");
+        let description = format!("Short for `{{{name}: ID}}`.");
         Some(json!({"title": title, "description": description, "type": "string", "pattern": format!("^{name} ")}))
     };
     let shorthands: Vec<_> = forms.iter().filter_map(shorthand).collect();

@@ -79,7 +79,8 @@ impl ListSync {
         }
         let traits = profile.trusted().traits;
         let customer = [("id".to_owned(), id.as_str().into()), ("traits".to_owned(), Value::Map(traits.clone()))];
-        let (customer, mut budget) = (Value::Map(Fields::from_iter(customer)), Budget::new(STEPS_MAX));
+        let customer = Value::Map(Fields::from_iter(customer));
+        let mut budget = Budget::new(STEPS_MAX);
         let evaluate = |(name, formula): &(String, Formula)| {
             let value = formula.evaluate(&[&customer], &mut budget).ok()?.into_owned();
             (value != Value::Null).then(|| (name.clone(), value))

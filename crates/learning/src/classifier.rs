@@ -124,7 +124,8 @@ impl Classifier {
 
     /// The words whose features add most to the margin of a label.
     fn reasons(&self, label: usize, words: &[String], vector: &[(u32, f32)]) -> Vec<String> {
-        let (mut sums, mut all) = (BTreeMap::<&String, f32>::new(), occurrences(words));
+        let mut sums = BTreeMap::<&String, f32>::new();
+        let mut all = occurrences(words);
         all.sort_unstable();
         for same in all.chunk_by(|one, other| one.0 == other.0) {
             let Some(feature) = self.vocabulary.find(same[0].0) else { continue };

@@ -118,7 +118,8 @@ impl Counts {
         history.hours.iter().for_each(|hour| self.hours[hour % HOURS] += 1);
         for (channel, is_hit) in &history.messages {
             let (hits, sent) = self.channels.entry(channel.clone()).or_default();
-            (*hits, *sent) = (*hits + u64::from(*is_hit), *sent + 1);
+            *hits = *hits + u64::from(*is_hit);
+            *sent = *sent + 1;
         }
     }
 

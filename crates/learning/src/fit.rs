@@ -98,7 +98,8 @@ impl Quality {
     /// From the sums of the fit and of the baseline over the cases. `None` without cases.
     pub(crate) fn of(metric: &str, baseline_method: &str, [fit, baseline]: [f64; 2], cases: u64) -> Option<Self> {
         let mean = |sum: f64| crate::rounded(sum / crate::real(cases));
-        let (metric, baseline_method) = (metric.to_owned(), baseline_method.to_owned());
+        let metric = metric.to_owned();
+        let baseline_method = baseline_method.to_owned();
         (cases > 0).then(|| Self { metric, fit: mean(fit), baseline: mean(baseline), baseline_method, cases })
     }
 }

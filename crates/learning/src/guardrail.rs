@@ -41,13 +41,15 @@ pub struct Stop {
 impl Guardrail {
     /// The stop of a variant if `count` of its `sent` messages are surely too many.
     pub fn stop(self, variant: &str, count: u64, sent: u64) -> Option<Stop> {
-        let (hits, misses) = (real(count.min(sent)), real(sent.saturating_sub(count)));
+        let hits = real(count.min(sent));
+        let misses = real(sent.saturating_sub(count));
         // The alternatives are centred on about twice the limit.
         let spread = (0.5 / self.limit).max(1.0);
         let mixture = ln_beta(1.0 + hits, spread + misses) - ln_beta(1.0, spread);
         let at_limit = hits * self.limit.ln() + misses * (-self.limit).ln_1p();
         let is_exceeded = hits > self.limit * real(sent) && mixture - at_limit > -ALPHA.ln();
-        let (variant, limit) = (variant.to_owned(), self.millionths());
+        let variant = variant.to_owned();
+        let limit = self.millionths();
         is_exceeded.then_some(Stop { variant, status: self.status, limit, count, sent })
     }
 
@@ -66,7 +68,8 @@ impl Stop {
     /// Why the variant was stopped, such as `30 of 1000 messages (3.00%) were reported as unsubscribed, and the limit is 0.5%`.
     pub fn reason(&self) -> String {
         let Self { status, limit, count, sent, .. } = self;
-        let (rate, limit) = (100.0 * real(*count) / real(*sent), f64::from(*limit) / 1e4);
+        let rate = 100.0 * real(*count) / real(*sent);
+        let limit = f64::from(*limit) / 1e4;
         format!("{count} of {sent} messages ({rate:.2}%) were reported as {}, and the limit is {limit}%", status.name())
     }
 }

@@ -76,7 +76,9 @@ impl Recommender {
             basket.items.retain(|id| !basket.newest.contains(id));
             basket.recent = basket.recent.saturating_sub(basket.newest.len());
         }
-        let (tried, mut hits, mut cases) = (Self::of(&earlier), [0.0; 2], 0);
+        let tried = Self::of(&earlier);
+        let mut hits = [0.0; 2];
+        let mut cases = 0;
         for basket in earlier.iter().step_by(TEST_ONE_IN).filter(|it| !it.items.is_empty() && !it.newest.is_empty()) {
             let is_hit = |picks: Vec<Pick<'_>>| picks.iter().any(|pick| basket.newest.iter().any(|id| id == pick.id));
             hits[0] += f64::from(is_hit(tried.for_customer(&basket.items, TESTED)));

@@ -69,7 +69,8 @@ pub fn learn(patterns: &[Pattern], names: &[&str], digest: &str, previous: Optio
         return None;
     }
     let (test, training): (Vec<_>, Vec<_>) = patterns.iter().partition(|pattern| pattern.is_test);
-    let (tried, fit) = (ScoreFit::of(&training, names, digest), ScoreFit::of(patterns, names, digest));
+    let tried = ScoreFit::of(&training, names, digest);
+    let fit = ScoreFit::of(patterns, names, digest);
     let mean = |among: &[Pattern], of: &dyn Fn(u64) -> f64| {
         among.iter().map(|it| real(it.customers) * of(it.signals)).sum::<f64>() / real(totals(among).0.max(1))
     };
@@ -141,12 +142,15 @@ fn ranking(fit: &ScoreFit, training: &[Pattern], test: &[Pattern]) -> Quality {
 fn auc(patterns: &[Pattern], rank: impl Fn(u64) -> f64) -> f64 {
     let mut ranked: Vec<_> = patterns.iter().map(|it| (rank(it.signals), it)).collect();
     ranked.sort_by(|one, other| one.0.total_cmp(&other.0));
-    let (mut wins, mut with, mut without) = (0.0, 0.0, 0.0);
+    let mut wins = 0.0;
+    let mut with = 0.0;
+    let mut without = 0.0;
     for tie in ranked.chunk_by(|one, other| one.0.total_cmp(&other.0).is_eq()) {
         let outcomes: f64 = tie.iter().map(|(_, it)| real(it.outcomes)).sum();
         let others: f64 = tie.iter().map(|(_, it)| real(it.customers - it.outcomes)).sum();
         wins += outcomes * (without + others / 2.0);
-        (with, without) = (with + outcomes, without + others);
+        with = with + outcomes;
+        without = without + others;
     }
     if with * without > 0.0 { wins / (with * without) } else { 0.5 }
 }

@@ -89,7 +89,8 @@ pub fn learn(
     if goals < GOALS_MIN || running.iter().any(|variant| total(*variant, |tally| tally.units) < UNITS_MIN) {
         return None;
     }
-    let (means, errors) = (means(periods, variants.len()), standard_errors(periods, variants.len()));
+    let means = means(periods, variants.len());
+    let errors = standard_errors(periods, variants.len());
     let chances = chances_of_being_best(&running.iter().map(|it| (means[*it], errors[*it])).collect::<Vec<_>>());
     let rest = 1.0 - floor * real(running.len() as u64);
     let weight = |(index, (variant, _)): (usize, &(&str, bool))| {
@@ -110,7 +111,8 @@ pub fn learn(
 /// What learned weights have achieved in these periods, beside what the `fixed` weights would have. The weights of a period were chosen
 /// before its outcomes were known. Periods in which some variant had no participant cannot be compared.
 pub fn quality(periods: &[&Period], fixed: &[f64], metric: &str) -> Option<Quality> {
-    let (mut sums, mut cases) = ([0.0; 2], 0);
+    let mut sums = [0.0; 2];
+    let mut cases = 0;
     for period in periods.iter().filter(|period| period.iter().all(|tally| tally.units > 0)) {
         let units: u64 = period.iter().map(|tally| tally.units).sum();
         for (tally, weight) in period.iter().zip(fixed) {
@@ -134,7 +136,8 @@ fn means(periods: &[&Period], variants: usize) -> Vec<f64> {
     let add = |(sum, units): (f64, u64), (tally, known): (&Tally, &f64)| {
         (sum + tally.net() - real(tally.units) * known, units + tally.units)
     };
-    let (mut effects, mut levels) = (vec![0.0; variants], Vec::new());
+    let mut effects = vec![0.0; variants];
+    let mut levels = Vec::new();
     for _ in 0..ROUNDS_MAX {
         levels = periods.iter().map(|period| ratio(period.iter().zip(&effects).fold((0.0, 0), add))).collect();
         let effect = |variant| ratio(periods.iter().map(|period| &period[variant]).zip(&levels).fold((0.0, 0), add));

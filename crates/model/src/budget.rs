@@ -94,7 +94,8 @@ mod tests {
 
     #[test]
     fn periods_follow_the_calendar_of_the_zone() {
-        let (zone, at) = (crate::time::zone("Europe/Berlin").unwrap(), "2024-12-31T23:30:00Z".parse().unwrap());
+        let zone = crate::time::zone("Europe/Berlin").unwrap();
+        let at = "2024-12-31T23:30:00Z".parse().unwrap();
         let check = |per, name: &str, end: Option<&str>| {
             let budget = Budget { amount: Money(1), per };
             assert_eq!(budget.account(&"a".parse().unwrap(), at, &zone).period, name);

@@ -135,7 +135,8 @@ impl Tombstone {
         if older.erased_at == newer.erased_at {
             newer.allowed = newer.allowed.or(older.allowed);
             if older.suppressed_at > newer.suppressed_at {
-                (newer.suppressed_at, newer.addresses) = (older.suppressed_at, older.addresses);
+                newer.suppressed_at = older.suppressed_at;
+                newer.addresses = older.addresses;
             }
             newer.kept.add(&older.kept);
         }

@@ -138,7 +138,8 @@ mod tests {
 
     #[test]
     fn a_flood_of_unique_names_keeps_the_set_bounded_and_spares_recurring_names() {
-        let (mut names, at) = (EventNames::default(), |second| Timestamp::from_second(second).unwrap());
+        let mut names = EventNames::default();
+        let at = |second| Timestamp::from_second(second).unwrap();
         for total in [Value::Int(7), Value::from("7")] {
             names.count("Paid", &Packed::from_iter([("total".to_owned(), total)]), &Packed::default(), at(1));
         }

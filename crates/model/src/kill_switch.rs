@@ -90,7 +90,8 @@ mod tests {
         let hold = |until| {
             Some(Pause { by: "ada".parse().unwrap(), reason: "price".to_owned(), since: at(0), until: Some(at(until)) })
         };
-        let (journey, channel) = (Scope::Journey("a".parse().unwrap()), Scope::Channel("email".parse().unwrap()));
+        let journey = Scope::Journey("a".parse().unwrap());
+        let channel = Scope::Channel("email".parse().unwrap());
         let mut switches = KillSwitches::default();
         assert!(switches.set(&journey, hold(100), at(0)) && switches.set(&channel, hold(50), at(0)));
         assert!(switches.set(&journey, hold(200), at(10)));

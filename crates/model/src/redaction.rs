@@ -72,7 +72,8 @@ pub fn renamed(text: &str, word: &str, other: &str) -> String {
     let mut clean = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(start) = (!word.is_empty()).then(|| rest.find(word)).flatten() {
-        let (before, after) = (&rest[..start], &rest[start + word.len()..]);
+        let before = &rest[..start];
+        let after = &rest[start + word.len()..];
         let joins = |c: Option<char>| c.is_some_and(char::is_alphanumeric);
         clean.push_str(before);
         let is_part = joins(before.chars().next_back().or(clean.chars().next_back())) || joins(after.chars().next());

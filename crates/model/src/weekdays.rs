@@ -58,7 +58,8 @@ impl Weekdays {
         let unknown = || ParseWeekdaysError { text: text.to_owned() };
         let day = |name: &str| NAMES.iter().find(|(known, _)| *known == name.trim()).map(|(_, day)| *day);
         let (first, last) = text.split_once("..").unwrap_or((text, text));
-        let (first, last) = (day(first).ok_or_else(unknown)?, day(last).ok_or_else(unknown)?);
+        let first = day(first).ok_or_else(unknown)?;
+        let last = day(last).ok_or_else(unknown)?;
         let after_first = first.cycle_forward().take_while(|day| *day != last).take(NAMES.len());
         Ok(after_first.fold(self, Self::with).with(first).with(last))
     }

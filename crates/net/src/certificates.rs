@@ -152,7 +152,9 @@ impl CertificateFiles {
 impl Loaded {
     fn of(from: [Pem; 3], host: Option<&str>) -> Result<Self, TlsError> {
         let [certificate, key, authority] = &from;
-        let (chain, secret, roots) = (certificate.certificates()?, key.key()?, Arc::new(authority.authorities()?));
+        let chain = certificate.certificates()?;
+        let secret = key.key()?;
+        let roots = Arc::new(authority.authorities()?);
         let provider = Arc::new(default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider)).build();
         let verifier = verifier.map_err(|error| authority.wrong(error))?;
@@ -196,7 +198,8 @@ impl Chain {
 
     /// Whether it names the host of `host:port`.
     pub fn names(&self, address: &str) -> bool {
-        let (name, leaf) = (ServerName::try_from(host_of(address)), ParsedCertificate::try_from(&self.leaf));
+        let name = ServerName::try_from(host_of(address));
+        let leaf = ParsedCertificate::try_from(&self.leaf);
         name.is_ok_and(|name| leaf.is_ok_and(|leaf| verify_server_name(&leaf, &name).is_ok()))
     }
 

@@ -70,7 +70,9 @@ impl Origin {
 
 impl Connection {
     pub(crate) fn new(stream: impl Stream, origin: Origin) -> Self {
-        let (stream, origin, next_review) = (Box::new(stream), Arc::new(origin), Box::pin(sleep(REVIEW_EVERY)));
+        let stream = Box::new(stream);
+        let origin = Arc::new(origin);
+        let next_review = Box::pin(sleep(REVIEW_EVERY));
         Self { stream, origin, reviews: Vec::new(), next_review, ended: None, place: None }
     }
 

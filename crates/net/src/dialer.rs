@@ -173,8 +173,9 @@ impl Service<Uri> for Connector {
 
     fn call(&mut self, uri: Uri) -> Self::Future {
         let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
-        let (address, dialer, within) =
-            (format!("{}:{port}", uri.host().unwrap_or_default()), self.dialer.clone(), self.within);
+        let address = format!("{}:{port}", uri.host().unwrap_or_default());
+        let dialer = self.dialer.clone();
+        let within = self.within;
         Box::pin(async move { Ok(TokioIo::new(tokio::time::timeout(within, dialer.dial(&address)).await??)) })
     }
 }

@@ -66,14 +66,17 @@ impl Listening {
         let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
-        let (local, listener) = (socket.local_addr()?, socket.listen(BACKLOG)?);
+        let local = socket.local_addr()?;
+        let listener = socket.listen(BACKLOG)?;
         let places = Arc::new(Semaphore::new(self.connections_max + SURPLUS_MAX));
         let port = Port { listener, listening: self, places, greetings: JoinSet::new() };
         Ok((unfold(port, |mut port| async move { Some((port.next().await, port)) }).boxed(), local))
     }
 
     async fn greet(self, stream: TcpStream, origin: Origin, place: OwnedSemaphorePermit) -> Option<Connection> {
-        let (from, came, places) = (origin.address, Instant::now(), Arc::clone(place.semaphore()));
+        let from = origin.address;
+        let came = Instant::now();
+        let places = Arc::clone(place.semaphore());
         let is_in_the_way = move || places.available_permits() < SURPLUS_MAX && came.elapsed() >= STRANGER_MAX;
         let has_had_its_time = async {
             while came.elapsed() < self.greeting_max && !is_in_the_way() {

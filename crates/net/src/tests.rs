@@ -85,7 +85,8 @@ async fn ends(mut connection: Connection) {
 
 #[test]
 fn files_that_no_node_would_accept_are_refused_with_the_cause() {
-    let (ours, folder) = (authority(), TempDir::new().unwrap());
+    let ours = authority();
+    let folder = TempDir::new().unwrap();
     let good = || issue(&ours, HOST, DAY);
     for (own, expected) in [
         (issue(&authority(), HOST, DAY), "not signed by a trusted CA"),
@@ -105,9 +106,11 @@ fn files_that_no_node_would_accept_are_refused_with_the_cause() {
 
 #[test]
 fn files_are_read_as_editors_save_them_and_count_as_a_whole() {
-    let (ours, folder) = (authority(), TempDir::new().unwrap());
+    let ours = authority();
+    let folder = TempDir::new().unwrap();
     let saved = |text: &str| format!("\u{feff}{}", text.trim().replace('\n', "\r\n"));
-    let (old, new) = (issue(&ours, HOST, DAY), issue(&ours, HOST, 3 * DAY));
+    let old = issue(&ours, HOST, DAY);
+    let new = issue(&ours, HOST, 3 * DAY);
     let joined = [authority().certificate.trim(), &ours.certificate].concat();
     let files = files(&folder, &saved(&old.certificate), &saved(&old.key), &saved(&joined));
     let certificates = Certificates::load(files.clone()).unwrap();
@@ -121,7 +124,8 @@ fn files_are_read_as_editors_save_them_and_count_as_a_whole() {
 
 #[tokio::test]
 async fn a_port_takes_plain_text_and_its_own_nodes_and_no_foreign_ones() {
-    let (ours, theirs) = (authority(), authority());
+    let ours = authority();
+    let theirs = authority();
     let own = node(&issue(&ours, HOST, DAY), &ours.certificate);
     let (address, _) = echo(Some(Arc::clone(&own)), 9);
     assert_eq!(talk(Dialer::Plain, address).await.unwrap().origin().transport, Transport::Plain);
@@ -135,7 +139,8 @@ async fn a_port_takes_plain_text_and_its_own_nodes_and_no_foreign_ones() {
 async fn the_end_of_a_certificate_ends_its_connections_in_both_directions() {
     let ours = authority();
     let [lasting, ending] = [DAY, 4].map(|seconds| node(&issue(&ours, HOST, seconds), &ours.certificate));
-    let (at_lasting, at_ending) = (echo(Some(Arc::clone(&lasting)), 9).0, echo(Some(Arc::clone(&ending)), 9).0);
+    let at_lasting = echo(Some(Arc::clone(&lasting)), 9).0;
+    let at_ending = echo(Some(Arc::clone(&ending)), 9).0;
     // A caller that does not hang up by itself.
     let calls = talk(Dialer::Tls(Trust(ending.client())), at_lasting).await.unwrap();
     let is_called = talk(peer(&lasting, HOST), at_ending).await.unwrap();
@@ -147,7 +152,8 @@ async fn the_end_of_a_certificate_ends_its_connections_in_both_directions() {
 
 #[tokio::test]
 async fn a_node_whose_certificate_has_ended_leaves_the_connections_of_its_earlier_one() {
-    let (ours, folder) = (authority(), TempDir::new().unwrap());
+    let ours = authority();
+    let folder = TempDir::new().unwrap();
     let put = |own: Issued| files(&folder, &own.certificate, &own.key, &ours.certificate);
     let caller = Certificates::load(put(issue(&ours, HOST, DAY))).unwrap();
     let (address, _) = echo(Some(node(&issue(&ours, HOST, DAY), &ours.certificate)), 9);
@@ -159,7 +165,8 @@ async fn a_node_whose_certificate_has_ended_leaves_the_connections_of_its_earlie
 
 #[tokio::test]
 async fn a_node_without_tls_is_called_in_plain_text_until_the_cluster_is_closed() {
-    let (ours, (address, _)) = (authority(), echo(None, 9));
+    let ours = authority();
+    let (address, _) = echo(None, 9);
     let tls = PeerTls { certificates: node(&issue(&ours, HOST, DAY), &ours.certificate), is_required: Arc::default() };
     let dialer = Dialer::Peer(tls.clone(), address.to_string());
     let plain = talk(dialer.clone(), address).await.unwrap();

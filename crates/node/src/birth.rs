@@ -55,7 +55,8 @@ pub(crate) async fn identity(
                 config.cluster.seeds.join(", "),
                 advice(&config.cluster)
             );
-            let (guard, obstacle) = (waiting::guard(config, certificates), Obstacle { reason: "no_cluster", detail });
+            let guard = waiting::guard(config, certificates);
+            let obstacle = Obstacle { reason: "no_cluster", detail };
             Box::pin(waiting::alive(config, &guard, obstacle, async { Ok(join(config, certificates).await?) })).await
         }
         Birth::AsConfigured => Box::pin(waiting::founded(config, &waiting::guard(config, certificates))).await,

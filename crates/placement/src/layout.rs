@@ -83,7 +83,8 @@ impl Layout {
     pub fn without(&self, lost: &BTreeSet<NodeId>) -> Self {
         let mut layout = self.clone();
         for (_, place) in layout.nodes.iter_mut().filter(|(node, _)| lost.contains(node)) {
-            (place.takes_replicas, place.may_lead) = (false, false);
+            place.takes_replicas = false;
+            place.may_lead = false;
         }
         layout
     }

@@ -201,7 +201,8 @@ pub enum Next {
 /// What an operation needs next, before its group has the members that it wants. `no_successor`: a transfer of leadership was tried for a
 /// while, and no voter could take over; then the leader is voted out and steps down by itself, which costs an election.
 pub fn next(operation: &Operation, seen: &Seen, no_successor: bool) -> Next {
-    let (from, to) = (operation.from, operation.to.replica);
+    let from = operation.from;
+    let to = operation.to.replica;
     let wanted = || {
         let mut voters = seen.voters.clone();
         if let Some(from) = from {

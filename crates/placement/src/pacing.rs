@@ -139,7 +139,8 @@ mod tests {
 
     #[test]
     fn whoever_is_chosen_to_lead_does_not_wait() {
-        let (mut pacing, chosen) = (Pacing::default(), Some(ReplicaId(2)));
+        let mut pacing = Pacing::default();
+        let chosen = Some(ReplicaId(2));
         assert!(!pacing.may_transfer(ShardId(0), PREFERRED, None, at(0)), "the preferred leader leads");
         pacing.transferred(Some(warm(8_000)), at(0));
         let cold = Some(WarmStandby { active: 8_000, cached: 0, unread: Some(8_000) });

@@ -65,7 +65,8 @@ impl Replies {
         // `Ada <ada@example.org>`
         let from = from.rsplit_once('<').map_or(from.as_str(), |(_, address)| address.trim_end().trim_end_matches('>'));
         let [body, headers, reference, item] = values;
-        let (written, at) = (self.text(&values), time(self.at.as_ref(), &values));
+        let written = self.text(&values);
+        let at = time(self.at.as_ref(), &values);
         let word = Value::String(written.trim().to_lowercase());
         // Sender, time and text may come from outside the item.
         let contents = || format!("{item}\n{from}\n{}\n{written}", text(&self.at).unwrap_or_default());

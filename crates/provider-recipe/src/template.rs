@@ -32,7 +32,8 @@ enum Piece {
 impl Text {
     /// The error says what to write.
     pub(crate) fn compile(source: &str, variables: &[&str]) -> Result<Self, String> {
-        let (mut pieces, mut rest) = (Vec::new(), source);
+        let mut pieces = Vec::new();
+        let mut rest = source;
         while let Some((before, opened)) = rest.split_once("{{") {
             let end = closing(opened)
                 .ok_or("has a `{{` without a closing `}}`: expected a placeholder such as `{{ to }}`")?;
@@ -79,7 +80,9 @@ impl Text {
 
 /// Where the `}}` stands that ends an expression, which may have braces and texts of its own.
 fn closing(opened: &str) -> Option<usize> {
-    let (mut depth, mut quote, mut is_escaped) = (0_usize, None, false);
+    let mut depth = 0_usize;
+    let mut quote = None;
+    let mut is_escaped = false;
     for (at, letter) in opened.char_indices() {
         match (quote, letter) {
             (Some(_), _) if is_escaped => is_escaped = false,

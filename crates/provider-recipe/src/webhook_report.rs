@@ -77,7 +77,8 @@ pub(crate) struct OriginFields {
 
 impl OriginFields {
     fn read(&self, values: &[&Value]) -> Origin {
-        let (named, mut recipients) = (self.recipient.iter().find_map(|field| field.value(values)), Vec::new());
+        let named = self.recipient.iter().find_map(|field| field.value(values));
+        let mut recipients = Vec::new();
         flatten(named.as_deref().unwrap_or(&Value::Null), &mut recipients);
         Origin {
             recipients: recipients.into_iter().filter_map(Value::as_str).map(str::to_owned).collect(),
@@ -140,7 +141,8 @@ impl Outcomes {
     fn news(&self, webhook: &Webhook<'_>, trust: Trust) -> Result<WebhookReport, Disbelief> {
         let body = webhook.body().map_err(Disbelief::Unreadable)?;
         let headers = webhook.signed.headers.iter().map(|(name, text)| (name.clone(), Value::from(text.as_str())));
-        let (headers, reference) = (Value::Map(headers.collect()), webhook.reference.map_or(Value::Null, Value::from));
+        let headers = Value::Map(headers.collect());
+        let reference = webhook.reference.map_or(Value::Null, Value::from);
         let mut news = WebhookReport::default();
         for item in self.each.items(&body) {
             let values = [&body, &headers, &reference, &*item];

@@ -145,7 +145,8 @@ impl Provider for CallProvider {
             };
             match prepared.headers(Trace::current().headers()).send().await {
                 Ok(response) => {
-                    let (status, headers) = (response.status().as_u16(), response.headers().clone());
+                    let status = response.status().as_u16();
+                    let headers = response.headers().clone();
                     let body = match read_whole(response, ANSWER_BYTES_MAX).await {
                         Ok(body) => body,
                         Err(error) => return lost(&error),

@@ -79,9 +79,10 @@ impl ProviderCourier {
         clock: Arc<dyn Clock>,
     ) -> Result<Arc<Self>, UnknownProvider> {
         let served = |ProviderConfig { provider, gate, is_rate_shared, secrets }| {
-            let (secrets, rate_of_cluster) =
-                (Secrets::new(&secrets), is_rate_shared.then(|| (gate.rate, Mutex::default())));
-            let (urgent, line) = (Semaphore::new(1), Semaphore::new(1));
+            let secrets = Secrets::new(&secrets);
+            let rate_of_cluster = is_rate_shared.then(|| (gate.rate, Mutex::default()));
+            let urgent = Semaphore::new(1);
+            let line = Semaphore::new(1);
             (Served { provider, secrets, rate_of_cluster, urgent, line, activity: Mutex::default() }, gate)
         };
         let (providers, gates): (Vec<_>, Vec<_>) = providers.into_iter().map(served).unzip();
@@ -204,7 +205,8 @@ impl ProviderCourier {
             Ok(order) => order,
             Err(reason) => return Obstacle { provider: None, reason },
         };
-        let (gates, name) = (self.gates(), |place: &usize| self.providers[*place].provider.name());
+        let gates = self.gates();
+        let name = |place: &usize| self.providers[*place].provider.name();
         let working = order.iter().find(|place| !gates.all()[**place].is_broken());
         let reason = match working {
             Some(place) if gates.all()[*place].is_busy() => "the provider is at its concurrency limit".to_owned(),

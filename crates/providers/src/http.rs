@@ -151,7 +151,8 @@ impl HttpProvider {
 
     /// Makes one attempt, and tells all of it but the secrets.
     pub async fn exchange(&self, delivery: &Delivery) -> Exchange {
-        let (mut transcript, secrets) = (Transcript::default(), Secrets::new(&self.secrets()));
+        let mut transcript = Transcript::default();
+        let secrets = Secrets::new(&self.secrets());
         let outcome = self.attempt(delivery, Some(&mut transcript)).await.unwrap_or_else(|ended| ended);
         let erase = |text: Option<String>| text.map(|text| secrets.erase(&text));
         Exchange {
@@ -191,7 +192,8 @@ impl HttpProvider {
                 outcome => outcome,
             },
         })?;
-        let (status, headers) = (response.status(), response.headers().clone());
+        let status = response.status();
+        let headers = response.headers().clone();
         let mut body = String::from_utf8_lossy(&read_bounded(response, ANSWER_BYTES_MAX).await).into_owned();
         if let Some(token) = credential {
             body = body.replace(&*token, HIDDEN);

@@ -60,7 +60,8 @@ pub(crate) fn message(message: &Rendered) -> Json {
 /// Emails without any keep the fields that receivers have always had.
 fn with_extras(extras: &Extras, mut email: Json) -> Json {
     if *extras != Extras::default() {
-        (email["cc"], email["bcc"]) = (json!(extras.cc), json!(extras.bcc));
+        email["cc"] = json!(extras.cc);
+        email["bcc"] = json!(extras.bcc);
         email["headers"] = extras.headers.iter().cloned().collect();
         email["attachments"] = extras.attachments.iter().map(|file| json(&attachment(file))).collect();
     }

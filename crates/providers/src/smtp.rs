@@ -123,7 +123,9 @@ impl SmtpProvider {
                     .map_err(|source| SmtpConfigError::Tls { host: config.host.clone(), source })?,
             ),
         };
-        let (name, timeout, command_timeout) = (config.name.clone(), config.timeout, config.command_timeout());
+        let name = config.name.clone();
+        let timeout = config.timeout;
+        let command_timeout = config.command_timeout();
         let connections = Connections::new(config, from.email.domain(), tls);
         Ok(Self { name, from, timeout, command_timeout, connections })
     }

@@ -118,7 +118,8 @@ impl Provider for WebhookProvider {
             headers.extend(Trace::current().headers());
             match self.client.post(self.url.clone()).headers(headers).body(body).send().await {
                 Ok(response) => {
-                    let (status, headers) = (response.status().as_u16(), response.headers().clone());
+                    let status = response.status().as_u16();
+                    let headers = response.headers().clone();
                     let body = read_bounded(response, ANSWER_BYTES_MAX).await;
                     answer::outcome(status, &headers, &body, delivery.attempted_at)
                 }

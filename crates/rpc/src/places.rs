@@ -78,7 +78,8 @@ pub fn merge<I: Ord + Clone + Display + FromStr, T>(
     limit: usize,
 ) -> Result<Page<I, T>, AskError> {
     let unreadable = || AskError::internal("another node returned a malformed page");
-    let (mut items, mut ends) = (Vec::new(), Vec::new());
+    let mut items = Vec::new();
+    let mut ends = Vec::new();
     for (theirs, token) in pages {
         ends.extend(after::<I>(list, &token).map_err(|_| unreadable())?);
         for item in theirs {

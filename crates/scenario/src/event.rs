@@ -23,7 +23,9 @@ pub(crate) fn read(line: &Line, kind: EventKind, now: Timestamp, zone: &TimeZone
     let from = |text: &str| if text.starts_with(['+', '-']) { now } else { today };
     let instant = |name: &str| named(name).map(|text| moment::read(text, from(text), zone)).transpose();
     let id = named("@id").cloned().unwrap_or_else(|| format!("line-{}", line.number));
-    let (mut properties, mut context, mut traits) = (Fields::new(), Fields::new(), Fields::new());
+    let mut properties = Fields::new();
+    let mut context = Fields::new();
+    let mut traits = Fields::new();
     for (name, value) in line.named.iter().filter(|(name, _)| !OPTIONS.contains(&name.as_str())) {
         ensure!(!name.starts_with('@'), "unknown option `{name}`: expected one of {}", OPTIONS.join(", "));
         let json = serde_json::from_str(value).ok().filter(|_| !line.quoted.contains(name));

@@ -72,7 +72,8 @@ impl Line {
 
 /// Takes a word, a quoted string, or the text of a JSON list or object.
 fn token(rest: &mut &str, is_end: fn(char) -> bool) -> Result<String, String> {
-    let (mut string, mut end) = (None, rest.find(is_end).unwrap_or(rest.len()));
+    let mut string = None;
+    let mut end = rest.find(is_end).unwrap_or(rest.len());
     if rest.starts_with(['\'', '“', '„']) {
         return Err("unexpected quotation mark: write a string in straight double quotes".to_owned());
     }
@@ -80,7 +81,8 @@ fn token(rest: &mut &str, is_end: fn(char) -> bool) -> Result<String, String> {
         let mut json = serde_json::Deserializer::from_str(rest).into_iter::<serde_json::Value>();
         let value = json.next().and_then(Result::ok);
         let value = value.ok_or_else(|| format!("cannot read `{rest}`: expected a JSON string, list or object"))?;
-        (string, end) = (value.as_str().map(str::to_owned), json.byte_offset());
+        string = value.as_str().map(str::to_owned);
+        end = json.byte_offset();
     }
     let text;
     (text, *rest) = rest.split_at(end);

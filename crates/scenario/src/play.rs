@@ -133,7 +133,8 @@ impl<'s> Stage<'s> {
             checks_names: false,
         };
         if let Some(project) = &scenario.project {
-            (stage.documents, stage.shard.render) = (project.documents.clone(), Some(project.render));
+            stage.documents = project.documents.clone();
+            stage.shard.render = Some(project.render);
         }
         if let Some(source) = &scenario.documents {
             stage.lay(source)?;
@@ -297,7 +298,8 @@ impl<'s> Stage<'s> {
         let asks = |one: &&Enrolment| matches!(one.position.waiting, Waiting::Approval { .. }) && one.held.is_none();
         let waits = live.find(|enrolment| asks(enrolment) && enrolment.position.step.as_str() == step);
         let enrolment = waits.with_context(|| format!("no approval is waiting at step `{step}`"))?.id;
-        let (approved, reason) = (line.verb == "approve", reason.join(" "));
+        let approved = line.verb == "approve";
+        let reason = reason.join(" ");
         let confidence = thousandths(line.named.get("confidence").map_or(Ok(1.0), |confidence| confidence.parse())?);
         let choice = line.named.get("choice").map(|value| Choice { value: value.clone(), confidence });
         Ok(Command::Approve { enrolment, approved, by: Owner::new("operator")?, reason, choice })
@@ -314,7 +316,8 @@ impl<'s> Stage<'s> {
     }
 
     fn set_zone(&mut self, line: &Line) -> Result<()> {
-        let (name, start) = (line.phrase(), self.zone.to_datetime(self.at));
+        let name = line.phrase();
+        let start = self.zone.to_datetime(self.at);
         self.zone = baton_model::time::zone(&name)
             .with_context(|| format!("unknown time zone `{name}`: expected one such as Europe/Berlin"))?;
         self.shard.settings.fallback_zone = self.zone.clone();

@@ -180,7 +180,8 @@ impl Shard {
 
     /// Decides about a command and follows what was decided.
     pub fn decide(&mut self, command: Command) -> Result<Answer, String> {
-        let (before, counted_from) = (self.stored().sections, self.customer.before());
+        let before = self.stored().sections;
+        let counted_from = self.customer.before();
         let environment = Environment {
             library: &self.library,
             cluster: ClusterId(1),

@@ -22,12 +22,14 @@ pub(super) fn resend(shard: &Shard, line: &Line) -> Result<Command> {
 /// `retry bill`: the newest message of a step, or its last retry.
 pub(super) fn retry(shard: &Shard, line: &Line) -> Result<Command> {
     let step = line.words.first().context("write `retry bill`: a step")?;
-    let (sends, ledger) = (sends_of(&shard.customer, step), shard.customer.sections().ledger);
+    let sends = sends_of(&shard.customer, step);
+    let ledger = shard.customer.sections().ledger;
     let is_meant = |send: &&Send| line.words.get(1).is_none_or(|channel| send.kind.channel.as_str() == channel);
     let first = sends.iter().filter(is_meant).find(|send| !ledger.is_requested(send.id));
     let first = first.with_context(|| format!("step `{step}` sent nothing"))?;
     let send = ledger.last_retry(first.id).unwrap_or_else(|| first.clone());
-    let (carried, by) = (shard.carried(&send).map_err(|error| anyhow!(error))?, Owner::new("operator")?);
+    let carried = shard.carried(&send).map_err(|error| anyhow!(error))?;
+    let by = Owner::new("operator")?;
     Ok(Command::Resend { send: send.id, again: send.id.retry(), carried, by, reason: String::new() })
 }
 

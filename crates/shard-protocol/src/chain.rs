@@ -221,7 +221,8 @@ impl<T> Chain<T> {
 
     /// Ends the chain with its epoch. Gives what can be told now, and what is still to be heard of.
     pub fn end(self) -> (Vec<(T, Told)>, Past<T>) {
-        let (mut told, mut past) = (Vec::new(), Past::new());
+        let mut told = Vec::new();
+        let mut past = Past::new();
         let mut never_proposed = Vec::new();
         for InFlight { seq, own, riders, outcome, .. } in self.in_flight {
             past.wait_for(seq, own);
@@ -254,7 +255,8 @@ impl<T> Chain<T> {
     fn collect(&mut self) -> (Vec<T>, Vec<RowWrite>) {
         self.lingers_since = None;
         let candidates = self.waiting.iter().take(self.bounds.decisions_max);
-        let (mut own, mut bytes) = (Vec::with_capacity(candidates.len()), 0);
+        let mut own = Vec::with_capacity(candidates.len());
+        let mut bytes = 0;
         // The proposer may add a row of its own.
         let mut writes = Vec::with_capacity(candidates.map(|(rows, _)| rows.len()).sum::<usize>() + 1);
         while let Some((mut rows, item)) = self.waiting.pop_front() {

@@ -104,7 +104,10 @@ fn checked(fields: Fields) -> Result<Body, String> {
             )
         })
     });
-    let (version, id, source, _) = (version?, id?, source?, kind?);
+    let version = version?;
+    let id = id?;
+    let source = source?;
+    let _ = kind?;
     if version != "1.0" {
         return Err(format!("unsupported `specversion` `{version}`: send 1.0"));
     }

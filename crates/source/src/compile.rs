@@ -206,7 +206,8 @@ impl CompileContext {
     fn name(&mut self, path: &str, name: &str) -> Option<Name> {
         let is_path = |variable: &&str| name.strip_prefix(variable).is_some_and(|rest| rest.starts_with(['.', '[']));
         if ["body", "item", "headers"].iter().any(is_path) {
-            let (computed, literal) = (Value::from(name), Value::from(format!("'{name}'").as_str()));
+            let computed = Value::from(name);
+            let literal = Value::from(format!("'{name}'").as_str());
             self.fault(
                 path,
                 format!(
@@ -219,7 +220,8 @@ impl CompileContext {
     }
 
     fn way(&mut self, path: &str, place: usize, way: &TextOr<LookupDocument>) -> Option<LookupFormula> {
-        let (path, kinds) = (format!("{path}[{place}]"), [Kind::Text, Kind::Number]);
+        let path = format!("{path}[{place}]");
+        let kinds = [Kind::Text, Kind::Number];
         match way {
             TextOr::Text(id) => Some(LookupFormula { address: None, value: self.formula(&path, id, &kinds)? }),
             TextOr::Map(LookupDocument { r#trait, is }) => {

@@ -84,7 +84,8 @@ impl Customers {
 
     /// A draft is that customer's: the addresses that it states replace theirs, unless an earlier draft has a later time.
     pub fn note(&mut self, customer: &CustomerId, draft: &Draft) {
-        let (traits, at) = (&draft.event.traits, draft.event.timestamp.unwrap_or(Timestamp::MAX));
+        let traits = &draft.event.traits;
+        let at = draft.event.timestamp.unwrap_or(Timestamp::MAX);
         for kind in AddressKind::ALL.into_iter().filter(|kind| traits.contains_key(kind.name())) {
             let (held, since) = self.held.entry((customer.clone(), kind)).or_insert((None, Timestamp::MIN));
             if at < *since {
@@ -93,7 +94,8 @@ impl Customers {
             if let Some(holders) = held.as_ref().and_then(|old| self.holders.get_mut(old)) {
                 holders.remove(customer);
             }
-            (*held, *since) = (Address::in_traits(kind, traits), at);
+            *held = Address::in_traits(kind, traits);
+            *since = at;
             if let Some(holders) = held.as_ref().and_then(|new| self.holders.get_mut(new)) {
                 holders.insert(customer.clone());
             }

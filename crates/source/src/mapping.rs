@@ -71,7 +71,8 @@ impl Source {
     /// What a payload becomes in a cluster of that format.
     pub fn map(&self, payload: &Payload, format: Format) -> Result<Mapped, Unreadable> {
         let (headers, key) = headers_and_key(payload);
-        let (budget, lists) = (Budget::new(STEPS_MAX), BTreeMap::new());
+        let budget = Budget::new(STEPS_MAX);
+        let lists = BTreeMap::new();
         let mut walk =
             Walk { source: self, payload, format, budget, items: 0, gaps: 0, lists, mapped: Mapped::default() };
         for (in_batch, body) in self.bodies(payload).map_err(Unreadable)? {
@@ -88,7 +89,8 @@ impl Source {
     pub fn later_item(&self, payload: &Payload, place: &ItemPlace) -> Option<String> {
         place.in_batch.iter().chain(&place.items).find(|number| **number > 0)?;
         let body = self.bodies(payload).ok()?.nth(place.in_batch.unwrap_or(0))?.1.ok()?.value;
-        let ((headers, key), mut around) = (headers_and_key(payload), vec![body.clone()]);
+        let (headers, key) = headers_and_key(payload);
+        let mut around = vec![body.clone()];
         for (each, number) in self.each.iter().zip(&place.items) {
             let values: Vec<&Value> = [&body, &headers, &key].into_iter().chain(&around).collect();
             let list = each.evaluate(&values, &mut Budget::new(STEPS_MAX)).ok()?;
@@ -167,7 +169,8 @@ struct Walk<'a> {
 impl Walk<'_> {
     /// Goes through the lists below a place. `values` are those of the variables there.
     fn through(&mut self, name: &str, place: &mut ItemPlace, values: &[&Value]) -> Result<(), Unreadable> {
-        let (source, depth) = (self.source, place.items.len());
+        let source = self.source;
+        let depth = place.items.len();
         let Some(each) = source.each.get(depth) else { return self.ask_lines(name, place, values) };
         let list = match each.evaluate(values, &mut self.budget) {
             Ok(list) => list,
@@ -189,8 +192,10 @@ impl Walk<'_> {
     }
 
     fn ask_lines(&mut self, name: &str, place: &ItemPlace, values: &[&Value]) -> Result<(), Unreadable> {
-        let (source, payload) = (self.source, self.payload);
-        let (mut is_taken, mut doubt) = (false, None);
+        let source = self.source;
+        let payload = self.payload;
+        let mut is_taken = false;
+        let mut doubt = None;
         for (number, line) in source.lines.iter().enumerate() {
             match line.when.as_ref().map_or(Ok(true), |when| holds(when, values, &mut self.budget)) {
                 Ok(true) => is_taken = true,
@@ -244,7 +249,8 @@ impl Walk<'_> {
         let (anywhere, positioned) =
             if is_positioned { (former, &event.message_id) } else { (&event.message_id, former) };
         if !list.is_empty() && self.lists.entry(anywhere.clone()).or_insert_with(|| list.to_vec()).as_slice() != list {
-            (event.message_id, event.former_message_id) = (positioned.clone(), None);
+            event.message_id = positioned.clone();
+            event.former_message_id = None;
         }
     }
 

@@ -19,7 +19,8 @@ const OPT_OUTS: [(&str, &str, &str); 2] =
 /// An opt-out that a later event of the request overrides is left alone: in a retry that later event is a duplicate. Any later
 /// subscription overrides a part of the topic `*`.
 pub fn renew_opt_outs<'a>(events: impl DoubleEndedIterator<Item = (&'a CustomerId, &'a mut Event, bool)>, nonce: u64) {
-    let (mut stated_later, mut opted_in_later) = (BTreeSet::new(), BTreeSet::new());
+    let mut stated_later = BTreeSet::new();
+    let mut opted_in_later = BTreeSet::new();
     for (customer, event, has_id) in events.rev() {
         let Some((name, subject, _)) = OPT_OUTS.into_iter().find(|(name, ..)| event.name.as_str() == *name) else {
             continue;

@@ -124,16 +124,21 @@ impl Arm {
     /// With further units, which had the same share if it is known.
     #[must_use]
     pub fn plus(self, more: Self) -> Self {
-        let (value, squares) = (add_values(self.value, more.value), add_values(self.squares, more.squares));
-        let (share, cost) = (self.share.max(more.share), self.cost + more.cost);
+        let value = add_values(self.value, more.value);
+        let squares = add_values(self.squares, more.squares);
+        let share = self.share.max(more.share);
+        let cost = self.cost + more.cost;
         Self { share, units: self.units + more.units, goals: self.goals + more.goals, value, squares, cost }
     }
 
     /// Without some of its units.
     #[must_use]
     pub fn minus(self, part: Self) -> Self {
-        let (units, goals) = (self.units.saturating_sub(part.units), self.goals.saturating_sub(part.goals));
-        let (value, squares, cost) = (self.value - part.value, self.squares - part.squares, self.cost - part.cost);
+        let units = self.units.saturating_sub(part.units);
+        let goals = self.goals.saturating_sub(part.goals);
+        let value = self.value - part.value;
+        let squares = self.squares - part.squares;
+        let cost = self.cost - part.cost;
         Self { units, goals, value, squares, cost, ..self }
     }
 
@@ -226,8 +231,10 @@ struct Comparison {
 
 impl Comparison {
     fn of(control: Arm, arm: Arm, outcome: Outcome) -> Self {
-        let (both, sizes) = (control.plus(arm), [control.units, arm.units].map(real));
-        let (units, (rate, _)) = (real(both.units), both.moments(Outcome::Conversion));
+        let both = control.plus(arm);
+        let sizes = [control.units, arm.units].map(real);
+        let units = real(both.units);
+        let (rate, _) = both.moments(Outcome::Conversion);
         let weight = sizes[0] * sizes[1] / units;
         // The effective number of values. Conversions without a value add nothing to it, such as those of an earlier release.
         let valued = if both.squares > 0.0 { both.value.powi(2) / both.squares } else { 0.0 };
@@ -246,7 +253,8 @@ impl Comparison {
 
 /// How likely it is that chance makes the arms of a stratum differ so much from their shares, or more. `None` if they are too small.
 fn chance_of_sizes(arms: &[Arm]) -> Option<f64> {
-    let (all, arms) = (arms.iter().map(|arm| real(arm.units)).sum::<f64>(), arms.iter().filter(|arm| arm.share > 0.0));
+    let all = arms.iter().map(|arm| real(arm.units)).sum::<f64>();
+    let arms = arms.iter().filter(|arm| arm.share > 0.0);
     if arms.clone().any(|arm| all * arm.share < EXPECTED_UNITS_MIN) {
         return None;
     }

@@ -114,7 +114,8 @@ fn labels_of(counts: &Counts) -> BTreeSet<String> {
 
 /// What an entry adds to each page of that depth which is still kept. Measures, segments and policies have only totals and days, in full depth.
 pub fn pages(entry: &JournalEntry, depth: Depth, calendar: &Calendar) -> BTreeMap<Page, Counts> {
-    let (mut pages, kept) = (BTreeMap::new(), [Grain::Day, Grain::Hour].map(|grain| (grain, calendar.oldest(grain))));
+    let mut pages = BTreeMap::new();
+    let kept = [Grain::Day, Grain::Hour].map(|grain| (grain, calendar.oldest(grain)));
     for ((subject, at), counts) in &entry.0 {
         let is_daily = matches!(subject.scope, Scope::Measure(_) | Scope::Segment(_) | Scope::Policy(_));
         if is_daily && depth == Depth::Journey {

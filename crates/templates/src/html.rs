@@ -77,7 +77,8 @@ pub(crate) fn written(text: &str) -> String {
     let is_text = |at: usize, char: char| match char {
         '&' => !begins_reference(&text[at + 1..]),
         '\'' => {
-            let (before, after) = (text[..at].chars().next_back(), text[at + 1..].chars().next());
+            let before = text[..at].chars().next_back();
+            let after = text[at + 1..].chars().next();
             before.is_some_and(char::is_alphabetic) && after.is_some_and(char::is_alphabetic)
         }
         _ => false,
@@ -88,6 +89,7 @@ pub(crate) fn written(text: &str) -> String {
 /// Whether `&` and this are a character reference, such as `&nbsp;` or `&#8364;`.
 fn begins_reference(after: &str) -> bool {
     let name = after[..after.floor_char_boundary(REFERENCE_BYTES_MAX)].split_once(';').map_or("", |(name, _)| name);
-    let (digits, length) = (name.strip_prefix('#').unwrap_or(name), 1..REFERENCE_BYTES_MAX);
+    let digits = name.strip_prefix('#').unwrap_or(name);
+    let length = 1..REFERENCE_BYTES_MAX;
     length.contains(&name.len()) && !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }

@@ -42,7 +42,8 @@ impl Page<'_> {
         let text = self.render(Part::Text, &roots, None)?;
         let to = request.to.clone();
         let Form::Email { from } = &request.form else {
-            let (body, data) = (text.unwrap_or_default(), self.variables.vars.clone());
+            let body = text.unwrap_or_default();
+            let data = self.variables.vars.clone();
             let parameters = Part::all(self.texts()).filter(|part| matches!(part, Part::Parameter(_)));
             let parameters = parameters.filter_map(|part| self.render(part, &roots, None).transpose());
             let held = self.held(parameters.collect::<Result<_, _>>()?);
@@ -50,7 +51,8 @@ impl Page<'_> {
         };
         let subject = subject.ok_or_else(|| self.failed(Part::Subject, NO_SUBJECT.to_owned()))?;
         let html = if self.texts().mjml.is_some() { Part::Mjml } else { Part::Html };
-        let (shared, mut options) = (&self.template.source.texts, BTreeMap::new());
+        let shared = &self.template.source.texts;
+        let mut options = BTreeMap::new();
         for part in Part::options(shared) {
             if !is_unused(part, &options) {
                 options.extend(self.render(part, &roots, None)?.map(|text| (part, text)));
@@ -72,15 +74,19 @@ impl Page<'_> {
     /// The message, whatever is missing.
     pub(crate) fn preview(&self, RenderRequest { form, to, .. }: &RenderRequest) -> Preview {
         let is_mail = matches!(form, Form::Email { .. });
-        let (roots, html_roots) = (self.roots(), self.html_roots(self.roots()));
+        let roots = self.roots();
+        let html_roots = self.html_roots(self.roots());
         let mut preview = Preview { language: self.language.cloned(), ..Preview::default() };
-        let (shared, mut parameters, mut options) = (&self.template.source.texts, Vec::new(), BTreeMap::new());
+        let shared = &self.template.source.texts;
+        let mut parameters = Vec::new();
+        let mut options = BTreeMap::new();
         let inherited = Part::options(shared).filter(|_| self.language.is_some());
         for part in Part::all(self.texts()).chain(inherited).filter(|part| part.is_in(is_mail)) {
             if is_unused(part, &options) {
                 continue;
             }
-            let (path, mut missing) = (self.path(part), Vec::new());
+            let path = self.path(part);
+            let mut missing = Vec::new();
             let hole = |variable, reason| Hole { part: path.clone(), variable, reason };
             let rendered = self.render(part, if part.is_markup() { &html_roots } else { &roots }, Some(&mut missing));
             let no_value = |name: &str| match name {
@@ -108,7 +114,8 @@ impl Page<'_> {
             }
         }
         let (extras, tags) = options::assemble(&shared.email, &options, to);
-        let (text, html) = (preview.text.map(|text| tags.in_text(text)), preview.html.map(|html| tags.in_html(html)));
+        let text = preview.text.map(|text| tags.in_text(text));
+        let html = preview.html.map(|html| tags.in_html(html));
         Preview { text, html, held: self.held(parameters).filter(|_| !is_mail), extras, ..preview }
     }
 
@@ -132,7 +139,8 @@ impl Page<'_> {
         let Some(PartOf { compiled, .. }) = self.template.part(self.language, part) else { return Ok(None) };
         let shared = |id: &TemplateId| self.set.shared(id, self.language, part);
         let rendered = compiled.render(roots, &shared, holes).map_err(|failure| {
-            let (template, path) = (self.template.source.id.clone(), self.path(part));
+            let template = self.template.source.id.clone();
+            let path = self.path(part);
             match failure {
                 Failure::Missing(variable) if variable == LINK => {
                     RenderError::Failed { template, part: path, reason: format!("`{LINK}` {NO_LINK}") }

@@ -35,7 +35,9 @@ impl Reads {
 
     /// What a template reads together with all that it renders.
     pub(crate) fn with_rendered<'a>(id: &'a TemplateId, find: impl Fn(&TemplateId) -> Option<&'a Self>) -> Selection {
-        let (mut variables, mut seen, mut next) = (Selection::default(), BTreeSet::new(), vec![id]);
+        let mut variables = Selection::default();
+        let mut seen = BTreeSet::new();
+        let mut next = vec![id];
         while let Some(id) = next.pop() {
             let Some(reads) = find(id) else { continue };
             variables.merge(&reads.variables);
@@ -97,7 +99,8 @@ mod tests {
             ("{{ [context.key] }}", all),
             ("{% render 'footer' %}", r#"{"customer":{"age":3}}"#),
         ] {
-            let (own, id) = (reads(source), "own".parse().unwrap());
+            let own = reads(source);
+            let id = "own".parse().unwrap();
             let selection = Reads::with_rendered(&id, |other| Some(if *other == id { &own } else { &footer }));
             assert_eq!(Value::Map(selection.apply(&variables)).to_string(), expected, "{source}");
         }

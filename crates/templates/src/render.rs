@@ -81,7 +81,8 @@ impl<'r, 'a> Renderer<'r, 'a> {
         part: Part,
         holes: Option<&'r mut Vec<String>>,
     ) -> Self {
-        let (is_html, is_url) = (part.is_markup(), matches!(part, Part::FileUrl(_)));
+        let is_html = part.is_markup();
+        let is_url = matches!(part, Part::FileUrl(_));
         Self { roots, shared, is_html, is_url, scope: Scope::default(), budget: Budget::default(), renders: 0, holes }
     }
 

@@ -79,7 +79,8 @@ impl TemplateSet {
 
     /// Compiles one template of a published set and the templates that it renders, without checking them again.
     pub fn for_template(id: &TemplateId, source: &dyn Fn(&TemplateId) -> Option<TemplateSource>) -> Self {
-        let (mut set, mut next) = (Self::default(), vec![id.clone()]);
+        let mut set = Self::default();
+        let mut next = vec![id.clone()];
         while let Some(id) = next.pop() {
             if !set.templates.contains_key(&id)
                 && let Some(source) = source(&id)
@@ -129,7 +130,8 @@ impl TemplateSet {
                 Ok(Page { set: self, template, language, unsubscribe: unsubscribe.as_deref(), variables })
             }
             Some(Err(error)) => {
-                let (part, reason) = (error.part.clone(), error.reason.clone());
+                let part = error.part.clone();
+                let reason = error.reason.clone();
                 Err(RenderError::Failed { template: template.clone(), part, reason })
             }
             None => Err(unknown_template(template, *version)),
@@ -145,7 +147,8 @@ impl TemplateSet {
     pub fn prints_link(&self, id: &TemplateId) -> bool {
         let Some(Ok(template)) = self.templates.get(id) else { return false };
         template.all().any(|PartOf { language, compiled, .. }| {
-            let (mut seen, mut next) = (BTreeSet::new(), vec![&compiled.body]);
+            let mut seen = BTreeSet::new();
+            let mut next = vec![&compiled.body];
             while let Some(body) = next.pop() {
                 if links::prints_link(body) {
                     return true;

@@ -15,7 +15,9 @@ const URL_BYTES_MAX: usize = 1_200;
 /// `link` gives what stands for the URL of a page, if something does; `image` is the URL of the image, if there is to be one.
 pub fn tracked(html: &str, link: impl Fn(&str) -> Option<String>, image: Option<&str>) -> String {
     let image = image.map(|url| format!(r#"<img src="{}" width="1" height="1" alt="" border="0">"#, escaped(url)));
-    let (mut out, mut done, mut image) = (String::with_capacity(2 * html.len()), 0, image);
+    let mut out = String::with_capacity(2 * html.len());
+    let mut done = 0;
+    let mut image = image;
     let mut emitter = DefaultEmitter::<usize>::new_with_span();
     emitter.naively_switch_states(true);
     for Ok(token) in Tokenizer::new_with_emitter(html, emitter) {

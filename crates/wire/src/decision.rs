@@ -91,7 +91,9 @@ fn with_verdict(mut message: pb::DecisionRecord, verdict: &Verdict) -> pb::Decis
             with_enrolled(pb::DecisionRecord { goal: true, goal_value, ..message }, enrolled)
         }
         Verdict::Send { send, enrolled, step, channel, fate } => {
-            let (send, step, channel) = (send.to_string(), step.to_string(), channel.to_string());
+            let send = send.to_string();
+            let step = step.to_string();
+            let channel = channel.to_string();
             let message = with_enrolled(pb::DecisionRecord { send, step, channel, ..message }, enrolled);
             with_fate(message, fate)
         }
@@ -107,7 +109,8 @@ fn with_verdict(mut message: pb::DecisionRecord, verdict: &Verdict) -> pb::Decis
 
 fn with_enrolled(message: pb::DecisionRecord, enrolled: &Enrolled) -> pb::DecisionRecord {
     let Enrolled { enrolment, journey, version } = enrolled;
-    let (enrolment, journey) = (enrolment.to_string(), journey.to_string());
+    let enrolment = enrolment.to_string();
+    let journey = journey.to_string();
     pb::DecisionRecord { enrolment, journey, journey_version: version.0, ..message }
 }
 

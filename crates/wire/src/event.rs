@@ -288,7 +288,8 @@ fn check_weight(event: &Event) -> Result<(), EventError> {
     if bytes <= Event::WEIGHT_MAX {
         return Ok(());
     }
-    let (properties, context) = (event.properties.weight(), event.context.weight());
+    let properties = event.properties.weight();
+    let context = event.context.weight();
     let parts = [("properties", properties), ("context", context), ("traits", weight(&event.traits))];
     let largest = parts.into_iter().max_by_key(|(_, bytes)| *bytes);
     let field = largest.map_or("properties", |(field, _)| field);

@@ -73,8 +73,9 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
     let wanted = REPLICAS.min(cluster.nodes.len());
     let few = cluster.shards.iter().filter(|shard| shard.replicas.len() < wanted).count();
     if few > 0 {
-        let (shards, have, replicas) =
-            (counted(few, "shard"), agreeing(few, "has", "have"), counted(wanted, "replica"));
+        let shards = counted(few, "shard");
+        let have = agreeing(few, "has", "have");
+        let replicas = counted(wanted, "replica");
         findings.push(finding(format!("{shards} {have} fewer than {replicas}: run `baton cluster plan`")));
     }
     findings.extend(cluster.scrub.iter().filter(|scrub| scrub.overdue).map(|scrub| Finding {
@@ -143,7 +144,8 @@ fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
             _ => format!(" on nodes {}", nodes.join(", ")),
         };
         let waiting: u64 = failing.iter().map(|(_, failing)| failing.waiting).sum();
-        let (when, waiting) = (when(since), counted(waiting, "message"));
+        let when = when(since);
+        let waiting = counted(waiting, "message");
         Finding { text: format!("provider {provider}: {answer} (since {when}{nodes}; {waiting} waiting)"), since }
     };
     by_name.into_iter().map(line).collect()

@@ -70,7 +70,8 @@ pub(crate) fn entries_max(field: &FieldDescriptor) -> usize {
 
 /// Refuses a list or map with too many entries.
 pub(crate) fn check_entries(field: &FieldDescriptor, count: usize) -> Result<(), String> {
-    let (max, entries) = (entries_max(field), if field.name() == "events" { "events" } else { "entries" });
+    let max = entries_max(field);
+    let entries = if field.name() == "events" { "events" } else { "entries" };
     if count > max { Err(format!("too many {entries} ({count}): send at most {max} in one request")) } else { Ok(()) }
 }
 

@@ -50,7 +50,8 @@ pub fn members_csv(request: &pb::ListMembersRequest, members: &[pb::Member]) -> 
 pub fn csv<M: Message + Name + Default>(rows: &[M]) -> String {
     let fields: Vec<_> = json::dynamic(&M::default()).descriptor().fields().collect();
     let cells_of = |row: &M| {
-        let (row, mut cells) = (json::from_pb(row), BTreeMap::new());
+        let row = json::from_pb(row);
+        let mut cells = BTreeMap::new();
         for (place, field) in fields.iter().enumerate() {
             add(
                 &mut |column, cell| drop(cells.insert((place, column), cell)),

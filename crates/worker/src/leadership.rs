@@ -70,8 +70,10 @@ pub struct ShardLeadership {
 impl ShardLeadership {
     /// Transfers shards to their preferred successors, one at a time and with time to read the customers.
     pub async fn return_to_preferred(self, peers: PeerChannels) {
-        let (mut known, mut successors) = (Arc::default(), BTreeMap::new());
-        let (mut pacing, began) = (Pacing::default(), Instant::now());
+        let mut known = Arc::default();
+        let mut successors = BTreeMap::new();
+        let mut pacing = Pacing::default();
+        let began = Instant::now();
         loop {
             sleep(LOOK_EVERY).await;
             let topology = self.system.topology();
@@ -163,7 +165,8 @@ impl ShardLeadership {
     /// shard stands still meanwhile, the shorter the fewer they are.
     async fn transfer_all(&self) {
         for served in self.shards.all() {
-            let (began, successor) = (Instant::now(), || self.soonest_successor(&served.group));
+            let began = Instant::now();
+            let successor = || self.soonest_successor(&served.group);
             for _ in 0..TRIES_MAX {
                 let is_over = successor().is_none() || transfer(&served, Duration::ZERO, successor).await;
                 if is_over || began.elapsed() > TRY_WITHIN {
@@ -208,8 +211,11 @@ impl ShardLeadership {
         if !leads(group) {
             return None;
         }
-        let (leader, members, matched) = (group.replica_id(), group.members(), group.matched());
-        let (clocks, topology) = (self.clocks.borrow(), self.system.topology());
+        let leader = group.replica_id();
+        let members = group.members();
+        let matched = group.matched();
+        let clocks = self.clocks.borrow();
+        let topology = self.system.topology();
         let others = members.all.iter().filter(|(replica, _)| **replica != leader);
         let followers = others.map(|(replica, member)| Follower {
             replica: *replica,
@@ -219,7 +225,8 @@ impl ShardLeadership {
                 && clocks.may_take(member.node)
                 && topology.may_lead(member.node),
         });
-        let (last_index, preferred) = (group.status().last_log_index, group.succession());
+        let last_index = group.status().last_log_index;
+        let preferred = group.succession();
         Some(Candidates { leader, last_index, preferred, followers: followers.collect() })
     }
 }

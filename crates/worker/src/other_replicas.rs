@@ -51,7 +51,8 @@ pub struct Others {
 
 impl OtherReplicas for Others {
     fn held_attempts(&self, epoch: Epoch) -> BoxFuture<'static, HeldElsewhere> {
-        let (peers, shard) = (self.neighbours.peers.clone(), self.shard);
+        let peers = self.neighbours.peers.clone();
+        let shard = self.shard;
         let addresses = self.neighbours.addresses(shard);
         async move {
             let ask = async |address: &String| held_attempts(&peers, address, (shard, epoch), ANSWER_MAX).await;

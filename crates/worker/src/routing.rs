@@ -59,7 +59,8 @@ impl Routing for Routes {
             Some(_) => no_leader(format!("shard {shard} is starting")),
             None if !topology.shards.is_empty() => no_leader(format!("shard {shard} is part of a split")),
             None => {
-                let (there, wanted) = (topology.nodes.len(), topology.cluster.as_ref().map_or(0, |c| c.nodes_wanted));
+                let there = topology.nodes.len();
+                let wanted = topology.cluster.as_ref().map_or(0, |c| c.nodes_wanted);
                 no_leader(format!("waiting for nodes {there}/{wanted}"))
             }
         }

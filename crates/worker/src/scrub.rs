@@ -144,7 +144,8 @@ impl Scrubber {
 
     async fn rewrite_if_due(&self, scrub: &Scrub) {
         let LocalCustomers { system, shards, clock, .. } = &*self.customers;
-        let (topology, node) = (system.topology(), system.node());
+        let topology = system.topology();
+        let node = system.node();
         let newest = topology.newest_arrival(node);
         let is_recorded = topology.scrubs.running().is_some_and(|scrub| topology.has_rewritten(node, scrub));
         if is_recorded || self.is_held.load(Ordering::Relaxed) || self.progress().rewritten >= Some((scrub.id, newest))

@@ -190,7 +190,8 @@ impl Shards {
     /// Ends the replicas that have left, and then starts those that are placed here, or on their way, and do not run yet. One that
     /// fails keeps no other from it; the first error is told.
     pub async fn match_topology(&self, topology: &Topology) -> Result<(), ReplicaError> {
-        let (records, mut all) = (Arc::clone(&self.records), Ok(()));
+        let records = Arc::clone(&self.records);
+        let mut all = Ok(());
         for rebuild in topology.rebuilds.values() {
             self.groups.fence(group_of(rebuild.shard), rebuild.replica);
         }
@@ -211,7 +212,8 @@ impl Shards {
             }
         }
         for record in topology.shards.values().chain(topology.running_splits().flat_map(Split::children)) {
-            let (shard, node) = (record.shard, self.node);
+            let shard = record.shard;
+            let node = self.node;
             let replica = topology.replica_on(shard, node).or_else(|| topology.joining(shard, node));
             // After a crash, the topology can be older than the replica on disk.
             let is_superseded =
@@ -266,7 +268,8 @@ impl Shards {
         let founds = topology.is_as_born(shard) && topology.replica_on(shard, self.node) == Some(replica);
         let beginning = if founds { Beginning::Founding { members, first } } else { Beginning::Joining };
         let records = Arc::clone(&self.records);
-        let (group, standing) = (group_of(shard), Standing::WhenAllowed);
+        let group = group_of(shard);
+        let standing = Standing::WhenAllowed;
         let group = self.groups.create_group(GroupSpec { group, replica, beginning, standing, records }).await?;
         if topology.shards.contains_key(&shard) {
             self.serve(shard, group);
@@ -276,7 +279,8 @@ impl Shards {
 
     fn serve(&self, shard: ShardId, group: Group) {
         let replica: Arc<dyn Replica> = Arc::new(group.clone());
-        let (metrics, waiting) = (Arc::clone(&self.metrics), Arc::clone(&self.waiting));
+        let metrics = Arc::clone(&self.metrics);
+        let waiting = Arc::clone(&self.waiting);
         let observer = ShardObserver {
             shard,
             metrics,

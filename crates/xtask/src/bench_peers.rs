@@ -113,7 +113,8 @@ fn measure(
     match workload {
         Workload::Ingest => bench.args(["--seconds", &options.seconds.to_string()]),
         Workload::Timers | Workload::Recovery => {
-            let (timers, due_rate) = (options.timers.to_string(), options.due_rate.to_string());
+            let timers = options.timers.to_string();
+            let due_rate = options.due_rate.to_string();
             bench.args(["--timers", &timers, "--due-rate", &due_rate])
         }
     };

@@ -50,12 +50,14 @@ pub fn run(root: &Path, options: &Options) -> anyhow::Result<()> {
     let built = output(Command::new(&baton).arg("--version"))?;
     ensure!(built.split(' ').any(|word| word == VERSION), "the binary is `{built}`: expected version {VERSION}");
     let out = std::path::absolute(options.out.clone().unwrap_or_else(|| root.join("target/dist")))?;
-    let (name, work) = (format!("baton-{VERSION}-{ARCH}-{OS}"), out.join(".baton-staging"));
+    let name = format!("baton-{VERSION}-{ARCH}-{OS}");
+    let work = out.join(".baton-staging");
     if work.exists() {
         fs::remove_dir_all(&work)?;
     }
 
-    let (prefix, archive) = (work.join(&name), format!("{name}.tar.gz"));
+    let prefix = work.join(&name);
+    let archive = format!("{name}.tar.gz");
     install(root, &baton, &prefix)?;
     let flags = ["--owner=0", "--group=0", "--mode=go=rX", "--sort=name", "-czf"];
     output(Command::new("tar").args(flags).arg(out.join(&archive)).arg(&name).current_dir(&work))?;

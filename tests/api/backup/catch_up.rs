@@ -187,7 +187,8 @@ async fn a_call_is_made_after_the_catch_up_instead_of_timing_out() {
         "[delivery.providers.crm]\ntype = 'call'\nhosts = ['{}']\n[delivery.channels.call]\nproviders = ['crm']",
         crm.origin()
     );
-    let (old, new) = (with_carts(&[]).await, Node::with_test_clock(1, RESTORE, &provider).await);
+    let old = with_carts(&[]).await;
+    let new = Node::with_test_clock(1, RESTORE, &provider).await;
     restore_held(&old, &new).await;
     let call = format!("{{id: ask, call: {{url: '{}/paid', timeout: 1m, on_timeout: done}}}}", crm.origin());
     let steps = format!("[{call}, {{id: tell, message: {{channel: app, template: hello}}}}, {{id: done, exit: done}}]");
@@ -217,8 +218,8 @@ async fn an_inbox_message_is_never_dropped() {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_customer_of_a_large_shard_catches_up() {
     let names: Vec<String> = (0..1_200).map(|number| format!("c{number}")).collect();
-    let (old, new) =
-        (with_carts(&names.iter().step_by(2).map(String::as_str).collect::<Vec<_>>()).await, node(1, RESTORE).await);
+    let old = with_carts(&names.iter().step_by(2).map(String::as_str).collect::<Vec<_>>()).await;
+    let new = node(1, RESTORE).await;
     restore_held(&old, &new).await;
     let buys = |name: &String| [at("11:00", name, "Order Completed"), at("10:00", name, "Paid"), known(name, "09:00")];
     for some in names.chunks(300) {
@@ -233,7 +234,8 @@ async fn every_customer_of_a_large_shard_catches_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plain_restore_acts_at_once() {
-    let (old, new) = (with_carts(&["ada"]).await, node(2, RESTORE).await);
+    let old = with_carts(&["ada"]).await;
+    let new = node(2, RESTORE).await;
     assert_eq!(run(&new, &["restore", backups(&old).to_str().unwrap()]).await.1["catching_up"], false);
     eventually("the timer fires", async || (sent(&new) == ["ada: You forgot your cart"]).then_some(())).await;
 }
@@ -259,7 +261,8 @@ pub(super) fn deliveries(node: &Node) -> Vec<Value> {
 
 /// The texts of a customer's messages as `baton message show` prints them, the newest first.
 pub(super) async fn texts(node: &Node, customer: &str) -> Vec<String> {
-    let (listed, mut texts) = (run(node, &["message", "list", "--customer", customer]).await.1, Vec::new());
+    let listed = run(node, &["message", "list", "--customer", customer]).await.1;
+    let mut texts = Vec::new();
     for message in listed["messages"].as_array().unwrap() {
         let shown = run(node, &["message", "show", customer, message["id"].as_str().unwrap()]).await.1;
         texts.push(shown["text"].as_str().unwrap_or_else(|| panic!("{shown}")).to_owned());
@@ -281,7 +284,8 @@ async fn with_carts(customers: &[&str]) -> Node {
 
 /// That node, and one that has restored its backup under the kill switch.
 async fn restored(customers: &[&str]) -> (Node, Node) {
-    let (old, new) = (with_carts(customers).await, node(3, RESTORE).await);
+    let old = with_carts(customers).await;
+    let new = node(3, RESTORE).await;
     restore_held(&old, &new).await;
     (old, new)
 }

@@ -9,7 +9,8 @@ use crate::harness::{Node, baton};
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_of_the_target_neither_hide_nor_displace_the_real_one() {
     let (old, backups) = node().await;
-    let (real, all) = (back_up(&old, &backups, &[]).await, backups.to_str().unwrap());
+    let real = back_up(&old, &backups, &[]).await;
+    let all = backups.to_str().unwrap();
     // It is configured with the id of the old cluster.
     let target = Node::start().await;
     let empty = back_up(&target, &backups, &["--keep", "1"]).await;
@@ -30,7 +31,8 @@ async fn backups_of_the_target_neither_hide_nor_displace_the_real_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_does_not_choose_between_clusters() {
     let (old, backups) = node().await;
-    let (real, all) = (back_up(&old, &backups, &[]).await, backups.to_str().unwrap());
+    let real = back_up(&old, &backups, &[]).await;
+    let all = backups.to_str().unwrap();
     let mut config = Config::new(baton(), 1);
     config.shard_count = 1;
     let cluster = LocalCluster::start(config).await.unwrap();
@@ -38,7 +40,8 @@ async fn a_restore_does_not_choose_between_clusters() {
     other.does("event send zoe --trait plan=pro").await;
     other.does(&format!("backup {all}")).await;
 
-    let (target, real) = (Node::start().await, real["place"].as_str().unwrap());
+    let target = Node::start().await;
+    let real = real["place"].as_str().unwrap();
     let said = refusal(&target, &["restore", all]).await;
     assert!(said.contains("has backups of 2 different clusters") && said.contains(real), "{said}");
     assert_eq!(run(&target, &["restore", real]).await.0, 0);

@@ -52,7 +52,8 @@ async fn only_the_right_identity_restores() {
         fs::write(&file, format!("# a comment\n{identity}\n")).unwrap();
         file.to_str().unwrap().to_owned()
     });
-    let (target, all) = (Node::start().await, backups.to_str().unwrap());
+    let target = Node::start().await;
+    let all = backups.to_str().unwrap();
     assert_eq!(run(&node, &["backup", "verify", all]).await.0, 0);
     assert_eq!(run(&node, &["backup", "verify", all, "--identity", &right]).await.0, 0);
     for (words, expected) in [

@@ -38,7 +38,8 @@ async fn a_backup_goes_into_any_number_of_shards() {
     advance(&old, "2024-01-01T10:00:00Z").await;
     let backups = old.sink().with_file_name("backups");
     back_up(&old, &backups, &[]).await;
-    let (all, before) = (backups.to_str().unwrap(), summary(&old).await);
+    let all = backups.to_str().unwrap();
+    let before = summary(&old).await;
     carry_on(&old).await;
     let after = summary(&old).await;
     assert_ne!(before, after);

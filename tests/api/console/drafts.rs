@@ -49,7 +49,8 @@ async fn one_of_two_concurrent_saves_wins_and_survives_a_crash() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn drafts_are_bounded_and_backed_up() {
-    let (nodes, backups) = (tokio::join!(Node::start(), Node::start()), tempfile::tempdir().unwrap());
+    let nodes = tokio::join!(Node::start(), Node::start());
+    let backups = tempfile::tempdir().unwrap();
     let [caller, restored] = [&nodes.0, &nodes.1].map(|node| Caller::to(node.endpoint().to_owned()));
     let create = async |name: &str, files| {
         call(&caller, "Save", json!({"name": name, "files": vec![json!({"text": "a"}); files], "by": "Ada"})).await

@@ -81,7 +81,8 @@ async fn kills_while_time_is_stepped_change_nothing_that_is_decided() {
     step_to_the_end(node.connection().clone()).await.unwrap();
     let undisturbed = populated().await;
     step_to_the_end(undisturbed.connection().clone()).await.unwrap();
-    let (lives, expected) = (judge(&node).await, judge(&undisturbed).await);
+    let lives = judge(&node).await;
+    let expected = judge(&undisturbed).await;
     for (customer, life) in &expected {
         assert_eq!(&lives[customer], life, "{customer}");
     }
@@ -121,7 +122,8 @@ async fn step_to_the_end(connection: Connection) -> Result<(), Status> {
 
 /// Each message was decided once, arrived under its id, and under no other; gives the lives.
 async fn judge(node: &Node) -> Lives {
-    let (mut lives, mut sends) = (Lives::new(), BTreeSet::new());
+    let mut lives = Lives::new();
+    let mut sends = BTreeSet::new();
     for customer in (0..GROUPS).flat_map(customers) {
         let life = life(node.connection(), &customer).await;
         for released in life.fates("released") {

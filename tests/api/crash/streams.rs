@@ -76,7 +76,8 @@ impl Session {
     async fn open(connection: &Connection) -> Result<Self, Status> {
         let (requests, stream) = mpsc::channel(1);
         let responses = connection.events().ingest_stream(stream).await?.into_inner();
-        let (under_way, refused) = (VecDeque::new(), Vec::new());
+        let under_way = VecDeque::new();
+        let refused = Vec::new();
         Ok(Self { requests, responses, sent: 0, acknowledged: 0, granted: 0, under_way, refused })
     }
 

@@ -29,7 +29,8 @@ async fn events_of_an_erased_customer_are_rejected_and_nothing_of_them_is_kept()
     let admin = Caller::to(format!("unix:{}", stage.file("data/admin.sock")));
     let key = admin.does("key create shop --role ingest").await;
     let post = async |path: &str, body: Value| {
-        let (url, body) = (stage.public(path), body.to_string());
+        let url = stage.public(path);
+        let body = body.to_string();
         curl(&[&url, "--oauth2-bearer", &key, "--json", &body], b"").await
     };
     // The second payload names no customer. It shows that other payloads do keep an excerpt.

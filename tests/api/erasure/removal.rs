@@ -46,7 +46,8 @@ async fn assert_visible(stage: &Stage, customer: &str, expected: bool) {
 }
 
 async fn search(stage: &Stage, mut request: pb::SearchCustomersRequest) -> Vec<String> {
-    let (client, mut ids) = (stage.node.connection().client(), Vec::new());
+    let client = stage.node.connection().client();
+    let mut ids = Vec::new();
     loop {
         let page = client.ask(request.clone(), async |node, request| node.customers().search(request).await).await;
         let page = page.unwrap();

@@ -44,7 +44,8 @@ async fn a_file_is_erased_only_if_every_row_is_valid_and_can_be_run_again() {
 
 /// The ids of all erasures, read from the API in pages of one.
 async fn ids_by_page(stage: &Stage) -> Vec<String> {
-    let (mut request, mut ids) = (json!({"page_size": 1}), Vec::new());
+    let mut request = json!({"page_size": 1});
+    let mut ids = Vec::new();
     loop {
         let page = stage.operator().post("/baton.v1.CustomerService/ListErasures", &request.to_string()).await.json();
         assert!(page["code"].is_null() && items(&page["erasures"]).len() <= 1, "{page}");

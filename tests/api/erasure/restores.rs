@@ -67,13 +67,15 @@ async fn a_later_backup_supplies_the_erasures_for_any_number_of_shards() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_supplies_the_erasures_that_no_backup_has_unless_it_is_from_an_unrelated_cluster() {
-    let ((old, monday), other) = (with_mondays_backup(&["finn"]).await, Stage::start().await);
+    let (old, monday) = with_mondays_backup(&["finn"]).await;
+    let other = Stage::start().await;
     let [own, unrelated] = [&old, &other].map(|stage| stage.file("erasures.jsonl"));
     for (stage, file) in [(&old, &own), (&other, &unrelated)] {
         stage.erase("finn").await;
         stage.does(&format!("erasure export {file}")).await;
     }
-    let (new, invalid) = (Stage::empty(2, FRIDAY).await, old.file("invalid.jsonl"));
+    let new = Stage::empty(2, FRIDAY).await;
+    let invalid = old.file("invalid.jsonl");
     fs::write(&invalid, fs::read_to_string(&own).unwrap() + "finn\n").unwrap();
     for (file, expected) in [(&invalid, "line 2 of "), (&unrelated, "has the erasures of an unrelated cluster")] {
         let refusal = new.refusal(&format!("restore {monday} --erasures {file}")).await;

@@ -24,7 +24,8 @@ impl Stage {
     /// Finn has sent and pending messages, timers, an approval request, a segment and an entry in the suppression list. He is also the
     /// example in the statistics.
     async fn with_markers() -> Self {
-        let (stage, [_, address, name, property]) = (Self::start().await, MARKERS);
+        let stage = Self::start().await;
+        let [_, address, name, property] = MARKERS;
         stage.ingest([known("gwen"), did("gwen", "Joined"), did("gwen", "Browsed")]).await;
         let traits = json!({"email": format!("{address}@example.org"), "plan": "pro", "name": name});
         let events = ["Joined", "Asked", "Browsed", "Published", "Complained"];

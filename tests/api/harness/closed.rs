@@ -15,7 +15,9 @@ use super::{baton, identify};
 /// The node, with these settings, and its admin.
 pub(crate) async fn closed(settings: &str) -> (LocalCluster, Caller) {
     let mut config = Config::new(baton(), 1);
-    (config.shard_count, config.closed, config.every_node.settings) = (1, true, settings.parse().unwrap());
+    config.shard_count = 1;
+    config.closed = true;
+    config.every_node.settings = settings.parse().unwrap();
     let cluster = LocalCluster::start(config).await.unwrap();
     let admin = Caller::admin(&cluster, 1);
     (cluster, admin)

@@ -19,7 +19,8 @@ pub(crate) struct Relay {
 impl Relay {
     pub(crate) async fn start() -> Self {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
-        let (address, answers) = (listener.local_addr().unwrap(), Answers::default());
+        let address = listener.local_addr().unwrap();
+        let answers = Answers::default();
         let of_server = Arc::clone(&answers);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -56,7 +57,8 @@ providers = [\"relay\"]
 }
 
 async fn converse(mut stream: BufReader<TcpStream>, answers: Answers) -> std::io::Result<()> {
-    let (mut line, mut in_message) = (String::new(), false);
+    let mut line = String::new();
+    let mut in_message = false;
     stream.write_all(b"220 relay.example ready\r\n").await?;
     while stream.read_line(&mut line).await? > 0 {
         let said = std::mem::take(&mut line);

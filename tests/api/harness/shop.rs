@@ -23,9 +23,11 @@ impl Shop {
     pub(crate) async fn start(nodes: usize, settings: &str) -> Self {
         let mut config = Config::new(baton(), nodes);
         let settings = format!("telemetry.json = true\npublic.listen = '127.0.0.1:0'\n{settings}");
-        (config.shard_count, config.every_node.settings) = (2, settings.parse().unwrap());
+        config.shard_count = 2;
+        config.every_node.settings = settings.parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();
-        let (address, operator) = (public_address(cluster.node(1).log()), Caller::to(cluster.node(1).socket()));
+        let address = public_address(cluster.node(1).log());
+        let operator = Caller::to(cluster.node(1).socket());
         let key = operator.does("key create shop --role ingest").await;
         Self { cluster, address, operator, key }
     }

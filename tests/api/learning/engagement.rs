@@ -29,7 +29,8 @@ async fn once_a_fit_is_approved_a_new_customer_gets_everybodys_hour_and_channel(
     let shop = Shop::open(3, DOCUMENTS).await;
     shop.sees(each(0..210, "Joined", &json!({})).into_iter().chain(consents(300..302))).await;
     assert_eq!(shop.json("model fit engagement").await["result"], "too_little_data");
-    let (client, messages) = (shop.caller.client(), shop.json("message list --channel bell --limit 0").await);
+    let client = shop.caller.client();
+    let messages = shop.json("message list --channel bell --limit 0").await;
     // From 19:00 to 21:00 in the cluster's time zone.
     for (hour, messages) in (13..).zip(messages["messages"].as_array().unwrap().chunks(70)) {
         shop.at(&format!("2024-01-02T{hour}:40:00Z")).await;

@@ -63,7 +63,8 @@ async fn on_three_nodes_a_fitted_score_starts_a_journey_and_says_which_signals_r
 }
 
 async fn a_fitted_score_starts_a_journey(nodes: usize) {
-    let (shop, again) = (Shop::open(nodes, DOCUMENTS).await, [Some(35), Some(80), None]);
+    let shop = Shop::open(nodes, DOCUMENTS).await;
+    let again = [Some(35), Some(80), None];
     let explained = async |id: &str| shop.caller.does(&format!("customer explain {id} --segment fading")).await;
     import(&shop, 0..90, again).await;
     let fitted = shop.caller.does("model fit lapsing").await;

@@ -27,7 +27,8 @@ async fn an_export_has_the_timeline_of_every_alias_until_it_expires() {
     stage.does("customer merge old ada --reason test").await;
     stage.settle().await;
 
-    let (ids, mut expected) = (aliases(&stage, "ada").await, Vec::new());
+    let ids = aliases(&stage, "ada").await;
+    let mut expected = Vec::new();
     assert_eq!(ids.len(), 32);
     for id in ids {
         let timeline = stage.json(&format!("customer timeline {id} --before-merge --limit 0")).await;

@@ -50,7 +50,8 @@ async fn events_and_merges_that_race_with_a_merge_count_once_and_form_no_cycle()
         let [a, b, c] = ["a", "b", "c"].map(|id| format!("{id}{round}"));
         stage.ingest([known(&a), known(&b), known(&c)]).await;
         let merge = async |from: &str, into: &str| {
-            let (from_customer_id, customer_id) = (from.to_owned(), into.to_owned());
+            let from_customer_id = from.to_owned();
+            let customer_id = into.to_owned();
             let request = pb::MergeCustomersRequest {
                 from_customer_id,
                 customer_id,
@@ -80,7 +81,8 @@ async fn events_and_merges_that_race_with_a_merge_count_once_and_form_no_cycle()
 #[tokio::test(flavor = "multi_thread")]
 async fn the_newest_statement_wins_but_not_at_a_tie_or_from_a_visitor() {
     let stage = start().await;
-    let (yes, no) = (|id| subscription(id, "news", "subscribed"), |id| subscription(id, "news", "unsubscribed"));
+    let yes = |id| subscription(id, "news", "subscribed");
+    let no = |id| subscription(id, "news", "unsubscribed");
     stage.ingest([no("a"), yes("b"), yes("c"), no("c2"), no("d")]).await;
     stage.ingest([yes("a2"), no("b2"), yes(VISITOR)]).await;
     std::fs::write(

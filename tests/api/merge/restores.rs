@@ -22,7 +22,8 @@ async fn back_up(stage: &Stage, name: &str) -> PathBuf {
 fn splice(older: &Path, newer: &Path, shard: usize) {
     let read =
         |backup: &Path| serde_json::from_slice::<Value>(&fs::read(backup.join("manifest.json")).unwrap()).unwrap();
-    let (part, mut manifest) = (read(older)["parts"][shard].clone(), read(newer));
+    let part = read(older)["parts"][shard].clone();
+    let mut manifest = read(newer);
     fs::copy(older.join(text(&part["file"])), newer.join(text(&part["file"]))).unwrap();
     manifest["parts"][shard] = part;
     manifest.as_object_mut().unwrap().remove("manifest_sha256");

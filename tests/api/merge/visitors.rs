@@ -176,7 +176,8 @@ async fn a_long_history_moves_in_pieces() {
 #[tokio::test(flavor = "multi_thread")]
 async fn erasing_any_id_erases_the_person_and_leaves_no_bytes() {
     const IDS: [&str; 3] = ["Kq7Zx2Vw9Jm4Rb", "Wb6Sd0Qe4Uk9Xa", "fy3hn8tc5ld1gp"];
-    let (stage, [user, old, browser]) = (start().await, IDS);
+    let stage = start().await;
+    let [user, old, browser] = IDS;
     let visitor = format!("anonymous:{browser}");
     stage.ingest([known("gwen"), with_email(old, "old@example.org"), did(&visitor, "Browsed")]).await;
     stage.ingest([sign_in(old, browser), known(user), subscription(user, "news", "unsubscribed")]).await;
@@ -209,7 +210,8 @@ async fn calls_of_analytics_libraries_merge_and_a_user_whose_ids_are_equal_is_no
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_history_of_the_visitor_does_not_displace_the_events_of_the_account() {
-    let (stage, padding) = (start().await, json!({"text": "x".repeat(30_000)}));
+    let stage = start().await;
+    let padding = json!({"text": "x".repeat(30_000)});
     let seen = |customer, number| track(customer, &format!("e{number}"), "Seen", &padding);
     for first in (0..280).step_by(40) {
         stage.ingest((first..first + 40).map(|number| seen(VISITOR, number))).await;

@@ -39,7 +39,8 @@ impl Account {
         let sample = std::fs::read(format!("{}/api/providers/samples/{name}.json", env!("CARGO_MANIFEST_DIR")));
         let sample: Value = serde_json::from_slice(&sample.expect("each recipe has a sample")).unwrap();
         let desk = Arc::<Mutex<Desk>>::default();
-        let (shared, accepted) = (Arc::clone(&desk), told(&sample["accepted"]));
+        let shared = Arc::clone(&desk);
+        let accepted = told(&sample["accepted"]);
         let server = StandIn::start(move |asked| {
             let mut desk = shared.lock().unwrap();
             if asked.line == "POST /token" {
@@ -55,7 +56,9 @@ impl Account {
 
     /// Its table in the configuration.
     pub(super) fn settings(&self) -> String {
-        let (name, origin, pair) = (self.name, self.server.origin(), &self.pair);
+        let name = self.name;
+        let origin = self.server.origin();
+        let pair = &self.pair;
         let mut keys = self.sample["keys"].clone();
         match name {
             "webpush" => {
@@ -85,7 +88,8 @@ impl Account {
 
     /// Its channel, and a journey that sends on it when the event of its name comes.
     pub(super) fn documents(&self) -> String {
-        let (name, kind) = (self.name, self.recipe.channel.name());
+        let name = self.name;
+        let kind = self.recipe.channel.name();
         let chat = if self.recipe.channel == ChannelKind::Chat { ", trait: chat_id" } else { "" };
         format!(
             "---\n{{kind: Channel, id: {name}, type: {kind}, providers: [{name}]{chat}}}\n---\n\

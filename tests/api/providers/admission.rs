@@ -30,7 +30,8 @@ async fn occupy(stage: &Stage, twilio: &Account, latency: Duration) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_leaves_only_the_request_in_flight_unknown() {
     let accounts = [Account::of("twilio").await];
-    let ([twilio], mut stage) = (&accounts, Stage::start(1, &accounts, "in_flight_max = 1").await);
+    let [twilio] = &accounts;
+    let mut stage = Stage::start(1, &accounts, "in_flight_max = 1").await;
     occupy(&stage, twilio, Duration::from_mins(5)).await;
     let customers = ["ada", "ben", "cleo", "dan"];
     for customer in customers {
@@ -49,7 +50,8 @@ async fn a_crash_leaves_only_the_request_in_flight_unknown() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_that_a_crash_interrupted_is_unknown_although_no_provider_admits_it() {
     let accounts = [Account::of("twilio").await];
-    let ([twilio], mut stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [twilio] = &accounts;
+    let mut stage = Stage::start(1, &accounts, "").await;
     occupy(&stage, twilio, Duration::from_mins(5)).await;
     stage.operator.applies("{kind: Channel, id: twilio, type: sms, providers: [absent], at_most_once: true}").await;
     stage.crash().await;
@@ -59,7 +61,8 @@ async fn a_request_that_a_crash_interrupted_is_unknown_although_no_provider_admi
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_is_cancelled_while_it_waits_uses_up_no_cap() {
     let accounts = [Account::of("twilio").await];
-    let ([twilio], stage) = (&accounts, Stage::start(1, &accounts, "in_flight_max = 1").await);
+    let [twilio] = &accounts;
+    let stage = Stage::start(1, &accounts, "in_flight_max = 1").await;
     stage.operator.applies(CAPPED).await;
     occupy(&stage, twilio, Duration::from_secs(3)).await;
     stage.meet("ada", twilio, &json!({})).await;
@@ -78,7 +81,8 @@ async fn a_message_that_is_cancelled_while_it_waits_uses_up_no_cap() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_of_refusals_shows_in_health_until_a_message_is_accepted() {
     let accounts = [Account::of("twilio").await];
-    let ([twilio], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [twilio] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     twilio.script(vec![twilio.answer("refused").unwrap(); 10]);
     for number in 0..10 {
         stage.meet(&format!("c{number}"), twilio, &json!({})).await;
@@ -94,7 +98,8 @@ async fn a_run_of_refusals_shows_in_health_until_a_message_is_accepted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn suppressed_recipients_hold_up_nobody_at_a_limited_rate() {
     let accounts = [Account::of("twilio").await];
-    let ([twilio], stage) = (&accounts, Stage::start(1, &accounts, "per_second = 2").await);
+    let [twilio] = &accounts;
+    let stage = Stage::start(1, &accounts, "per_second = 2").await;
     let phones: Vec<_> = (0..12).map(|number| format!("+491511234{number:04}")).collect();
     for (number, phone) in phones.iter().enumerate() {
         stage.meet(phone, twilio, &json!({"phone": phone})).await;

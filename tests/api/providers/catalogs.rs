@@ -43,7 +43,8 @@ async fn items(operator: &Caller) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_attempt_shows_the_items_as_they_were_before_the_first() {
     let accounts = [Account::of("resend").await];
-    let (mut stage, [resend]) = (Stage::start(1, &accounts, "").await, &accounts);
+    let mut stage = Stage::start(1, &accounts, "").await;
+    let [resend] = &accounts;
     stage.operator.applies(&documents("resend")).await;
     let stock = "SKU;Name;Price;Stock\nsencha;Sencha <1>;9,50;3\n7;Assam;4,00;0\n";
     upload(&stage.operator, stock, "--id SKU --map price=Price:number --map stock=Stock:number").await.unwrap();
@@ -103,18 +104,22 @@ async fn uploads_merge_or_replace_say_what_is_wrong_and_are_in_a_backup() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_is_asked_once_and_something_stands_in_while_it_fails() {
-    let (asked, is_slow) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(false)));
-    let (noted, slow) = (Arc::clone(&asked), Arc::clone(&is_slow));
+    let asked = Arc::new(Mutex::new(Vec::new()));
+    let is_slow = Arc::new(Mutex::new(false));
+    let noted = Arc::clone(&asked);
+    let slow = Arc::clone(&is_slow);
     let shop = StandIn::start(move |request| {
         noted.lock().unwrap().push(request.line.clone());
         let status = if request.line.ends_with("gone") { 404 } else { 200 };
         let after = Duration::from_secs(if *slow.lock().unwrap() { 60 } else { 0 });
         Told { after, ..told(&json!({"status": status, "body": {"name": "Oolong"}})) }
     });
-    let (shop, accounts) = (shop.await, [Account::of("resend").await]);
+    let shop = shop.await;
+    let accounts = [Account::of("resend").await];
     let origin = shop.origin();
     let provider = format!("[delivery.providers.shop]\ntype = 'call'\nhosts = ['{origin}']\n");
-    let (stage, [resend]) = (Stage::start(1, &accounts, &provider).await, &accounts);
+    let stage = Stage::start(1, &accounts, &provider).await;
+    let [resend] = &accounts;
     stage.operator.applies(&documents("resend")).await;
     let catalog = |path: &str, times: &str, more: &str| {
         format!(

@@ -18,7 +18,8 @@ pub(super) struct Pair {
 
 impl Pair {
     pub(super) fn p256() -> Self {
-        let (algorithm, random) = (&signature::ECDSA_P256_SHA256_FIXED_SIGNING, SystemRandom::new());
+        let algorithm = &signature::ECDSA_P256_SHA256_FIXED_SIGNING;
+        let random = SystemRandom::new();
         let pkcs8 = EcdsaKeyPair::generate_pkcs8(algorithm, &random).unwrap().as_ref().to_vec();
         let public = EcdsaKeyPair::from_pkcs8(algorithm, &pkcs8, &random).unwrap().public_key().as_ref().to_vec();
         Self { pkcs8, public, algorithm: &signature::ECDSA_P256_SHA256_FIXED }
@@ -72,7 +73,9 @@ impl Browser {
     }
 
     pub(super) fn read(self, body: &[u8]) -> Value {
-        let (salt, theirs, mut sealed) = (&body[..16], &body[21..86], body[86..].to_vec());
+        let salt = &body[..16];
+        let theirs = &body[21..86];
+        let mut sealed = body[86..].to_vec();
         let derive = |salt, secret: &[u8], info: &[&[u8]]| {
             let mut derived = [0; 32];
             hkdf::Salt::new(hkdf::HKDF_SHA256, salt)
@@ -99,7 +102,8 @@ impl Browser {
 /// What `authorization` has to say of a request without a query, by AWS signature version 4.
 pub(super) fn aws_authorization(asked: &Asked, id: &str, secret: &str, region: &str) -> String {
     let hash = |bytes: &[u8]| hex(digest::digest(&digest::SHA256, bytes).as_ref());
-    let (names, time) = (["content-type", "host", "x-amz-content-sha256", "x-amz-date"], &asked.headers["x-amz-date"]);
+    let names = ["content-type", "host", "x-amz-content-sha256", "x-amz-date"];
+    let time = &asked.headers["x-amz-date"];
     let headers = names.map(|name| format!("{name}:{}\n", asked.headers[name])).concat();
     let canonical =
         format!("{}\n\n{headers}\n{}\n{}", asked.line.replace(' ', "\n"), names.join(";"), hash(&asked.body));

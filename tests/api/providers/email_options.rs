@@ -60,8 +60,12 @@ async fn sent(stage: &Stage, account: &Account) -> Asked {
 async fn every_email_recipe_sends_copies_headers_and_attachments() {
     let accounts = join_all(["mailgun", "postmark", "resend", "sendgrid", "ses"].map(Account::of)).await;
     let (stage, _files) = start(&accounts).await;
-    let (cc, bcc, header) = ("ben@example.org", "cleo@example.org", "=?utf-8?b?TsOp?= Bcc: eve");
-    let (name, kind, content) = ("Zoë.pdf", "application/pdf", "JVBERg==");
+    let cc = "ben@example.org";
+    let bcc = "cleo@example.org";
+    let header = "=?utf-8?b?TsOp?= Bcc: eve";
+    let name = "Zoë.pdf";
+    let kind = "application/pdf";
+    let content = "JVBERg==";
     let expected = json!({
         "postmark": {
             "/Cc": cc, "/Bcc": bcc, "/Headers/2": {"Name": "X-Order", "Value": header},
@@ -123,7 +127,8 @@ async fn an_email_waits_for_its_attachment_and_never_goes_without_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_bounce_of_a_copy_suppresses_only_that_copy() {
     let accounts = [Account::of("sendgrid").await, Account::of("resend").await];
-    let ((stage, _files), [sendgrid, resend]) = (start(&accounts).await, &accounts);
+    let (stage, _files) = start(&accounts).await;
+    let [sendgrid, resend] = &accounts;
     Webhook::report(resend, "bounced", &sent(&stage, resend).await).unwrap().tell(&stage).await;
     let first = sent(&stage, sendgrid).await;
     let bounce = json!([{"email": "Ben@example.org", "event": "bounce", "type": "bounce", "baton": reference(sendgrid, &first)}]);

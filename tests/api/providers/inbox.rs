@@ -55,8 +55,8 @@ fn titles(inbox: &Value) -> Vec<String> {
 async fn an_app_reads_and_changes_the_inbox_of_its_key_at_any_node() {
     let stage = Stage::start(3, &[], "").await;
     stage.operator.applies(DOCUMENTS).await;
-    let (ada, ben) =
-        (key(&stage, json!({"customer_id": "ada"})).await, key(&stage, json!({"customer_id": "ben"})).await);
+    let ada = key(&stage, json!({"customer_id": "ada"})).await;
+    let ben = key(&stage, json!({"customer_id": "ben"})).await;
     let mut ids = Vec::new();
     for number in 1..=3 {
         let message = tell(&stage, "ada", json!({"number": number})).await;
@@ -67,7 +67,8 @@ async fn an_app_reads_and_changes_the_inbox_of_its_key_at_any_node() {
     let of_another = stage.visit(1, "/inbox", &["--oauth2-bearer", &ben, "--json", &change]).await;
     assert_eq!(titles(&of_another.json()), [""; 0]);
     let reply = stage.visit(2, "/inbox", &["--oauth2-bearer", &ada, "--header", "origin: https://shop.example"]).await;
-    let (inbox, origins) = (reply.json(), reply.header("access-control-allow-origin"));
+    let inbox = reply.json();
+    let origins = reply.header("access-control-allow-origin");
     assert_eq!(titles(&inbox), ["No. 3*", "No. 2*", "No. 1*"]);
     let newest = &inbox["messages"][0];
     assert_eq!((&newest["text"], &newest["data"], origins), (&json!("<b>Tea</b>"), &json!({"number": 3}), Some("*")));
@@ -119,7 +120,8 @@ async fn an_inbox_key_ends_with_the_secret_that_issued_it() {
     let admin = admin(&stage);
     let issue = async |words: &str| key_by(&admin_issues(&stage, words).await, json!({"customer_id": "ada"})).await;
     let status = async |key: &str| stage.visit(1, "/inbox", &["--oauth2-bearer", key]).await.status;
-    let (first, other) = (issue("create app --role read").await, issue("create other --role read").await);
+    let first = issue("create app --role read").await;
+    let other = issue("create other --role read").await;
     let second = issue("rotate app --overlap 1h").await;
     assert_eq!([status(&first).await, status(&second).await], [200, 200]);
     admin.does("key revoke app").await;

@@ -13,7 +13,8 @@ use crate::harness::{eventually, identify, track};
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_find_a_customer_whose_id_is_longer_than_the_provider_repeats() {
     let accounts = [Account::of("postmark").await, Account::of("vonage").await];
-    let ([postmark, vonage], stage) = (&accounts, Stage::start(3, &accounts, "").await);
+    let [postmark, vonage] = &accounts;
+    let stage = Stage::start(3, &accounts, "").await;
     let customer = "é".repeat(128);
     stage.meet(&customer, vonage, &json!({})).await;
 
@@ -35,7 +36,8 @@ async fn reports_find_a_customer_whose_id_is_longer_than_the_provider_repeats() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_document_may_have_repeated_what_is_in_doubt() {
     let accounts = [Account::of("twilio").await];
-    let ([twilio], stage) = (&accounts, Stage::start(1, &accounts, "timeout_seconds = 2").await);
+    let [twilio] = &accounts;
+    let stage = Stage::start(1, &accounts, "timeout_seconds = 2").await;
     stage.meet("ada", twilio, &json!({})).await;
     let silence = Told { after: Duration::from_mins(5), ..Told::default() };
     twilio.script([silence.clone()]);
@@ -48,7 +50,8 @@ async fn a_document_may_have_repeated_what_is_in_doubt() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_channel_pauses_when_too_much_bounces() {
     let accounts = [Account::of("resend").await];
-    let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [resend] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     // Twenty of two hundred are not too many.
     resend.script(vec![told(&resend.sample["bad_address"]); 20]);
     let events = (0..200).map(|number| format!("c{number}")).flat_map(|customer| {

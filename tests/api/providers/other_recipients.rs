@@ -27,7 +27,8 @@ steps: [{id: tell, message: {channel: slack, template: alert, to: {value: C0123}
 #[tokio::test(flavor = "multi_thread")]
 async fn the_recipient_is_screened_and_bounces_in_place_of_the_customer() {
     let accounts = [Account::of("resend").await, Account::of("slack").await];
-    let (stage, [resend, slack]) = (Stage::start(1, &accounts, "").await, &accounts);
+    let stage = Stage::start(1, &accounts, "").await;
+    let [resend, slack] = &accounts;
     let text = DOCUMENTS.replace("to: {value: C0123}", "role: 'to:other'");
     let request = json!({"files": [{"name": "a.yaml", "text": text}]}).to_string();
     let validated = stage.operator.post("/baton.v1.DefinitionService/Validate", &request).await.json();

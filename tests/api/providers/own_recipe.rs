@@ -27,8 +27,10 @@ async fn the_recipe_of_the_manual_sends_and_takes_reports() {
         kept.lock().unwrap().push(body(&asked));
         told(&json!({"status": 200, "body": accepted}))
     });
-    let (mailjet, folder) = (mailjet.await, tempfile::tempdir().unwrap());
-    let (recipe, secret) = (folder.path().join("mailjet.yaml"), folder.path().join("secret"));
+    let mailjet = mailjet.await;
+    let folder = tempfile::tempdir().unwrap();
+    let recipe = folder.path().join("mailjet.yaml");
+    let secret = folder.path().join("secret");
     std::fs::write(&recipe, MANUAL.split_once("```yaml\n").unwrap().1.split_once("```").unwrap().0).unwrap();
     std::fs::write(&secret, "private\n").unwrap();
     let keys = format!(
@@ -61,7 +63,8 @@ async fn the_recipe_of_the_manual_sends_and_takes_reports() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_test_shows_request_and_answer_without_secrets() {
     let accounts = [Account::of("telegram").await, Account::of("resend").await, Account::of("whatsapp").await];
-    let ([telegram, resend, whatsapp], file) = (&accounts, tempfile::NamedTempFile::new().unwrap());
+    let [telegram, resend, whatsapp] = &accounts;
+    let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, accounts.iter().map(Account::settings).collect::<String>()).unwrap();
     let test = async |words: &str| {
         Caller::default().tries(&format!("provider test {words} --config {}", file.path().display())).await
@@ -98,7 +101,8 @@ async fn a_test_shows_request_and_answer_without_secrets() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_test_sends_what_a_node_would_and_refuses_the_endpoint_of_a_node() {
     let accounts = [Account::of("postmark").await, Account::of("twilio").await];
-    let ([postmark, twilio], file) = (&accounts, tempfile::NamedTempFile::new().unwrap());
+    let [postmark, twilio] = &accounts;
+    let file = tempfile::NamedTempFile::new().unwrap();
     let tables: String = accounts.iter().map(Account::settings).collect();
     std::fs::write(&file, format!("public.url = '{PUBLIC}'\n{tables}")).unwrap();
     let test = async |words: &str| {
@@ -147,9 +151,11 @@ async fn a_payload_is_tried_and_a_recipe_is_checked_without_a_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reply_may_have_a_large_attachment_and_another_encoding() {
     let accounts = [Account::of("sendgrid").await];
-    let (stage, folder) = (Stage::start(1, &accounts, "").await, tempfile::tempdir().unwrap());
+    let stage = Stage::start(1, &accounts, "").await;
+    let folder = tempfile::tempdir().unwrap();
     stage.meet("ada", &accounts[0], &json!({})).await;
-    let (text, photo) = (folder.path().join("text"), folder.path().join("photo.jpg"));
+    let text = folder.path().join("text");
+    let photo = folder.path().join("photo.jpg");
     std::fs::write(&text, b"Gr\xfc\xdfe").unwrap();
     std::fs::write(&photo, vec![b'x'; 5 << 20]).unwrap();
     let fields = [

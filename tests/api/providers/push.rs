@@ -16,7 +16,8 @@ const ALL: &str = "
 #[tokio::test(flavor = "multi_thread")]
 async fn a_provider_serves_its_platform_alone_and_keeps_its_token_and_connection() {
     let accounts = [Account::of("apns").await, Account::of("fcm").await, Account::of("webpush").await];
-    let ([apns, fcm, webpush], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [apns, fcm, webpush] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     stage.operator.applies(ALL).await;
     let elsewhere = tests::stand_in::StandIn::start(|asked| panic!("{asked:?}")).await;
     let browser = |origin: String| Browser::new().subscription(&format!("{origin}/push/1"));
@@ -61,7 +62,8 @@ steps: [{id: tell, message: {channel: push, devices: all, template: tea, vars: {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_goes_to_the_latest_device_that_has_a_provider_or_to_all_of_those() {
     let accounts = [Account::of("apns").await, Account::of("fcm").await, Account::of("webpush").await];
-    let ([apns, fcm, _], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [apns, fcm, _] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     stage.operator.applies(&format!("{ALL}{EVERYWHERE}")).await;
     for (token, platform) in [("old", "android"), ("tablet", "ios"), ("phone", "android"), ("telly", "tv")] {
         stage.see("eva", &json!({"token": token, "type": platform})).await;

@@ -28,7 +28,8 @@ const DRAFT: &str = r#"
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_gets_no_working_unsubscribe_link() {
     let accounts = [Account::of("mailgun").await];
-    let (stage, [mailgun]) = (Stage::start(1, &accounts, "").await, &accounts);
+    let stage = Stage::start(1, &accounts, "").await;
+    let [mailgun] = &accounts;
     stage.operator.applies(DOCUMENTS).await;
     stage.meet("ada", mailgun, &json!({})).await;
     let mail = stage.send("ada", "mailgun").await.id;

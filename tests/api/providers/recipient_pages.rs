@@ -103,7 +103,8 @@ async fn the_url_comes_before_the_trait_the_browser_and_the_brand() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_form_gives_consent_and_only_once() {
     let (stage, _accounts, link) = start("ask", "").await;
-    let (asked, form) = (stage.newest("ada").await.id, agreement(&stage, &link).await);
+    let asked = stage.newest("ada").await.id;
+    let form = agreement(&stage, &link).await;
     stage.visit(1, &link, &["--data", ""]).await;
     stage.visit(1, &link, &["--data", &form, "--request", "GET"]).await;
     assert_eq!(stage.visit(1, &link[..link.len() - 4], &["--data", &form]).await.status, 404);

@@ -22,8 +22,8 @@ async fn the_fields_of_a_twilio_request_are_counted_before_it_is_verified() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stop_holds_for_whoever_has_the_number_now_or_later() {
     let accounts = [Account::of("whatsapp").await, Account::of("twilio").await, Account::of("vonage").await];
-    let ([whatsapp, twilio, vonage], mut stage) =
-        (&accounts, Stage::start(3, &accounts, "help_reply = 'Tea Shop'").await);
+    let [whatsapp, twilio, vonage] = &accounts;
+    let mut stage = Stage::start(3, &accounts, "help_reply = 'Tea Shop'").await;
     let say = async |stage: &Stage, account, text, node| {
         let reply = Webhook::reply(account, NUMBER, text).unwrap().ask(stage, node).await;
         assert_eq!(reply.status, 200, "{reply:?}");
@@ -91,7 +91,8 @@ async fn an_older_start_undoes_no_stop_and_a_backup_has_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_automatic_reply_is_marked_and_answers_no_message() {
     let accounts = [Account::of("postmark").await];
-    let ([postmark], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [postmark] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     stage.meet("ada", postmark, &json!({})).await;
     stage.send("ada", "postmark").await;
     let headers = json!([{"Name": "Auto-Submitted", "Value": "auto-replied"}]);

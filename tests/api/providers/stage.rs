@@ -37,7 +37,8 @@ impl Stage {
         let head = format!(
             "telemetry.json = true\npublic = {{listen = '127.0.0.1:0', url = '{PUBLIC}'}}\n[delivery]\nretry_wait_ms = 20\nattempts_max = 2"
         );
-        (config.shard_count, config.every_node.settings) = (3, format!("{head}\n{tables}{settings}").parse().unwrap());
+        config.shard_count = 3;
+        config.every_node.settings = format!("{head}\n{tables}{settings}").parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();
         let operator = Caller::to(cluster.node(1).endpoint());
         operator.applies(&accounts.iter().fold(TEMPLATE.to_owned(), |all, account| all + &account.documents())).await;

@@ -78,8 +78,9 @@ impl Trial<'_> {
     }
 
     async fn is_accepted(&self) {
-        let (Account { name, sample, server, .. }, customer, browser) =
-            (self.account, self.customer("accepted"), Browser::new());
+        let Account { name, sample, server, .. } = self.account;
+        let customer = self.customer("accepted");
+        let browser = Browser::new();
         self.stage.meet(&customer, self.account, &json!({})).await;
         if *name == "webpush" {
             // A millisecond later, as the newer device.
@@ -114,7 +115,8 @@ impl Trial<'_> {
 
     /// What a sample cannot say of a request.
     fn is_signed(&self, asked: &Asked, message: &pb::Message) {
-        let (pair, said) = (&self.account.pair, asked.headers.get("authorization").map_or("", String::as_str));
+        let pair = &self.account.pair;
+        let said = asked.headers.get("authorization").map_or("", String::as_str);
         match self.account.name {
             "ses" => assert_eq!(said, aws_authorization(asked, "AKIDEXAMPLE", "aws/secret+key", "eu-west-1")),
             "apns" => {
@@ -244,11 +246,10 @@ impl Trial<'_> {
     }
 
     async fn tells_of_replies(&self) {
-        let (Account { name, recipe, .. }, customer) = (self.account, self.customer("writes"));
-        let (email, phone) = (
-            format!("{name}@example.org"),
-            name.bytes().take(4).fold("1".to_owned(), |digits, byte| format!("{digits}{byte}")),
-        );
+        let Account { name, recipe, .. } = self.account;
+        let customer = self.customer("writes");
+        let email = format!("{name}@example.org");
+        let phone = name.bytes().take(4).fold("1".to_owned(), |digits, byte| format!("{digits}{byte}"));
         let from = if recipe.channel == ChannelKind::Email { &email } else { &phone };
         let Some(reply) = Webhook::reply(self.account, from, "Thank you, and stop by") else { return };
         self.stage.meet(&customer, self.account, &json!({"email": email, "phone": format!("+{phone}")})).await;
@@ -264,7 +265,8 @@ impl Trial<'_> {
     /// Push services of browsers have no account.
     async fn pauses_for_our_fault(&self) {
         let Some(answer) = self.account.answer("our_fault") else { return };
-        let (customer, name) = (self.begin("unpaid", [answer]).await, self.account.name);
+        let customer = self.begin("unpaid", [answer]).await;
+        let name = self.account.name;
         self.stage.measures(&format!("baton_provider_paused{{provider=\"{name}\"}} 1")).await;
         let health = self.stage.operator.tries("cluster health").await.unwrap_err();
         assert!(

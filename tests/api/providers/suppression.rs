@@ -43,7 +43,8 @@ async fn link(stage: &Stage, resend: &Account, customer: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_complaint_holds_for_every_customer_and_channel_until_it_is_lifted() {
     let accounts = [Account::of("resend").await, Account::of("postmark").await];
-    let ([resend, postmark], stage) = (&accounts, Stage::start(3, &accounts, "").await);
+    let [resend, postmark] = &accounts;
+    let stage = Stage::start(3, &accounts, "").await;
     stage.meet("ada", resend, &json!({"email": "Ada@Bücher.example"})).await;
     stage.meet("twin", resend, &json!({"email": "ada@xn--bcher-kva.example"})).await;
     stage.send("ada", "resend").await;
@@ -70,7 +71,8 @@ async fn a_complaint_holds_for_every_customer_and_channel_until_it_is_lifted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_by_filter_leaves_out_what_was_written_to_a_suppressed_address() {
     let accounts = [Account::of("resend").await];
-    let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [resend] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     stage.operator.does("suppression add ada@example.org --reason asked-by-phone").await;
     stage.meet("ada", resend, &json!({"email": "ada@example.org"})).await;
     stage.meet("ben", resend, &json!({"email": "ben@example.org"})).await;
@@ -87,7 +89,8 @@ async fn a_retry_by_filter_leaves_out_what_was_written_to_a_suppressed_address()
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unsubscribe_yields_neither_to_a_narrower_lift_nor_to_a_subscription_under_another_address() {
     let accounts = [Account::of("resend").await];
-    let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [resend] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     stage.operator.does("suppression add left@example.org --cause unsubscribe").await;
     let refused = stage.operator.tries("suppression lift left@example.org --scope topic:offers --reason asked").await;
     assert!(refused.as_ref().unwrap_err().contains("has also unsubscribed from"), "{refused:?}");
@@ -100,8 +103,10 @@ async fn an_unsubscribe_yields_neither_to_a_narrower_lift_nor_to_a_subscription_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subscription_overrides_an_older_unsubscribe_although_the_address_was_stated_again() {
-    let (accounts, directory) = ([Account::of("resend").await], tempfile::tempdir().unwrap());
-    let ([resend], mut stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let accounts = [Account::of("resend").await];
+    let directory = tempfile::tempdir().unwrap();
+    let [resend] = &accounts;
+    let mut stage = Stage::start(1, &accounts, "").await;
     let state = |email: &str| identify("ada", &fresh(), &json!({"email": email}));
     stage.meet("ada", resend, &json!({})).await;
     for event in [subscription("ada", "offers", "subscribed"), state("ada@example.org"), state("ada@example.org")] {
@@ -125,8 +130,10 @@ async fn a_restore_lists_no_address_that_did_not_unsubscribe() {
         let log = std::fs::read_to_string(cluster.node(1).log()).unwrap();
         log.contains("copied the opt-outs of all profiles to the suppression list").then_some(())
     };
-    let (accounts, backups) = ([Account::of("resend").await], tempfile::tempdir().unwrap());
-    let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let accounts = [Account::of("resend").await];
+    let backups = tempfile::tempdir().unwrap();
+    let [resend] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     eventually("the list is complete", async || is_copied(&stage.cluster)).await;
     stage.meet("ada", resend, &json!({})).await;
     let link = link(&stage, resend, "ada").await;
@@ -144,7 +151,8 @@ async fn a_restore_lists_no_address_that_did_not_unsubscribe() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unsubscribe_holds_for_its_topic_until_a_newer_subscription() {
     let accounts = [Account::of("resend").await, Account::of("twilio").await];
-    let ([resend, _], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [resend, _] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     let others = [
         journey("news", "category: service, topic: news"),
         journey("receipt", "category: transactional, topic: offers"),
@@ -176,7 +184,8 @@ async fn an_unsubscribe_holds_for_its_topic_until_a_newer_subscription() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unsubscribing_from_all_covers_topics_that_are_published_later() {
     let accounts = [Account::of("resend").await];
-    let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [resend] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     for customer in ["ada", "twin"] {
         stage.meet(customer, resend, &json!({})).await;
     }
@@ -196,7 +205,8 @@ async fn unsubscribing_from_all_covers_topics_that_are_published_later() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stop_matches_every_spelling_of_a_number() {
     let accounts = [Account::of("twilio").await, Account::of("whatsapp").await];
-    let ([twilio, whatsapp], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [twilio, whatsapp] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     let spellings = [
         (twilio, "4915112345678", json!({"phone": "0151 12345678", "address": {"country": "DE"}})),
         (twilio, "447400123456", json!({"phone": "07400 123456"})),
@@ -218,7 +228,8 @@ async fn stop_matches_every_spelling_of_a_number() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_redelivered_start_does_not_undo_a_later_stop() {
     let accounts = [Account::of("twilio").await];
-    let ([twilio], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [twilio] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     let reply = |text| Webhook::reply(twilio, "4915112345678", text).unwrap();
     let start = reply("START");
     for webhook in [&reply("STOP"), &start, &reply("STOP"), &start] {
@@ -230,7 +241,8 @@ async fn a_redelivered_start_does_not_undo_a_later_stop() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_push_token_belongs_to_the_customer_who_registered_it_last() {
     let accounts = [Account::of("fcm").await];
-    let ([fcm], stage) = (&accounts, Stage::start(3, &accounts, "").await);
+    let [fcm] = &accounts;
+    let stage = Stage::start(3, &accounts, "").await;
     stage.see("ada", &json!({"token": "her phone", "type": "android"})).await;
     for customer in ["ada", "ben"] {
         stage.see(customer, &json!({"token": "the tablet", "type": "android"})).await;
@@ -246,12 +258,14 @@ async fn a_push_token_belongs_to_the_customer_who_registered_it_last() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_registration_that_arrives_late_takes_no_token_from_its_owner() {
     let accounts = [Account::of("fcm").await];
-    let ([fcm], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [fcm] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     let tablet = json!({"token": "the tablet", "type": "android"});
     stage.see("ada", &tablet).await;
     let between = instant::from_pb(stage.send("ada", "fcm").await.state_time.unwrap()).unwrap();
     stage.see("ada", &tablet).await;
-    let (context, timestamp) = (json!({"device": tablet}).as_object().map(to_struct), between.to_string());
+    let context = json!({"device": tablet}).as_object().map(to_struct);
+    let timestamp = between.to_string();
     stage.ingest(vec![pb::Event { context, timestamp, ..track("ben", "late", "Opened", &json!({})) }]).await;
     stage.begin("ben", "fcm").await;
     assert_eq!(fate(&stage.send("ada", "fcm").await), "accepted");
@@ -262,7 +276,8 @@ async fn a_registration_that_arrives_late_takes_no_token_from_its_owner() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_migration_lists_the_address_that_opted_out_and_not_its_successor() {
     let accounts = [Account::of("resend").await];
-    let ([resend], mut stage) = (&accounts, Stage::start(1, &accounts, "[cluster]\nformat_max = 7").await);
+    let [resend] = &accounts;
+    let mut stage = Stage::start(1, &accounts, "[cluster]\nformat_max = 7").await;
     for customer in ["ada", "ben"] {
         stage.meet(customer, resend, &json!({"email": format!("{customer}@old.example")})).await;
     }
@@ -303,7 +318,8 @@ async fn an_operator_may_write_a_national_number() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_parked_customer_can_unsubscribe_and_complain() {
     let accounts = [Account::of("resend").await];
-    let ([resend], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [resend] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     stage.meet("ada", resend, &json!({})).await;
     let link = link(&stage, resend, "ada").await;
     stage.send("ada", "resend").await;

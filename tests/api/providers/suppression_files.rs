@@ -24,9 +24,10 @@ const IMPORTED: [&str; 4] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_providers_list_is_imported_and_exported() {
-    let (accounts, folder) = ([Account::of("resend").await], tempfile::tempdir().unwrap());
-    let (stage, file) =
-        (Stage::start(1, &accounts, "").await, |name: &str| folder.path().join(name).display().to_string());
+    let accounts = [Account::of("resend").await];
+    let folder = tempfile::tempdir().unwrap();
+    let stage = Stage::start(1, &accounts, "").await;
+    let file = |name: &str| folder.path().join(name).display().to_string();
     std::fs::write(file("theirs.csv"), EXPORT).unwrap();
     let import = async || {
         stage.operator.tries(&format!("suppression import {} --timezone UTC", file("theirs.csv"))).await.unwrap_err()
@@ -53,9 +54,10 @@ async fn another_providers_list_is_imported_and_exported() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_of_many_pages_survives_a_crash_and_a_restore() {
     const ENTRIES: usize = 2_500;
-    let (accounts, folder) = ([Account::of("resend").await], tempfile::tempdir().unwrap());
-    let (mut stage, file) =
-        (Stage::start(1, &accounts, "").await, |name: &str| folder.path().join(name).display().to_string());
+    let accounts = [Account::of("resend").await];
+    let folder = tempfile::tempdir().unwrap();
+    let mut stage = Stage::start(1, &accounts, "").await;
+    let file = |name: &str| folder.path().join(name).display().to_string();
     let mut rows = "email\n".to_owned();
     (0..ENTRIES).for_each(|number| writeln!(rows, "reader{number}@example.org").unwrap());
     std::fs::write(file("list.csv"), rows).unwrap();
@@ -78,7 +80,8 @@ async fn a_list_of_many_pages_survives_a_crash_and_a_restore() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_guesses_no_time_and_leaves_out_no_column() {
-    let (stage, file) = (Stage::start(1, &[], "").await, tempfile::Builder::new().suffix(".csv").tempfile().unwrap());
+    let stage = Stage::start(1, &[], "").await;
+    let file = tempfile::Builder::new().suffix(".csv").tempfile().unwrap();
     let import = async |rows: &str| {
         std::fs::write(&file, rows).unwrap();
         stage.operator.tries(&format!("suppression import {}", file.path().display())).await
@@ -94,8 +97,10 @@ async fn an_import_guesses_no_time_and_leaves_out_no_column() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_the_same_nor_a_changed_file_undoes_a_lift() {
-    let (accounts, folder) = ([Account::of("resend").await], tempfile::tempdir().unwrap());
-    let (stage, file) = (Stage::start(1, &accounts, "").await, folder.path().join("daily.csv"));
+    let accounts = [Account::of("resend").await];
+    let folder = tempfile::tempdir().unwrap();
+    let stage = Stage::start(1, &accounts, "").await;
+    let file = folder.path().join("daily.csv");
     for (other, is_listed) in [("ben", true), ("ben", false), ("cat", false)] {
         std::fs::write(&file, format!("email\nada@example.org\n{other}@example.org\n")).unwrap();
         stage.operator.does(&format!("suppression import {}", file.display())).await;

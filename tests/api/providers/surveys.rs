@@ -36,7 +36,8 @@ async fn answers(stage: &Stage) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_first_confirmed_link_answers() {
     let accounts = [Account::of("resend").await];
-    let (stage, [resend]) = (Stage::start(3, &accounts, "").await, &accounts);
+    let stage = Stage::start(3, &accounts, "").await;
+    let [resend] = &accounts;
     stage.operator.applies(&DOCUMENTS.replace("CHANNEL", "resend")).await;
     stage.meet("ada", resend, &json!({})).await;
     stage.send("ada", "resend").await;
@@ -67,7 +68,8 @@ async fn only_the_first_confirmed_link_answers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_number_in_a_reply_answers() {
     let accounts = [Account::of("twilio").await];
-    let (stage, [twilio]) = (Stage::start(1, &accounts, "").await, &accounts);
+    let stage = Stage::start(1, &accounts, "").await;
+    let [twilio] = &accounts;
     stage.operator.applies(&DOCUMENTS.replace("CHANNEL", "twilio")).await;
     stage.meet("ada", twilio, &json!({})).await;
     stage.send("ada", "twilio").await;

@@ -121,7 +121,8 @@ async fn a_member_who_always_fails_keeps_nobody_else_on_the_list() {
     let list = Arc::new(Mutex::new(BTreeSet::new()));
     let shared = Arc::clone(&list);
     let server = StandIn::start(move |asked| {
-        let (sent, mut list) = (body(&asked), shared.lock().unwrap());
+        let sent = body(&asked);
+        let mut list = shared.lock().unwrap();
         let keys: Vec<_> =
             sent["members"].as_array().unwrap().iter().map(|it| it["key"].as_str().unwrap().to_owned()).collect();
         let fault = [("a", 500), ("c", 404), ("e", 422)].into_iter().find(|(key, _)| keys.iter().any(|it| it == key));

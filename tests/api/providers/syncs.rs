@@ -218,8 +218,8 @@ async fn a_list_that_cannot_be_emptied_lags_until_it_is_abandoned() {
 async fn a_restored_cluster_removes_an_erased_member_and_scrubs_the_address() {
     const ERASED: &str = "qzjxkvwbm";
     let meta = AdPlatform::start(|_, _, _| {}).await;
-    let (old, directory) =
-        (erasure::Stage::configured(2, MONDAY, &settings(&meta)).await, tempfile::tempdir().unwrap());
+    let old = erasure::Stage::configured(2, MONDAY, &settings(&meta)).await;
+    let directory = tempfile::tempdir().unwrap();
     old.operator().applies(&to_meta(BY_EMAIL)).await;
     old.ingest(fans(&format!("ada {ERASED}"))).await;
     holds(&meta, &format!("ada {ERASED}")).await;

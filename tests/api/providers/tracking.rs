@@ -21,7 +21,8 @@ track: {opens: true, clicks: true, consent: analytics}
 #[tokio::test(flavor = "multi_thread")]
 async fn who_has_consented_is_tracked_by_links_that_lead_nowhere_else() {
     let accounts = [Account::of("resend").await];
-    let (stage, [resend]) = (Stage::start(1, &accounts, "").await, &accounts);
+    let stage = Stage::start(1, &accounts, "").await;
+    let [resend] = &accounts;
     stage.operator.applies(DOCUMENTS).await;
     let says = async |customer, status: &str| {
         let properties = json!({"purpose": "analytics", "status": status});
@@ -40,7 +41,8 @@ async fn who_has_consented_is_tracked_by_links_that_lead_nowhere_else() {
 
     says("ada", "granted").await;
     says("cleo", "granted").await;
-    let (withdrawn, ada) = (links("cleo").await, links("ada").await);
+    let withdrawn = links("cleo").await;
+    let ada = links("ada").await;
     says("cleo", "denied").await;
     let [page, unsubscribe, image] = &ada[..] else { panic!("{ada:?}") };
     assert!(unsubscribe.starts_with("/unsubscribe/") && !page.contains("shop"), "{ada:?}");

@@ -17,7 +17,8 @@ fn example(heading: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pressed_key_is_a_reply_that_a_journey_acts_on() {
     let accounts = [Account::of("twilio-voice").await];
-    let ([voice], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [voice] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     stage.operator.applies(&example("Voice calls")).await;
     stage.meet("ada", voice, &json!({})).await;
     assert_eq!(fate(&stage.send("ada", "Delivery Planned").await), "accepted");
@@ -33,7 +34,8 @@ async fn a_pressed_key_is_a_reply_that_a_journey_acts_on() {
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_obey_the_opt_outs_of_a_number_but_not_its_sms_bounces() {
     let accounts = [Account::of("twilio-voice").await, Account::of("twilio").await];
-    let ([voice, sms], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [voice, sms] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     stage.meet("ada", voice, &json!({})).await;
     sms.script(sms.answer("bad_address"));
     assert_eq!(fate(&stage.send("ada", "twilio").await), "failed unreachable");
@@ -45,9 +47,11 @@ async fn calls_obey_the_opt_outs_of_a_number_but_not_its_sms_bounces() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_rcs_card_has_an_sms_fallback_and_a_stop_applies_to_both() {
-    let (mut accounts, service) = ([Account::of("twilio").await], format!("MG{}", "a".repeat(32)));
+    let mut accounts = [Account::of("twilio").await];
+    let service = format!("MG{}", "a".repeat(32));
     accounts[0].sample["keys"]["from"] = json!(service);
-    let ([twilio], stage) = (&accounts, Stage::start(1, &accounts, "fallback_from = '+15017250604'").await);
+    let [twilio] = &accounts;
+    let stage = Stage::start(1, &accounts, "fallback_from = '+15017250604'").await;
     let template = example("RCS with SMS fallback").replace("id: shipped", "id: tea\nvars: {cups: {}}");
     stage.operator.applies(&template).await;
     stage.meet("ada", twilio, &json!({"first_name": "Ada"})).await;
@@ -87,7 +91,8 @@ async fn an_approved_post_appears_at_its_time() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_profile_of_the_account_can_post() {
     let accounts = [Account::of("mastodon").await];
-    let ([mastodon], stage) = (&accounts, Stage::start(1, &accounts, "").await);
+    let [mastodon] = &accounts;
+    let stage = Stage::start(1, &accounts, "").await;
     stage.meet("ada", mastodon, &json!({"chat_id": "ada@social.example"})).await;
     assert_eq!((fate(&stage.send("ada", "mastodon").await).as_str(), mastodon.asked().len()), ("failed provider", 0));
 }

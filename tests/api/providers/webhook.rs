@@ -23,7 +23,8 @@ pub(super) struct Webhook {
 impl Webhook {
     /// What became of the message of a request, if the provider has such a report.
     pub(super) fn report(account: &Account, which: &str, asked: &Asked) -> Option<Self> {
-        let (payload, reference) = (account.sample["webhook"].get(which)?, reference(account, asked));
+        let payload = account.sample["webhook"].get(which)?;
+        let reference = reference(account, asked);
         let has_callback = account.sample["request"].to_string().contains("$CALLBACK");
         let end = if has_callback { format!("/{reference}") } else { String::new() };
         Some(Self::signed(account, &end, &filled(payload, &[("$REF", &reference)])))
@@ -33,7 +34,8 @@ impl Webhook {
     pub(super) fn reply(account: &Account, from: &str, text: &str) -> Option<Self> {
         let places = [("$FROM", from), ("$TEXT", text), ("$NOW", &now().to_string()), ("$N", &fresh())];
         let mut payload = filled(account.sample["webhook"].get("reply")?, &places);
-        let (mut words, path) = (Vec::new(), format!("/providers/{}", account.name));
+        let mut words = Vec::new();
+        let path = format!("/providers/{}", account.name);
         match account.name {
             "sendgrid" => words.extend(["--user", "baton:hook-password"].map(str::to_owned)),
             "mailgun" => payload.as_object_mut()?.extend(mailgun(account).as_object()?.clone()),
@@ -46,9 +48,11 @@ impl Webhook {
 
     /// To the provider's address with that end.
     pub(super) fn signed(account: &Account, end: &str, payload: &Value) -> Self {
-        let (mut path, mut body) = (format!("/providers/{}{end}", account.name), payload.to_string());
+        let mut path = format!("/providers/{}{end}", account.name);
+        let mut body = payload.to_string();
         let secret = account.sample["keys"]["webhook_secret"].as_str().unwrap_or_default();
-        let (mut headers, now) = (vec!["content-type: application/json".to_owned()], now().as_second());
+        let mut headers = vec!["content-type: application/json".to_owned()];
+        let now = now().as_second();
         match account.sample["webhook"]["proof"].as_str().unwrap() {
             "twilio" => {
                 let signed =

@@ -77,7 +77,8 @@ async fn variants_of_the_payloads_make_the_right_event_or_none() {
     shop.operator.does(&format!("apply -f {FOLDER}")).await;
     shop.operator.does("event send agent --trait email=admin219@email.com").await;
     shop.operator.does("event send jon --trait email=jon@example.com").await;
-    let (changed, requester) = ("zendesk/ticket-status-changed", "zendesk-8447388090494");
+    let changed = "zendesk/ticket-status-changed";
+    let requester = "zendesk-8447388090494";
     for (name, field, value, expected) in [
         (changed, "/event", json!({"previous": "SOLVED", "current": "CLOSED"}), None),
         (changed, "/event", json!({"previous": "SOLVED", "current": "OPEN"}), Some((requester, "Ticket Reopened"))),
@@ -106,7 +107,8 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
     shop.operator.does(&format!("apply -f {FOLDER}/shopify.yaml")).await;
     let at = |minute: u8| format!("2026-03-02T08:{minute:02}:00Z");
     let hook = async |topic: &str, minute: u8, mut body: Value| {
-        (body["created_at"], body["updated_at"]) = (at(0).into(), at(minute).into());
+        body["created_at"] = at(0).into();
+        body["updated_at"] = at(minute).into();
         let body = body.to_string().into_bytes();
         let headers = [signature("shopify", "s", &body, now()), vec![format!("X-Shopify-Topic: {topic}")]].concat();
         assert_eq!(shop.deliver("shopify", &headers, &body).await.json()["set_aside"], 0, "{topic} at {minute}");
@@ -115,7 +117,8 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
         let known = shop.operator.does(&format!("customer get {customer}")).await;
         assert!(words.iter().all(|word| known.contains(word)), "{words:?}: {known}");
     };
-    let (guest, email) = ("shopify-guest-t1", "gus@example.org");
+    let guest = "shopify-guest-t1";
+    let email = "gus@example.org";
     let checkout = |email: Value| json!({"token": "t1", "email": email, "customer": null, "completed_at": null});
     hook("checkouts/create", 0, checkout(Value::Null)).await;
     hook("checkouts/update", 1, checkout("gus@exampel.org".into())).await;
@@ -146,7 +149,9 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
     assert!(!shop.each("shopify-72", "name").await.to_string().contains("Checkout Started"));
 
     // One buyer becomes two customers with the same phone number.
-    let (twin, email, phone) = ("shopify-guest-t3", "cy@example.org", "+4915112345678");
+    let twin = "shopify-guest-t3";
+    let email = "cy@example.org";
+    let phone = "+4915112345678";
     let sms = |state, minute| json!({"id": 3, "phone": phone, "sms_marketing_consent": consent(state, minute)});
     hook("checkouts/create", 8, json!({"token": "t3", "email": email})).await;
     hook("customers_marketing_consent/update", 9, sms("subscribed", 9)).await;

@@ -99,7 +99,8 @@ async fn a_header_in_latin1_names_its_customer() {
             shop.key
         );
         let is_taken = async || {
-            let (mut stream, mut status) = (TcpStream::connect(shop.address).await.unwrap(), [0; 12]);
+            let mut stream = TcpStream::connect(shop.address).await.unwrap();
+            let mut status = [0; 12];
             stream.write_all(&[head.as_bytes(), subject, b"\r\n\r\n"].concat()).await.unwrap();
             stream.read_exact(&mut status).await.unwrap();
             (&status == b"HTTP/1.1 200").then_some(())

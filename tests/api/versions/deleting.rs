@@ -120,7 +120,8 @@ async fn customers_finish_a_deleted_journey_and_its_statistics_remain() {
     node.kill().await;
     node.start_again().await;
 
-    let (sent, operator) = (sent_by(&node, "2026-01-02T10:00:00Z", 1).await, operator(&node));
+    let sent = sent_by(&node, "2026-01-02T10:00:00Z", 1).await;
+    let operator = operator(&node);
     assert!(sent.len() == 1 && sent[0].contains("ada") && sent[0].contains("Hello, first footer"), "{sent:?}");
     assert!(!operator.does("list").await.contains("course"));
     assert_eq!(outline(&node, "course").await.state, "deleted");
@@ -165,7 +166,8 @@ async fn customers_exit_even_if_the_id_is_published_again_at_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn pruning_deletes_what_is_not_in_the_files_and_keeps_opt_outs() {
     let node = start().await;
-    let (operator, file) = (operator(&node), node.sink().with_file_name("kept.yaml"));
+    let operator = operator(&node);
+    let file = node.sink().with_file_name("kept.yaml");
     apply(&node, LINKED).await;
     let opt_out = json!({"topic": "news", "status": "unsubscribed"});
     let events =

@@ -46,18 +46,20 @@ steps:
 async fn a_lost_cluster_catches_up_in_a_different_number_of_shards() {
     let directory = tempfile::tempdir().unwrap();
     let backups = directory.path().join("backups").display().to_string();
-    let (before, after) = (sink().await, sink().await);
+    let before = sink().await;
+    let after = sink().await;
     let mut events = run_and_lose(&backups, &before).await;
 
     let _turn = turn().await;
     let mut config = Config::new(baton(), 3);
-    (config.shard_count, config.elections) = (SHARDS - 2, Some(Elections::CALM));
+    config.shard_count = SHARDS - 2;
+    config.elections = Some(Elections::CALM);
     let load = sink().await;
     config.every_node.settings = settings(&load).parse().unwrap();
     add_channel(&mut config, "shop", &after);
     let mut cluster = LocalCluster::start(config).await.unwrap();
-    let (client, endpoint) =
-        (Client::connect(ClientConfig::to(cluster.endpoints())).unwrap(), cluster.endpoints()[0].clone());
+    let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
+    let endpoint = cluster.endpoints()[0].clone();
     say("baton cluster kill-switch --everything --reason restored", &endpoint).await;
     let said = say(&format!("baton restore {backups}"), &endpoint).await;
     assert!(said.contains("the cluster is catching up"), "{said}");
@@ -153,7 +155,8 @@ async fn judge_events(client: &Client, newest_first: &[pb::Event]) {
 
 /// The new cluster sends only what the old one sent, under the same ids, and as many as the preview said.
 fn judge_messages(before: &HttpSink, after: &HttpSink, preview: &Value) {
-    let (before, after) = (messages(before), messages(after));
+    let before = messages(before);
+    let after = messages(after);
     let new: Vec<_> = after.iter().filter(|(id, message)| before.get(id) != Some(message)).collect();
     assert!(new.is_empty(), "the old cluster did not send these: {new:?}");
     let reminded: BTreeSet<_> = after.values().filter(|(_, text)| text == "Forgot").map(|(to, _)| to.clone()).collect();

@@ -181,7 +181,8 @@ impl Campaign {
             return None;
         }
         let journey = medium.id().to_owned();
-        let (mut request, mut states) = (pb::ListMessagesRequest { journey, ..Default::default() }, BTreeMap::new());
+        let mut request = pb::ListMessagesRequest { journey, ..Default::default() };
+        let mut states = BTreeMap::new();
         loop {
             let page = self.client.ask(request.clone(), async |node, request| node.messages().list(request).await);
             let page = page.await.ok()?;

@@ -70,7 +70,8 @@ pub(super) async fn judge(merges: &[Merge], campaign: &Campaign, providers: &Pro
 }
 
 async fn merge(campaign: &Campaign, recipient: usize) -> Merge {
-    let (known, visitor) = (customer(recipient), visitor(recipient));
+    let known = customer(recipient);
+    let visitor = visitor(recipient);
     let granted = json!({"purpose": "ads", "status": "granted"});
     let consent = |id: &str| track(id, &format!("consent of {id}"), "Consent Changed", &granted);
     let offer = |id: &str, name: &str| track(id, name, "Offer", &json!({"offer": name}));

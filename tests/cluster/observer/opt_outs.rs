@@ -97,7 +97,8 @@ impl Route {
 
     /// Tries once, and returns whether Baton acknowledged it.
     async fn take(self, recipient: usize, campaign: &Campaign, providers: &Providers, node: usize) -> bool {
-        let (phone, email) = (Medium::Sms.address(recipient), Medium::Email.address(recipient));
+        let phone = Medium::Sms.address(recipient);
+        let email = Medium::Email.address(recipient);
         let command = async |words: String| campaign.operator.tries(&words).await.is_ok();
         let post = async |path: &str, words: &[&str]| {
             let url = format!("http://{}{path}", public_address(&campaign.logs[node]));
@@ -125,7 +126,8 @@ impl Route {
             }
             Self::PreferencePage => post(&providers.links()[&recipient], &["--data", "wish=all"]).await,
             Self::Bounce | Self::ComplaintOfTwin => {
-                let (reader, journey) = (self.reader(recipient).unwrap(), "welcome".to_owned());
+                let reader = self.reader(recipient).unwrap();
+                let journey = "welcome".to_owned();
                 let request = pb::ListMessagesRequest { customer_id: reader.clone(), journey, ..Default::default() };
                 let listed = campaign.client.ask(request, async |node, request| node.messages().list(request).await);
                 let Ok(listed) = listed.await else { return false };
@@ -181,7 +183,8 @@ pub(super) async fn revived(opt_outs: &[OptOut], campaign: &Campaign) -> Vec<Str
 }
 
 async fn erase(campaign: &Campaign, recipient: usize) -> bool {
-    let (by, reason) = ("ada".to_owned(), "a request".to_owned());
+    let by = "ada".to_owned();
+    let reason = "a request".to_owned();
     let request = pb::EraseCustomerRequest { customer_id: customer(recipient), by, reason, ..Default::default() };
     campaign.client.ask(request, async |node, request| node.customers().erase(request).await).await.is_ok()
 }

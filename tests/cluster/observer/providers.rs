@@ -79,7 +79,8 @@ impl Providers {
 
     pub(super) fn configure(&self, config: &mut Config) {
         let limits = format!("per_second = {PER_SECOND}, in_flight_max = {IN_FLIGHT_MAX}, timeout_seconds = 60");
-        let (origin, port) = (self.sms.origin(), self.mail.address().port());
+        let origin = self.sms.origin();
+        let port = self.mail.address().port();
         let mut more: Table = format!(
             "public = {{listen = '127.0.0.1:0', url = '{PUBLIC_URL}'}}\n\
              twilio = {{type = 'http', recipe = 'twilio', endpoint = '{origin}', account = 'AC1', token = '{TWILIO_TOKEN}', from = '+15017250604', {limits}}}\n\
@@ -152,16 +153,19 @@ fn take_sms(log: &mut Log, asked: &Asked) -> Told {
 
 /// The mail server keeps no times, so this notes when each mail is first seen.
 async fn watch_mail(receipts: Receipts, log: Arc<Mutex<Log>>) {
-    let (mut seen, mut total) = (BTreeMap::new(), 0);
+    let mut seen = BTreeMap::new();
+    let mut total = 0;
     loop {
         sleep(Duration::from_millis(20)).await;
-        let (at, before) = (Instant::now(), std::mem::replace(&mut total, receipts.attempts()));
+        let at = Instant::now();
+        let before = std::mem::replace(&mut total, receipts.attempts());
         for send in if total > before { receipts.send_ids() } else { Vec::new() } {
             let receipt = receipts.get(send).unwrap();
             for _ in seen.insert(send, receipt.attempts).unwrap_or(0)..receipt.attempts {
                 let mail = String::from_utf8_lossy(receipt.body.as_ref().unwrap());
                 let header = |name: &str| mail.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim();
-                let (recipient, mut log) = (Medium::Email.recipient(header("To:")), log.lock().unwrap());
+                let recipient = Medium::Email.recipient(header("To:"));
+                let mut log = log.lock().unwrap();
                 if header("Subject:") == SALE {
                     log.arrivals.entry(Medium::Email).or_default().push(Arrival { recipient, at });
                 } else {

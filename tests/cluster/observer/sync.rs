@@ -74,14 +74,15 @@ pub(super) async fn judge(campaign: &Campaign, platform: &AdPlatform) -> Option<
         let answers = campaign.client.ingest(vec![track(&first_id(recipient), "alive", "Viewed", &json!({}))]).await;
         addresses.extend(answers.iter().all(is_taken).then(|| Medium::Email.address(recipient)));
     }
-    let (expected, end): (BTreeSet<_>, _) =
-        (addresses.iter().map(|it| hashed(it)).collect(), Instant::now() + CAMPAIGN_MAX);
+    let expected: BTreeSet<_> = addresses.iter().map(|it| hashed(it)).collect();
+    let end = Instant::now() + CAMPAIGN_MAX;
     while platform.members() != expected && Instant::now() < end {
         sleep(Duration::from_millis(500)).await;
     }
     let members = platform.members();
     let reordered = reordered(platform);
-    let (extra, missing) = (members.difference(&expected).count(), expected.difference(&members).count());
+    let extra = members.difference(&expected).count();
+    let missing = expected.difference(&members).count();
     let summary = format!(
         "{reordered} additions took effect after their removal; {extra} members are extra and {missing} missing"
     );

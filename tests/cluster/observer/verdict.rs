@@ -58,13 +58,15 @@ pub(super) fn judge(
     let in_state = |state: &str| {
         states.iter().filter(|(_, it)| *it == state).map(|(recipient, _)| *recipient).collect::<BTreeSet<_>>()
     };
-    let (accepted, listed_unknown) = (in_state("accepted"), in_state("unknown"));
+    let accepted = in_state("accepted");
+    let listed_unknown = in_state("unknown");
     // An opt-out may hold although its acknowledgement was lost.
     let planned = |erases: bool| -> BTreeSet<usize> {
         let routes = opt_outs::plan().filter(|(_, route)| route.covers(medium) && route.erases() == erases);
         routes.map(|(it, _)| it).collect()
     };
-    let (opting, erased) = (planned(false), planned(true));
+    let opting = planned(false);
+    let erased = planned(true);
     let is_explained = |it: &usize| {
         listed_unknown.contains(it) || ((opting.contains(it) || erased.contains(it)) && !accepted.contains(it))
     };
@@ -76,8 +78,10 @@ pub(super) fn judge(
         opt_out.route.covers(medium) && arrivals.iter().any(|it| it.recipient == opt_out.recipient && is_late(it.at))
     };
     let ignored: Vec<_> = opt_outs.iter().filter(is_ignored).map(|it| (it.recipient, it.route)).collect();
-    let (stopped, unknown_max) = (opting.difference(&received).count(), IN_FLIGHT_MAX * faults.crashes.len());
-    let (count, unknowns) = (received.len(), listed_unknown.len());
+    let stopped = opting.difference(&received).count();
+    let unknown_max = IN_FLIGHT_MAX * faults.crashes.len();
+    let count = received.len();
+    let unknowns = listed_unknown.len();
     // An erasure deletes the recipient's messages, and counts one that is in flight as cancelled although it may arrive.
     let too_late = erased.intersection(&received).count();
     println!(

@@ -24,7 +24,8 @@ pub(crate) async fn each_record_counts_once(kind: Kind) -> Result<String, Skippe
     server.produce(vec![("c0".to_owned(), "no JSON".to_owned())]).await;
     shop.reads(&server, "").await;
     let record = |n: usize| {
-        let (id, heir) = (format!("c{}", n % customers), format!("heir{}", n % customers));
+        let id = format!("c{}", n % customers);
+        let heir = format!("heir{}", n % customers);
         let by = if n.is_multiple_of(2) { "user" } else { "email" };
         (id.clone(), json!({by: id, "otherwise": heir, "n": n}).to_string())
     };

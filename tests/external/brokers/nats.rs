@@ -50,7 +50,8 @@ pub(crate) async fn a_wrong_login_is_told() -> Result<String, Skipped> {
 pub(crate) async fn a_work_queue_is_read_on_after_a_restore() -> Result<String, Skipped> {
     let queue = stream::Config { retention: RetentionPolicy::WorkQueue, ..stream::Config::default() };
     let server = start_broker(Kind::Nats, queue).await?;
-    let (shop, folder) = (Shop::start(1, &server.connection()).await, tempfile::tempdir().unwrap());
+    let shop = Shop::start(1, &server.connection()).await;
+    let folder = tempfile::tempdir().unwrap();
     server.produce(of_ada(0..3)).await;
     shop.reads(&server, "").await;
     shop.until("all is read", |status| status.events == 3).await;
@@ -94,7 +95,8 @@ pub(crate) async fn an_archive_has_offsets_that_a_rehearsal_leaves_alone() -> Re
 pub(crate) async fn an_old_consumer_is_deleted_later() -> Result<String, Skipped> {
     let interest = stream::Config { retention: RetentionPolicy::Interest, ..stream::Config::default() };
     let server = start_broker(Kind::Nats, interest).await?;
-    let (shop, folder) = (Shop::start(1, &server.connection()).await, tempfile::tempdir().unwrap());
+    let shop = Shop::start(1, &server.connection()).await;
+    let folder = tempfile::tempdir().unwrap();
     let context = server.jetstream().await;
     let consumers = async || context.get_stream("orders").await.unwrap().cached_info().state.consumer_count;
     shop.reads(&server, "").await;

@@ -41,7 +41,8 @@ pub(crate) async fn lost_records_are_told(kind: Kind) -> Result<String, Skipped>
 /// delete a topic.
 pub(crate) async fn a_recreated_topic_is_read_from_its_beginning(kind: Kind) -> Result<String, Skipped> {
     let old = start_broker(kind, stream::Config::default()).await?;
-    let (shop, folder) = (Shop::start(1, &old.connection()).await, tempfile::tempdir().unwrap());
+    let shop = Shop::start(1, &old.connection()).await;
+    let folder = tempfile::tempdir().unwrap();
     old.produce(of_ada(0..5)).await;
     shop.reads(&old, "").await;
     shop.until("all is read", |status| status.events == 5).await;
@@ -68,7 +69,8 @@ pub(crate) async fn a_recreated_topic_is_read_from_its_beginning(kind: Kind) -> 
 
 pub(crate) async fn a_restore_reads_on() -> Result<String, Skipped> {
     let server = start_broker(Kind::Kafka, stream::Config::default()).await?;
-    let (shop, folder) = (Shop::start(1, &server.connection()).await, tempfile::tempdir().unwrap());
+    let shop = Shop::start(1, &server.connection()).await;
+    let folder = tempfile::tempdir().unwrap();
     server.produce(of_ada(0..3)).await;
     let source = format!("{{kind: Source, id: orders, {}, events: [{LINE}]}}", server.origin("start: latest"));
     shop.operator.applies(&source).await;

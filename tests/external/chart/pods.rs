@@ -54,7 +54,8 @@ impl Release {
 
     /// Mounts the volumes of a pod template, and returns the command of its container.
     pub(super) fn command(&self, template: &Value, ordinal: u8) -> Command {
-        let (container, root) = (&template["spec"]["containers"][0], self.root(ordinal));
+        let container = &template["spec"]["containers"][0];
+        let root = self.root(ordinal);
         for mount in items(&container["volumeMounts"]) {
             let folder = root.join(&text(&mount["mountPath"])[1..]);
             fs::create_dir_all(&folder).unwrap();
@@ -86,7 +87,8 @@ impl Release {
     fn environment<'c>(&self, container: &'c Value, ordinal: u8) -> Vec<(&'c str, String)> {
         let mut all: Vec<(&str, String)> = Vec::new();
         for variable in items(&container["env"]) {
-            let (field, secret) = (&variable["valueFrom"]["fieldRef"], &variable["valueFrom"]["secretKeyRef"]);
+            let field = &variable["valueFrom"]["fieldRef"];
+            let secret = &variable["valueFrom"]["secretKeyRef"];
             let expand = |value: String, (name, known): &(&str, String)| value.replace(&format!("$({name})"), known);
             let value = match field["fieldPath"].as_str() {
                 Some("metadata.name") => Some(format!("baton-{ordinal}")),

@@ -12,7 +12,8 @@ use tokio::task::JoinSet;
 /// Serves on loopback until the tasks are dropped. Returns its URL.
 pub(super) async fn start(server_port: u16) -> (String, JoinSet<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (url, mut tasks) = (format!("http://{}", listener.local_addr().unwrap()), JoinSet::new());
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let mut tasks = JoinSet::new();
     tasks.spawn(async move {
         let uploads = Arc::<Mutex<BTreeSet<String>>>::default();
         while let Ok((client, _)) = listener.accept().await {

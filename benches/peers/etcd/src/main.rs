@@ -33,10 +33,12 @@ impl Peer for Etcd {
         let ports = |node: u16| (place.server_port(2 * node - 1), place.server_port(2 * node));
         let cluster: Vec<String> =
             (1..=count).map(|node| format!("n{node}=http://127.0.0.1:{}", ports(node).1)).collect();
-        let (mut servers, mut connections) = (Vec::new(), Vec::new());
+        let mut servers = Vec::new();
+        let mut connections = Vec::new();
         for node in 1..=count {
             let (client, peer) = ports(node);
-            let (client_url, peer_url) = (format!("http://127.0.0.1:{client}"), format!("http://127.0.0.1:{peer}"));
+            let client_url = format!("http://127.0.0.1:{client}");
+            let peer_url = format!("http://127.0.0.1:{peer}");
             let mut command = Command::new(place.program("etcd", None));
             command.arg("--name").arg(format!("n{node}")).arg("--data-dir").arg(place.data().join(format!("n{node}")));
             command.args(["--listen-client-urls", &client_url, "--advertise-client-urls", &client_url]);

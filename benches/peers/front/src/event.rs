@@ -40,7 +40,8 @@ impl From<pb::Event> for Event {
             let fields = object.map(|object| object.fields).unwrap_or_default();
             fields.iter().map(|(name, value)| (name.clone(), from_value(value))).collect()
         };
-        let (properties, traits) = (object(event.properties), object(event.traits));
+        let properties = object(event.properties);
+        let traits = object(event.traits);
         let text = |fields: &Map<String, Value>, name| fields.get(name).and_then(Value::as_str).map(str::to_owned);
         let due = text(&properties, "due").and_then(|due| due.parse::<jiff::Timestamp>().ok()).map(SystemTime::from);
         let number = text(&properties, "number").and_then(|number| number.parse().ok());

@@ -34,7 +34,8 @@ async fn send(port: u16, post: &Post) -> anyhow::Result<()> {
         let rows = transaction.query(&due, &[]).await?;
         let mut posts = JoinSet::new();
         for row in &rows {
-            let (post, number) = (post.clone(), u64::try_from(row.get::<_, i64>(0))?);
+            let post = post.clone();
+            let number = u64::try_from(row.get::<_, i64>(0))?;
             posts.spawn(async move { post.send(number).await });
         }
         posts.join_all().await;

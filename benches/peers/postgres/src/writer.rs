@@ -89,8 +89,10 @@ async fn write(port: u16, waiting: &Mutex<mpsc::Receiver<Call>>) -> anyhow::Resu
 /// Returns the ids of the events that were new.
 async fn commit(client: &Client, take: &Statement, events: &[&Event]) -> anyhow::Result<BTreeSet<String>> {
     let texts = |text: fn(&Event) -> &str| events.iter().map(|event| text(event)).collect::<Vec<&str>>();
-    let (ids, customers) = (texts(|event| &event.message_id), texts(|event| &event.customer));
-    let (names, happened) = (texts(|event| &event.name), texts(|event| &event.happened));
+    let ids = texts(|event| &event.message_id);
+    let customers = texts(|event| &event.customer);
+    let names = texts(|event| &event.name);
+    let happened = texts(|event| &event.happened);
     let bodies: Vec<&Value> = events.iter().map(|event| &event.body).collect();
     let plans: Vec<Option<&str>> = events.iter().map(|event| event.plan.as_deref()).collect();
     let messages = || events.iter().map(|event| event.message.as_ref());

@@ -26,7 +26,9 @@ static IS_READY: AtomicBool = AtomicBool::new(false);
 pub(crate) fn serve(path: &str) {
     let file: Table = std::fs::read_to_string(path).unwrap().parse().unwrap();
     let listener = |key: &str| TcpListener::bind(file["node"][key].as_str().unwrap()).unwrap();
-    let (grpc, peer, http) = (listener("grpc"), listener("peer"), listener("http"));
+    let grpc = listener("grpc");
+    let peer = listener("peer");
+    let http = listener("http");
     thread::spawn(move || each(&grpc, answer_init));
     thread::spawn(move || each(&peer, answer_join));
     thread::spawn(move || join(&file));

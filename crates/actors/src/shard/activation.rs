@@ -67,7 +67,8 @@ struct Known {
 
 impl Known {
     fn read(rows: &dyn Records) -> Result<Self, ReadError> {
-        let (erasures, mut backlogs) = (Erasures::of(records::erasures::pending(rows)?), records::backlogs(rows)?);
+        let erasures = Erasures::of(records::erasures::pending(rows)?);
+        let mut backlogs = records::backlogs(rows)?;
         backlogs.retain(|customer, _| !erasures.is_pending(customer));
         Ok(Self {
             counts: Counts::read(rows)?,
@@ -256,7 +257,8 @@ impl ShardActor {
             figures,
         } = known;
         let at = self.ports.replica.gate().at;
-        let (ports, attempts) = (self.ports.clone(), Rc::clone(&self.deliveries.attempts));
+        let ports = self.ports.clone();
+        let attempts = Rc::clone(&self.deliveries.attempts);
         let context = ShardContext::new(self.shard, epoch, ports, library, at, attempts, ctx.address());
         self.activation.course.open(Rc::clone(&context));
         self.writer.open(epoch, &self.config, counts);

@@ -60,8 +60,12 @@ struct Entry {
 impl ActiveCustomers {
     /// Nobody is active.
     pub(crate) fn new(memory: Arc<CustomerMemory>, standby: Arc<WarmStandby>) -> Self {
-        let (by_id, by_age, bytes) = (HashMap::new(), BTreeSet::new(), Rc::default());
-        let (share, ending, queue) = (Share::new(memory), Vec::new(), Rc::default());
+        let by_id = HashMap::new();
+        let by_age = BTreeSet::new();
+        let bytes = Rc::default();
+        let share = Share::new(memory);
+        let ending = Vec::new();
+        let queue = Rc::default();
         Self { by_id, by_age, bytes, share, crowded: false, standby, hands_off: false, ending, queue }
     }
 

@@ -91,7 +91,8 @@ impl ShardActor {
     /// Has everybody look at the documents of the shard, if they concern everybody and somebody has not.
     pub(super) fn let_everybody_look(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let library = Arc::clone(&context.library.borrow());
-        let (version, known) = (library.current().version, &self.adoption.known);
+        let version = library.current().version;
+        let known = &self.adoption.known;
         if known.everybody >= version || self.adoption.in_progress == Some(version) || self.is_catching_up() {
             return;
         }
@@ -133,7 +134,8 @@ impl ShardActor {
         if self.transfers.is_in_progress() {
             return Self::look_later(context, version, after, ASK_AGAIN_AFTER, ctx);
         }
-        let (replica, place) = (Arc::clone(&self.ports.replica), after.clone());
+        let replica = Arc::clone(&self.ports.replica);
+        let place = after.clone();
         let segments = self.adoption.segments.clone();
         let at_once =
             if self.ports.traffic.had_call(IDLE_AFTER, context.machine_now()) { AT_ONCE } else { AT_ONCE_WHEN_IDLE };
@@ -169,10 +171,12 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         let Behind { customers, last } = behind;
-        let (left, since) = (Cell::new(customers.len()), context.machine_now());
+        let left = Cell::new(customers.len());
+        let since = context.machine_now();
         let asked = Rc::new(Asked { version, after, last, since, left, again: Cell::new(false) });
         for customer in &customers {
-            let (asked, asked_in) = (Rc::clone(&asked), Rc::clone(context));
+            let asked = Rc::clone(&asked);
+            let asked_in = Rc::clone(context);
             let reply: Reply = Box::new(move |actor, ctx, fate| {
                 // One who is parked looks when something mends them.
                 let busy = matches!(fate, Fate::Retry(RetryReason::CustomerBusy | RetryReason::ShardBusy));

@@ -183,7 +183,8 @@ impl ShardActor {
             backlog.is_lifted = false;
             let Range { start, end } = backlog.numbers;
             self.backlogs.releasing += 1;
-            let (id, numbers) = (customer.clone(), start..end.min(start + RELEASED_AT_ONCE));
+            let id = customer.clone();
+            let numbers = start..end.min(start + RELEASED_AT_ONCE);
             let read = read_rows(Arc::clone(&self.ports.replica), move |rows| records::deferred(rows, &id, numbers));
             let context = Rc::clone(context);
             ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
@@ -204,7 +205,9 @@ impl ShardActor {
         }
         let fates = Rc::new(RefCell::new(vec![None; events.len()]));
         for (place, Deferred { received_at, event }) in events.into_iter().enumerate() {
-            let (fates, sent_in, customer) = (Rc::clone(&fates), Rc::clone(context), id.clone());
+            let fates = Rc::clone(&fates);
+            let sent_in = Rc::clone(context);
+            let customer = id.clone();
             let stored = event.clone();
             let reply: Reply = Box::new(move |actor, ctx, fate| {
                 if let Fate::Applied(Answer::Ingest(IngestAnswer::Rejected(rejection)), _) = &fate
@@ -231,11 +234,13 @@ impl ShardActor {
 
     /// Lets the events go that were decided, up to the first that was not.
     fn released_some(&mut self, customer: &CustomerId, fates: impl Iterator<Item = Fate>) {
-        let (mut decided, mut stopped_by) = (0, None);
+        let mut decided = 0;
+        let mut stopped_by = None;
         for fate in fates {
             stopped_by = match fate {
                 Fate::Applied(Answer::Ingest(IngestAnswer::Rejected(Rejection { reason, field, .. })), _) => {
-                    let (customer, reason) = (customer.pseudonym(), reason.as_str());
+                    let customer = customer.pseudonym();
+                    let reason = reason.as_str();
                     tracing::warn!(%customer, reason, field, "a queued event was rejected");
                     None
                 }

@@ -133,7 +133,9 @@ impl ShardActor {
             }
             reply(actor, ctx, fate);
         });
-        let (screened_in, id, kept) = (Rc::clone(context), customer.clone(), event.clone());
+        let screened_in = Rc::clone(context);
+        let id = customer.clone();
+        let kept = event.clone();
         let screened: Reply = Box::new(move |actor, ctx, fate| match fate {
             Fate::Retry(RetryReason::CustomerParked) if actor.leads_with(&screened_in) => {
                 let rows: Vec<_> =
@@ -209,7 +211,8 @@ impl ShardActor {
         if self.transfers.is_in_progress() {
             return Self::step_later(context, job, ctx);
         }
-        let (customer, next) = (job.customer.clone(), job.events.front().cloned().map(Box::new));
+        let customer = job.customer.clone();
+        let next = job.events.front().cloned().map(Box::new);
         let sent_in = Rc::clone(context);
         let reply: Reply = Box::new(move |actor, ctx, fate| {
             if actor.leads_with(&sent_in) {
@@ -227,10 +230,12 @@ impl ShardActor {
                     if let Some(notice) = event.and_then(|event| rejection.notice(&event)) {
                         job.events.push_front(notice);
                     }
-                    let (customer, reason) = (job.customer.pseudonym(), reason.as_str());
+                    let customer = job.customer.pseudonym();
+                    let reason = reason.as_str();
                     tracing::warn!(%customer, reason, field, "an event that was stored during the catch-up was rejected");
                 }
-                (job.steps, job.tries) = (0, 0);
+                job.steps = 0;
+                job.tries = 0;
             }
             Fate::Applied(Answer::Unknown, _) | Fate::Retry(RetryReason::CustomerParked) => return self.end_job(&job),
             Fate::Applied(..) if job.steps < STEPS_MAX => (job.steps, job.tries) = (job.steps + 1, 0),

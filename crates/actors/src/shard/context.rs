@@ -82,7 +82,9 @@ impl ShardContext {
         actor: Addr<ShardActor>,
     ) -> Rc<Self> {
         let library = RefCell::new(library);
-        let (queue, given_back, flush_sent) = (RefCell::default(), RefCell::default(), Cell::new(false));
+        let queue = RefCell::default();
+        let given_back = RefCell::default();
+        let flush_sent = Cell::new(false);
         Rc::new(Self {
             shard,
             epoch,

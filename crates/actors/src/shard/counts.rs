@@ -23,7 +23,8 @@ pub(crate) enum Change {
 pub(crate) fn changes(decision: &Decision) -> impl Iterator<Item = Change> {
     let members = decision.memberships.iter().cloned().map(Change::Member);
     let enrolments = decision.records.iter().filter_map(|record| {
-        let (tally, enrolled) = (Tally::of(&record.verdict)?, record.verdict.enrolled()?);
+        let tally = Tally::of(&record.verdict)?;
+        let enrolled = record.verdict.enrolled()?;
         Some(Change::Enrolment(enrolled.journey.clone(), enrolled.version, tally))
     });
     members.chain(enrolments)

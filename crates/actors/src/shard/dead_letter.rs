@@ -88,7 +88,8 @@ impl ShardActor {
     ) {
         let dead_letter = format!("{}-{}-{}", self.shard, context.epoch, context.next_dead_letter());
         tracing::error!(customer = %customer.pseudonym(), dead_letter, "a failed command was set aside as a dead letter");
-        let (letter, parked) = (dead_letter.clone(), customer.clone());
+        let letter = dead_letter.clone();
+        let parked = customer.clone();
         // The caller hears of its own command, whose place the dead letter takes: both end as one.
         let set_aside: Reply = Box::new(move |actor, ctx, fate| {
             let fate = match fate {

@@ -86,7 +86,8 @@ impl ShardActor {
         }
         let Some(wanted) = self.deliveries.outbox.begin_reading() else { return };
         context.permit_none_ahead();
-        let (replica, limit) = (Arc::clone(&self.ports.replica), self.config.queued_sends_max);
+        let replica = Arc::clone(&self.ports.replica);
+        let limit = self.config.queued_sends_max;
         let task = read_rows(replica, move |rows| records::queued(rows, &wanted, limit)).into_actor(self);
         let read_context = Rc::clone(context);
         ctx.spawn(task.map(move |rows, actor, ctx| {

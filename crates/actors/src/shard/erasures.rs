@@ -155,7 +155,8 @@ impl ShardActor {
         {
             let Some(pending) = self.erasures.by_id.get(&customer) else { continue };
             let command = Command::Erase(Box::new(pending.tombstone.clone()));
-            let (sent_in, erased) = (Rc::clone(context), customer.clone());
+            let sent_in = Rc::clone(context);
+            let erased = customer.clone();
             let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
                 _ if !actor.leads_with(&sent_in) => {}
                 Fate::Applied(Answer::Erased(_), _) => actor.remove_history(&sent_in, erased, ctx),
@@ -168,7 +169,8 @@ impl ShardActor {
     }
 
     fn remove_history(&mut self, context: &Rc<ShardContext>, customer: CustomerId, ctx: &mut Context<Self>) {
-        let (id, context) = (customer.clone(), Rc::clone(context));
+        let id = customer.clone();
+        let context = Rc::clone(context);
         let read = read_rows(Arc::clone(&self.ports.replica), move |rows| erasures::removal(rows, &id, ROWS_AT_ONCE));
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
             let read = read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string()));
@@ -199,7 +201,8 @@ impl ShardActor {
     }
 
     fn end_declined(&mut self, context: &Rc<ShardContext>, customer: CustomerId, ctx: &mut Context<Self>) {
-        let (row, written_in) = (erasures::declined_write(&customer), Rc::clone(context));
+        let row = erasures::declined_write(&customer);
+        let written_in = Rc::clone(context);
         let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
             _ if !actor.leads_with(&written_in) => {}
             Fate::Applied(..) => actor.finish_erasure(&written_in, &customer, ctx),

@@ -91,7 +91,8 @@ impl ShardActor {
     }
 
     fn recount(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        let (context, library) = (Rc::clone(context), Arc::clone(&self.ports.library));
+        let context = Rc::clone(context);
+        let library = Arc::clone(&self.ports.library);
         let walk = walk_rows(Arc::clone(&self.ports.replica), move |rows| {
             // No older than any of these rows.
             let library = Arc::clone(&library.read().unwrap_or_else(std::sync::PoisonError::into_inner));
@@ -207,8 +208,8 @@ impl Handler<ForgetExamples> for ShardActor {
 
 /// With whether no old page is left.
 fn fold(rows: &dyn Records, calendar: &Calendar, is_tidy: bool) -> Result<(Fold, bool), ReadError> {
-    let (mut fold, old) =
-        (records::fold(rows, calendar)?, if is_tidy { Vec::new() } else { records::old_pages(rows, calendar)? });
+    let mut fold = records::fold(rows, calendar)?;
+    let old = if is_tidy { Vec::new() } else { records::old_pages(rows, calendar)? };
     let is_tidy = old.is_empty();
     fold.writes.extend(old);
     Ok((fold, is_tidy))

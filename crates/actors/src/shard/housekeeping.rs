@@ -86,7 +86,8 @@ impl ShardActor {
 
     /// Tells the node and its metrics where the shard stands.
     pub(super) fn publish_status(&self) {
-        let (leading, outbox) = (self.leading(), &self.deliveries.outbox);
+        let leading = self.leading();
+        let outbox = &self.deliveries.outbox;
         let epoch = leading.as_ref().map_or(Epoch(0), |context| context.epoch);
         let definitions_version = leading.as_ref().map_or(DefinitionsVersion(0), |context| context.version());
         let Size { cached, to_read, bytes } = self.customers.standby().size();

@@ -212,7 +212,8 @@ impl ShardActor {
                 call.borrow_mut().answer(index, &customer, retry(RetryReason::Predecessor));
                 continue;
             }
-            let (reply_call, reply_customer) = (Rc::clone(&call), customer.clone());
+            let reply_call = Rc::clone(&call);
+            let reply_customer = customer.clone();
             let reply: Reply = Box::new(move |_, _, fate| {
                 reply_call.borrow_mut().answer(index, &reply_customer, event_answer(fate));
             });
@@ -234,7 +235,9 @@ impl ShardActor {
 
 /// A reply that stores the event first if its customer turns out to be parked.
 fn or_defer(context: &Rc<ShardContext>, customer: &CustomerId, event: &Event, reply: Reply) -> Reply {
-    let (context, customer, event) = (Rc::clone(context), customer.clone(), event.clone());
+    let context = Rc::clone(context);
+    let customer = customer.clone();
+    let event = event.clone();
     Box::new(move |actor, ctx, fate| match fate {
         Fate::Retry(RetryReason::CustomerParked) if actor.leads_with(&context) => {
             actor.defer(&context, (&customer, event), reply, ctx);

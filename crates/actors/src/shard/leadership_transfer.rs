@@ -38,7 +38,8 @@ pub(super) struct Transfers {
 
 impl Transfers {
     fn begin(&mut self) -> u64 {
-        (self.begun, self.in_progress) = (self.begun + 1, true);
+        self.begun = self.begun + 1;
+        self.in_progress = true;
         self.begun
     }
 

@@ -162,7 +162,8 @@ impl ShardActor {
         let from = self.timers.near.horizon().clone();
         // Moved first: rows armed while the read is in flight are taken in as they are applied.
         self.timers.near.extend_to(until);
-        let (replica, limit) = (Arc::clone(&self.ports.replica), self.config.near_timers_max);
+        let replica = Arc::clone(&self.ports.replica);
+        let limit = self.config.near_timers_max;
         let task = read_rows(replica, move |rows| records::timers_between(rows, from, until, limit)).into_actor(self);
         let read_context = Rc::clone(context);
         ctx.spawn(task.map(move |rows, actor, ctx| {

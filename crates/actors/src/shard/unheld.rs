@@ -117,8 +117,10 @@ impl ShardActor {
         let asked = Rc::new(Asked::default());
         asked.left.set(customers.len());
         for customer in customers {
-            let (asked, asked_in) = (Rc::clone(&asked), Rc::clone(context));
-            let (place, next) = (place.clone(), next.clone());
+            let asked = Rc::clone(&asked);
+            let asked_in = Rc::clone(context);
+            let place = place.clone();
+            let next = next.clone();
             let reply: Reply = Box::new(move |actor, ctx, fate| {
                 let busy = matches!(fate, Fate::Retry(RetryReason::CustomerBusy | RetryReason::ShardBusy));
                 asked.again.set(asked.again.get() || busy);

@@ -123,7 +123,9 @@ impl Writer {
     /// Gives what to do with all that waits.
     fn next(&mut self, context: &ShardContext, arrivals: Arrivals) -> Next<Item> {
         let Some(chain) = &mut self.chain else { return Next::Nothing };
-        let (definitions_version, at, since) = (context.version(), context.now(), context.machine_now().0);
+        let definitions_version = context.version();
+        let at = context.now();
+        let since = context.machine_now().0;
         chain.next(Stamp { definitions_version, at, since }, arrivals)
     }
 }
@@ -172,8 +174,8 @@ impl ShardActor {
 
             // Nobody waits for an outcome, unless it holds a provider's slot.
             let holds_slot = decided.settles.filter(|send| context.admissions.is_spent(*send));
-            let (writes, awaited) =
-                (std::mem::take(&mut decided.writes), decided.settles.is_none() || holds_slot.is_some());
+            let writes = std::mem::take(&mut decided.writes);
+            let awaited = decided.settles.is_none() || holds_slot.is_some();
             let item = Item::Decision(decided);
             if awaited {
                 chain.push(writes, item);
@@ -355,7 +357,8 @@ impl ShardActor {
 
     /// Ends the epoch if a proposal is in flight for too long.
     pub(super) fn end_if_overdue(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        let (now, longest) = (context.machine_now().0, self.config.proposal_timeout);
+        let now = context.machine_now().0;
+        let longest = self.config.proposal_timeout;
         let overdue = self.writer.chain.as_ref().and_then(|chain| chain.overdue(now, longest));
         if let Some(seq) = overdue {
             self.end_epoch(&format!("batch {seq} was not applied within {longest:?}"), ctx);

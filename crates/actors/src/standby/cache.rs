@@ -232,7 +232,8 @@ impl Cache {
     /// Removes everybody.
     pub(super) fn clear(&mut self) {
         self.outdated = mem::take(&mut self.entries);
-        (self.cached, self.bytes) = (0, 0);
+        self.cached = 0;
+        self.bytes = 0;
     }
 
     /// Gives what is to be freed once nobody waits for the cache.

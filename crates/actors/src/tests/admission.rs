@@ -34,7 +34,8 @@ fn a_send_that_waits_for_a_slot_writes_nothing_and_survives_a_leader_change() {
 
 #[test]
 fn no_more_sends_have_a_permit_than_the_provider_has_slots() {
-    let (world, customers) = (with_slots(2, DOCUMENTS), ["a", "b", "c", "d", "e", "f"]);
+    let world = with_slots(2, DOCUMENTS);
+    let customers = ["a", "b", "c", "d", "e", "f"];
     world.courier.open(false);
     world.ingest(&customers.map(|customer| (customer, "m1")));
     world.until_attempts(2);
@@ -50,7 +51,8 @@ fn no_more_sends_have_a_permit_than_the_provider_has_slots() {
 
 #[test]
 fn an_outcome_and_the_next_permit_share_a_commit() {
-    let (world, customers) = (with_slots(1, DOCUMENTS), ["a", "b", "c"]);
+    let world = with_slots(1, DOCUMENTS);
+    let customers = ["a", "b", "c"];
     world.courier.open(false);
     world.ingest(&customers.map(|customer| (customer, "m1")));
     world.until_attempts(1);

@@ -208,7 +208,8 @@ fn an_attempt_that_failed_while_nobody_decided_is_made_again() {
 
 /// A world whose replica another node has led, and what that node holds of the message to ana.
 fn taken_over() -> (World, Vec<HeldAttempt>) {
-    let (world, before) = (World::with(eager(), DOCUMENTS), World::with(eager(), DOCUMENTS));
+    let world = World::with(eager(), DOCUMENTS);
+    let before = World::with(eager(), DOCUMENTS);
     attempted(&before);
     for each in [&world, &before] {
         each.replica.tell(Leadership::Following { leader: None });
@@ -256,7 +257,8 @@ fn what_a_node_attempted_that_is_gone_is_attempted_again() {
 #[test]
 fn nothing_is_attempted_before_the_others_have_answered_or_are_silent_for_long() {
     let (world, _) = taken_over();
-    let (silent, nothing) = (HeldElsewhere::default(), HeldElsewhere { attempts: Vec::new(), is_all: true });
+    let silent = HeldElsewhere::default();
+    let nothing = HeldElsewhere { attempts: Vec::new(), is_all: true };
     world.others.answer([silent.clone(), silent, nothing]);
     let asked = world.others.asked();
     world.replica.tell(Leadership::Leading { term: 9 });

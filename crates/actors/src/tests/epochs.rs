@@ -155,7 +155,8 @@ fn a_send_is_tried_again_until_the_provider_takes_it() {
 #[test]
 fn while_leadership_is_transferred_events_are_to_come_back_at_once() {
     let world = World::new();
-    let (shard, (end, ended)) = (world.shard.clone(), oneshot::channel::<()>());
+    let shard = world.shard.clone();
+    let (end, ended) = oneshot::channel::<()>();
     let (began, has_begun) = oneshot::channel();
     let transfer = world.spawn(async move {
         let transferring = async {

@@ -179,7 +179,8 @@ fn the_next_leader_completes_an_erasure_whichever_batch_was_the_last() {
         // The pending send waits until the shard has the request.
         let rest = world.wait(world.shard.rest(Duration::ZERO)).unwrap();
         lead(&world);
-        let (epoch, known) = (world.shard.status().epoch, world.replica.batches().len());
+        let epoch = world.shard.status().epoch;
+        let known = world.replica.batches().len();
 
         world.replica.fares(std::iter::repeat_n(Fare::Offered, before).chain([Fare::AppliedUnheard]));
         let make_everything_due = async {
@@ -231,7 +232,8 @@ fn an_expiry_spares_a_customer_who_has_become_active_since_the_scan() {
 fn an_erasure_is_refused_for_an_id_that_has_become_an_alias() {
     let world = World::with(config(), DOCUMENTS);
     accept(&world, vec![named(FINN, "m1", "Seen")]);
-    let (at, cause) = (START.parse().unwrap(), MergeCause::Event { is_live: true });
+    let at = START.parse().unwrap();
+    let cause = MergeCause::Event { is_live: true };
     let claim = Claim { secondary: id(FINN), number: InputNumber(1), at, cause };
     let seal = Command::Merge(Box::new(MergeStep::Seal { into: id("gwen"), claim, is_forced: false }));
     let erase = |alias_of| world.shard.erase(id(FINN), alias_of, tombstone(FINN));
@@ -251,7 +253,8 @@ fn an_erasure_is_refused_for_an_id_that_has_become_an_alias() {
 /// The erased customer was the only one, and has left the statistics and the segment exactly once.
 #[track_caller]
 fn check_counts(world: &World) {
-    let (rows, library) = (world.replica.rows(), world.library.read().unwrap());
+    let rows = world.replica.rows();
+    let library = world.library.read().unwrap();
     assert_eq!(records::recount(&rows, |customer| customer.gauges(&library)).unwrap().lacking, None);
     assert_eq!(records::segment_sizes(&rows).unwrap().into_values().collect::<Vec<_>>(), [0]);
 }
@@ -303,7 +306,8 @@ fn erasures_that_a_restore_has_written_come_before_overdue_timers() {
     for customer in &erased {
         world.replica.write(&[erasures::pending_write(&id(customer), &tombstone(customer))]);
     }
-    let (attempts, known) = (world.courier.log().len(), world.replica.batches().len());
+    let attempts = world.courier.log().len();
+    let known = world.replica.batches().len();
     world.clock.step_to(NEXT_DAY);
 
     lead(&world);
@@ -364,7 +368,8 @@ fn check_not_cached(world: &World) {
 
 #[test]
 fn a_warm_standby_drops_a_customer_who_is_erased() {
-    let (world, leader) = (World::new(), with_finn_and_bob());
+    let world = World::new();
+    let leader = with_finn_and_bob();
     world.replica.is_to_lead();
     follow(&world);
     apply(&world, &leader.replica.batches());

@@ -12,7 +12,8 @@ use crate::memory::Share;
 
 #[test]
 fn the_next_leader_reads_nobody_again_and_knows_what_was_decided_elsewhere() {
-    let (world, leader) = (World::new(), World::new());
+    let world = World::new();
+    let leader = World::new();
     for each in [&world, &leader] {
         each.ingest(&[("ana", "m1"), ("ben", "m1")]);
         each.until_settled();
@@ -67,7 +68,8 @@ fn a_customer_who_is_half_restored_is_not_cached() {
 #[test]
 fn nobody_is_read_ahead_while_active_customers_take_all_the_memory() {
     const MEMORY: usize = 1 << 20;
-    let (world, leader) = (World::within(MEMORY, config(), DOCUMENTS), World::new());
+    let world = World::within(MEMORY, config(), DOCUMENTS);
+    let leader = World::new();
     leader.ingest(&[("ana", "m1"), ("ben", "m1")]);
     leader.until_settled();
     let known = leader.replica.batches();
@@ -95,7 +97,8 @@ fn nobody_is_read_ahead_while_active_customers_take_all_the_memory() {
 #[test]
 fn nobody_is_read_any_more_once_there_is_no_room() {
     const MEMORY: usize = 1 << 30;
-    let (world, leader) = (World::within(MEMORY, config(), DOCUMENTS), World::new());
+    let world = World::within(MEMORY, config(), DOCUMENTS);
+    let leader = World::new();
     let customers: Vec<String> = (0..100).map(|number| format!("customer-{number}")).collect();
     let events: Vec<(&str, &str)> = customers.iter().map(|customer| (customer.as_str(), "m1")).collect();
     leader.ingest(&events);
@@ -112,7 +115,8 @@ fn nobody_is_read_any_more_once_there_is_no_room() {
 
 #[test]
 fn whoever_transfers_leadership_has_everybody_cached_should_it_come_back() {
-    let (world, successor) = (World::new(), World::new());
+    let world = World::new();
+    let successor = World::new();
     for each in [&world, &successor] {
         each.ingest(&[("ana", "m1"), ("ben", "m1")]);
         each.until_settled();
@@ -155,7 +159,8 @@ fn whoever_is_asked_nothing_is_cached_also_if_leadership_goes_later_than_it_shou
 
 #[test]
 fn nobody_is_cached_about_whom_somebody_else_may_have_decided_before_the_transfer() {
-    let (world, other) = (World::new(), World::new());
+    let world = World::new();
+    let other = World::new();
     world.ingest(&[("ana", "m1")]);
     world.until_settled();
     other.ingest(&[("eve", "m1")]);

@@ -15,7 +15,8 @@ use crate::ActorsConfig;
 use crate::shard::retry;
 
 fn advance(world: &World, to: &str) -> tokio::task::JoinHandle<bool> {
-    let (shard, to) = (world.shard.clone(), to.parse::<Timestamp>().unwrap());
+    let shard = world.shard.clone();
+    let to = to.parse::<Timestamp>().unwrap();
     world.spawn(async move { shard.advance_clock(to).await })
 }
 
@@ -30,7 +31,8 @@ fn everything_due_on_the_way_happens_and_at_its_instant() {
     let world = World::new();
     world.ingest(&[("ana", "m1")]);
     world.until_settled();
-    let (begun, to) = (START.parse().unwrap(), "2024-03-01T00:00:00Z");
+    let begun = START.parse().unwrap();
+    let to = "2024-03-01T00:00:00Z";
     let armed = records::timers_between(&world.replica.rows(), begun, to.parse().unwrap(), 1).unwrap();
     assert!(world.wait(advance(&world, to)).unwrap());
     assert_eq!(world.courier.log().len(), 2);

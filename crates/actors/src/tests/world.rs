@@ -110,7 +110,8 @@ impl World {
         replica.write(&[records::indexed_write(Some(&records::Indexed::Everybody))]);
         replica.write(&[records::counting_write(Some(records::Counting::Everybody))]);
         replica.write(&[records::converted_write()]);
-        let (others, templates) = (Arc::<Others>::default(), Arc::<Plain>::default());
+        let others = Arc::<Others>::default();
+        let templates = Arc::<Plain>::default();
         let runtime = Runtime::new().unwrap();
         let arbiters = Arbiters::start(1).unwrap();
         let clock = Arc::new(StepClock { now: Mutex::new(START.parse().unwrap()), started: Instant::now() });
@@ -169,7 +170,8 @@ impl World {
 
     /// Sends events in one call.
     pub(super) fn call(&self, events: &[(&str, &str)]) -> JoinHandle<Vec<EventAnswer>> {
-        let (shard, events) = (self.shard.clone(), events.iter().map(|(who, id)| sign_up(who, id)).collect());
+        let shard = self.shard.clone();
+        let events = events.iter().map(|(who, id)| sign_up(who, id)).collect();
         self.runtime.spawn(async move { shard.ingest(events, WhenParked::Retry).await })
     }
 

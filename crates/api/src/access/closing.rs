@@ -30,7 +30,9 @@ const STILL_CALLS: SignedDuration = SignedDuration::from_mins(1);
 
 impl KeyStore {
     pub(super) async fn close(&self, request: pb::CloseClusterRequest, by: &Actor) -> Result<pb::Closing, Failure> {
-        let (reports, topology, now) = (self.reports(true).await, self.system.topology(), self.system.now());
+        let reports = self.reports(true).await;
+        let topology = self.system.topology();
+        let now = self.system.now();
         let mut callers: Vec<OpenCaller> =
             reports.values().flatten().flat_map(|report| report.callers.clone()).collect();
         callers.sort_by_key(|caller| Reverse(caller.last));

@@ -41,7 +41,8 @@ impl KeyStore {
     /// What this node knows. With `probe` it also tries mutual TLS with each other node.
     pub(crate) async fn report(&self, probe: bool) -> AccessReport {
         let obstacles = if probe { self.probe_mutual_tls().await } else { Vec::new() };
-        let (topology, mut usage) = (self.system.topology(), self.guard.usage());
+        let topology = self.system.topology();
+        let mut usage = self.guard.usage();
         AccessReport {
             keyring_version: topology.keyring.version,
             uses: usage.uses(&self.guard.all_keys(&topology)),
@@ -62,7 +63,8 @@ impl KeyStore {
             // Not by way of `place`: a plan that an operator is reading stays valid.
             let Ok(mut writer) = self.system.writer().await else { continue };
             let Ok(topology) = self.system.read_topology().await else { continue };
-            let (used, version) = (with_uses(&topology.keyring, &reports), writer.version());
+            let used = with_uses(&topology.keyring, &reports);
+            let version = writer.version();
             if used != topology.keyring
                 && let Err(error) = writer.write(vec![keyring_write(&used)], version).await
             {

@@ -46,7 +46,8 @@ impl ApprovalService {
         let list = page::by_shard(format!("approvals {who}\0{journey}"), &self.customers.system.topology().slots);
         let who = Some(who.clone()).filter(|who| !who.is_empty());
         let filter = Filter { who, journey: optional("journey", journey, JourneyId::new)? };
-        let (after, limit) = (places::after(&list, page_token)?, page::size(*page_size)?);
+        let after = places::after(&list, page_token)?;
+        let limit = page::size(*page_size)?;
         let response = |page: Page<EnrolmentId, _>| {
             let (approvals, next_page_token) = page.with_token(&list);
             pb::ListApprovalsResponse { approvals, next_page_token }
@@ -91,7 +92,8 @@ fn some(
     after: Option<&Row>,
 ) -> Result<(Vec<Listed>, Option<Row>), ReadError> {
     let rows = approvals(records, after, ROWS_AT_ONCE)?;
-    let (mut found, mut customer): (Vec<Listed>, Option<Customer>) = (Vec::new(), None);
+    let mut found: Vec<Listed> = Vec::new();
+    let mut customer: Option<Customer> = None;
     for (id, enrolment) in &rows {
         if customer.as_ref().is_none_or(|customer| customer.id() != id) {
             customer = load_customer(records, id)?;

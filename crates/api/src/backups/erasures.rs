@@ -47,7 +47,8 @@ impl BackupService {
         request: pb::RestoreErasuresRequest,
     ) -> Result<pb::RestoreErasuresResponse, Failure> {
         let pb::RestoreErasuresRequest { backup, shard, as_of, secret_id, records, page_token } = request;
-        let (shard, after) = (ShardId(shard), page::number::<CustomerId>(LIST, &page_token)?);
+        let shard = ShardId(shard);
+        let after = page::number::<CustomerId>(LIST, &page_token)?;
         let as_of = as_of_from_pb(as_of.ok_or_else(|| wrong("as_of", "is required"))?)?;
         let mut tombstones = BTreeMap::<ErasureId, Tombstone>::new();
         for record in records {
@@ -87,7 +88,9 @@ impl Step {
         // An interrupted restore that is run again brings the backup's list entries back, so these are applied to the list once more.
         let pending: BTreeMap<_, _> =
             erasures::pending(rows)?.into_iter().map(|(customer, it)| (it.id, (customer, it))).collect();
-        let (mut step, mut changed, mut newer) = (Self::default(), BTreeMap::new(), BTreeSet::new());
+        let mut step = Self::default();
+        let mut changed = BTreeMap::new();
+        let mut newer = BTreeSet::new();
         for (id, tombstone) in tombstones {
             let known = erasures::tombstone(rows, id)?;
             if known.as_ref().is_none_or(|known| known.erased_at < tombstone.erased_at) {

@@ -60,7 +60,8 @@ impl BackupService {
             Ok::<_, RowError>((gate, chunks))
         });
         let (as_of, chunks) = read.await.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)?;
-        let (as_of, unconfirmed) = (Some(as_of_to_pb(&as_of)), confirmed.is_err());
+        let as_of = Some(as_of_to_pb(&as_of));
+        let unconfirmed = confirmed.is_err();
         let first = pb::PartPiece { as_of, unconfirmed, ..pb::PartPiece::default() };
         let pieces = pieces(chunks).map(|piece| match piece {
             Ok(rows) => Ok(pb::PartPiece { rows, ..pb::PartPiece::default() }),

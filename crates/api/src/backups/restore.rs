@@ -284,7 +284,8 @@ impl BackupService {
         // The backup may be from before the index and the figures, or from the midst of their making.
         writes.extend([indexed_write(None), counting_write(None)]);
         // A piece of another shard may have come first.
-        let (definitions_version, at) = (as_of.definitions_version.max(replica.gate().definitions_version), as_of.at);
+        let definitions_version = as_of.definitions_version.max(replica.gate().definitions_version);
+        let at = as_of.at;
         match replica.propose(Entry::Batch(Batch { epoch, seq: Seq(1), definitions_version, at, writes })).await {
             Ok(Applied::Taken) => Ok(()),
             Ok(_) => Err(ClusterError::unavailable("another writer activated the shard during the restore")),

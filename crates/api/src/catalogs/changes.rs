@@ -46,8 +46,10 @@ pub(super) fn merge(
 ) -> Result<(Vec<Vec<RowWrite>>, Uploaded), ReadError> {
     let mut uploaded = Uploaded { count: item_count(records, catalog)?, rejected: Vec::new() };
     let in_others = item_counts(records)?.iter().map(|(_, count)| count).sum::<u64>() - uploaded.count;
-    let (mut changed, mut entries) = (BTreeMap::<ItemId, Option<Packed>>::new(), Vec::new());
-    let (mut writes, mut bytes) = (BTreeMap::new(), 0);
+    let mut changed = BTreeMap::<ItemId, Option<Packed>>::new();
+    let mut entries = Vec::new();
+    let mut writes = BTreeMap::new();
+    let mut bytes = 0;
     let mut changes = changes.into_iter().enumerate().peekable();
     while let Some((place, (id, change))) = changes.next() {
         let before = changed.get(&id).cloned().map_or_else(|| item(records, catalog, &id), Ok)?;
@@ -75,7 +77,8 @@ pub(super) fn merge(
         } else if after != before {
             writes.insert(id.clone(), item_write(catalog, &id, after.as_ref()));
             changed.insert(id, after);
-            (uploaded.count, bytes) = (count, bytes + weight);
+            uploaded.count = count;
+            bytes = bytes + weight;
         }
         if !writes.is_empty() && (bytes > ENTRY_BYTES_MAX || changes.peek().is_none()) {
             let count = item_count_write(catalog, uploaded.count);

@@ -14,7 +14,8 @@ const AUDIT: &str = "audit";
 
 impl ClusterService {
     pub(super) async fn audit_log(&self, request: pb::GetAuditLogRequest) -> Result<pb::AuditLog, Failure> {
-        let (before, size) = (page::number(AUDIT, &request.page_token)?, page::size(request.page_size)?);
+        let before = page::number(AUDIT, &request.page_token)?;
+        let size = page::size(request.page_size)?;
         // One more tells whether there is another page.
         let mut entries = self.system.audit(before, size + 1).await.map_err(ClusterError::unavailable)?;
         let more = entries.len() > size;

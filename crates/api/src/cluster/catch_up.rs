@@ -140,7 +140,8 @@ fn to_pb(preview: Preview) -> pb::CatchUpPreview {
 }
 
 fn sum(previews: Vec<pb::CatchUpPreview>) -> pb::CatchUpPreview {
-    let (mut total, mut by_step) = (pb::CatchUpPreview::default(), BTreeMap::new());
+    let mut total = pb::CatchUpPreview::default();
+    let mut by_step = BTreeMap::new();
     for preview in previews {
         total.events += preview.events;
         total.undated_events += preview.undated_events;

@@ -131,7 +131,8 @@ impl Walk<'_> {
     fn look_at(&mut self, mut customer: Customer, world: &World) -> Result<(), ReadError> {
         let violations = customer.wake_violations(&world.environment());
         self.gauges.extend(customer.gauges(&world.library));
-        let (id, sections) = (customer.id(), customer.sections());
+        let id = customer.id();
+        let sections = customer.sections();
         self.found.report.customers += 1;
         self.found.report.enrolments += u64::try_from(sections.enrolments.live.len()).unwrap_or(u64::MAX);
         for violation in violations {

@@ -97,7 +97,9 @@ mod tests {
             let line = json!({"level": "ERROR", "customer": id, "shard": 3, "reason": format!("{id} has no rows; ask bo@example.com")});
             serde_json::from_str::<Value>(&clean_line(&line.to_string(), &names)).unwrap()
         };
-        let (ada, again, other) = (line("ada"), line("ada"), line("zoe@example.com"));
+        let ada = line("ada");
+        let again = line("ada");
+        let other = line("zoe@example.com");
         let name = ada["customer"].as_str().unwrap();
         assert!(name.starts_with("customer-"), "{ada}");
         assert_eq!(ada["reason"], format!("{name} has no rows; ask (hidden)"));

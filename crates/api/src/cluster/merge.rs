@@ -113,7 +113,8 @@ mod tests {
     }
 
     fn unreachable(number: u64) -> Part<pb::Cluster> {
-        let (address, reason) = ("peer:7401".to_owned(), "refused".to_owned());
+        let address = "peer:7401".to_owned();
+        let reason = "refused".to_owned();
         Part { node: peer(number), answer: Err(PeerError::NotReached { node: NodeId(number), address, reason }.into()) }
     }
 

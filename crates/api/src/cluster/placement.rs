@@ -56,7 +56,8 @@ impl ClusterService {
         let node = node("node", request.node)?;
         let led = self.led_by(node);
         let Drained { leaders, stay } = self.system.administer(call, |placing| placing.drain(node, &led)).await?;
-        let (leads, stay) = (leaders.into_iter().map(lead_to_pb), stay.into_iter().map(|shard| shard.0));
+        let leads = leaders.into_iter().map(lead_to_pb);
+        let stay = stay.into_iter().map(|shard| shard.0);
         Ok(pb::DrainResponse { leads: leads.collect(), stay: stay.collect() })
     }
 

@@ -36,14 +36,17 @@ impl ClusterService {
         if !self.forwarder.forwards() {
             return Ok(self.view_here());
         }
-        let (here, there) = (async { Ok(self.view_here()) }, method!(ClusterServiceClient::get_cluster));
+        let here = async { Ok(self.view_here()) };
+        let there = method!(ClusterServiceClient::get_cluster);
         merge::views(
             self.forwarder.ask_as_they_are(deadline.within(VIEW_MAX), &pb::GetClusterRequest {}, here, there).await,
         )
     }
 
     fn view_here(&self) -> pb::Cluster {
-        let (topology, lags, here) = (self.system.topology(), self.vitals.lags(), self.system.node());
+        let topology = self.system.topology();
+        let lags = self.vitals.lags();
+        let here = self.system.node();
         let known = topology.nodes.values().map(|node| (node.node, self.known_node(node, &lags)));
         let mut nodes: BTreeMap<_, _> = known.collect();
         // A node that the cluster does not know yet has neither.
@@ -187,7 +190,8 @@ pub(super) fn routes_only(cluster: pb::Cluster) -> pb::Cluster {
 
 fn failing_to_pb(failing: FailingProvider) -> pb::FailingProvider {
     let FailingProvider { provider, since, answer, answered_at, waiting } = failing;
-    let (since_time, answer_time) = (Some(instant::to_pb(since)), Some(instant::to_pb(answered_at)));
+    let since_time = Some(instant::to_pb(since));
+    let answer_time = Some(instant::to_pb(answered_at));
     pb::FailingProvider { provider, since_time, answer, answer_time, waiting }
 }
 

@@ -85,7 +85,8 @@ impl CustomerService {
         deadline: Deadline,
     ) -> Result<pb::FindCustomersResponse, Failure> {
         let addresses = parse(request)?;
-        let (mut all, mut searched) = (vec![Holders::default(); addresses.len()], BTreeSet::new());
+        let mut all = vec![Holders::default(); addresses.len()];
+        let mut searched = BTreeSet::new();
         let merge = |parts: Vec<pb::FindCustomersResponse>| {
             for part in parts {
                 searched.extend(part.shards);
@@ -106,7 +107,8 @@ impl CustomerService {
         include_former: bool,
     ) -> Result<pb::FindCustomersResponse, Failure> {
         self.system.check_format(Format::ADDRESS_INDEX)?;
-        let (led, mut all) = (self.customers.led(), vec![Holders::default(); addresses.len()]);
+        let led = self.customers.led();
+        let mut all = vec![Holders::default(); addresses.len()];
         let addresses: Arc<Vec<_>> =
             Arc::new(addresses.into_iter().map(|address| Lookup::new(address, &self.list)).collect());
         let searches = led.iter().map(|served| {

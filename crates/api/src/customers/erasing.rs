@@ -123,7 +123,8 @@ impl CustomerService {
     /// Whether the primary has the id, or a claim on it. After a restore it may have neither, and erasing it would leave the id.
     async fn is_merging(&self, primary: &CustomerId, id: &CustomerId) -> Result<bool, Failure> {
         let request = Request::new(pb::GetCustomerRequest { customer_id: primary.to_string(), ..Default::default() });
-        let (here, there) = (|request, id| self.overview(request, id), method!(CustomerServiceClient::get));
+        let here = |request, id| self.overview(request, id);
+        let there = method!(CustomerServiceClient::get);
         match self.forwarder.for_new_call().ask_leader_of(primary.clone(), request, here, there).await {
             Ok(found) => Ok(found.get_ref().aliases.iter().any(|alias| alias.customer_id == id.as_str())),
             Err(status) if status.code() == Code::NotFound => Ok(false),
@@ -163,7 +164,9 @@ impl CustomerService {
     ) -> Result<pb::EraseCustomerResponse, Failure> {
         let reason = note(request.reason)?;
         let hasher = self.erasure_view()?.hasher;
-        let (id, name, channels) = (hasher.erasure_id(customer), customer.clone(), self.address_channels());
+        let id = hasher.erasure_id(customer);
+        let name = customer.clone();
+        let channels = self.address_channels();
         if !request.dry_run {
             self.wait_for_copied_opt_outs().await?;
         }
@@ -180,10 +183,12 @@ impl CustomerService {
         if cutoff.is_some() && (found.is_corrupt || cutoff <= found.last_active) {
             return Ok(found.response);
         }
-        let (now, addresses) = (to_millis(self.clock.now()), self.hashed_addresses(&found).await?);
+        let now = to_millis(self.clock.now());
+        let addresses = self.hashed_addresses(&found).await?;
         let listed = self.listed_opt_outs(customer, &found.profile).await?;
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
-        let (tokens, kept) = (tokens.map(|(_, token)| hasher.token(token).0).collect(), found.opt_outs);
+        let tokens = tokens.map(|(_, token)| hasher.token(token).0).collect();
+        let kept = found.opt_outs;
         let expiry = cutoff.map(|cutoff| Expiry { cutoff, is_first: found.tombstone.is_none() });
         let allowed = expiry.map(|_| (now, by.clone()));
         let new =

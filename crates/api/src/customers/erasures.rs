@@ -35,7 +35,8 @@ impl CustomerService {
         let there = method!(CustomerServiceClient::list_erasures);
         if !request.get_ref().customer_id.is_empty() {
             let here = |request: pb::ListErasuresRequest, customer| async move {
-                let (view, shard) = (self.erasure_view()?, self.customers.shard_of(&customer));
+                let view = self.erasure_view()?;
+                let shard = self.customers.shard_of(&customer);
                 let read = move |records: &dyn Records| {
                     let found = if request.in_progress {
                         erasures::pending(records)?.remove(&customer)
@@ -56,7 +57,8 @@ impl CustomerService {
         let shard = topology.slots.owner(slot);
         let end = topology.slots.slots(shard).map_or(Slot::COUNT, |slots| slots.end.0);
         let here = |request: pb::ListErasuresRequest| async move {
-            let (view, limit) = (self.erasure_view()?, page::size(request.page_size)?);
+            let view = self.erasure_view()?;
+            let limit = page::size(request.page_size)?;
             let read = move |records: &dyn Records| {
                 let (found, has_more) = read_page(records, request.in_progress, after, limit)?;
                 let erasures = found.iter().map(|tombstone| view.to_pb(records, tombstone));
@@ -111,7 +113,8 @@ fn read_page(
     } else {
         Box::new(erasures::tombstones(records, after))
     };
-    let (mut found, mut hashes) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut hashes = 0;
     for tombstone in all {
         if found.len() == limit || hashes >= HASHES_MAX {
             return Ok((found, true));

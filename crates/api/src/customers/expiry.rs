@@ -51,7 +51,8 @@ impl CustomerService {
         let mut result = Ok(());
         let is_wanted = || self.system.topology().retention == retention;
         while is_wanted() {
-            let (version, now) = (self.definitions.version(), self.clock.now());
+            let version = self.definitions.version();
+            let now = self.clock.now();
             let read = move |records: &dyn Records| {
                 let ids = erasures::customer_ids(records, after.as_ref(), PAGE)?;
                 let last = ids.get(PAGE - 1).filter(|id| reads_all || id.is_sign_up()).cloned();

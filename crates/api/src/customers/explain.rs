@@ -85,7 +85,8 @@ impl CustomerService {
         request: pb::ExplainRequest,
         customer: CustomerId,
     ) -> Result<pb::ExplainResponse, Failure> {
-        let (subject, as_of) = (parse_subject(request.subject)?, request::instant("as_of", request.as_of)?);
+        let subject = parse_subject(request.subject)?;
+        let as_of = request::instant("as_of", request.as_of)?;
         let Aged { answer: found, staleness: age } = match as_of {
             None => self.explain_now(&customer, subject.clone(), level(request.stale)).await?,
             Some(until) => Aged { answer: self.explain_then(&customer, &subject, until).await?, staleness: None },
@@ -110,7 +111,8 @@ impl CustomerService {
         level: ReadLevel,
     ) -> Result<Aged<Explanation>, AskError> {
         let known = self.customers.customer_at(level, customer).await?;
-        let (id, about) = (customer.clone(), subject.clone());
+        let id = customer.clone();
+        let about = subject.clone();
         let library = self.definitions.newest();
         let read = move |rows: &dyn Records| records_about(rows, &id, &about, &library);
         let Aged { answer: mut records, staleness } = self.customers.read_at(level, customer, read).await?;
@@ -127,7 +129,8 @@ impl CustomerService {
                 if answer.send.is_none() && answer.records.is_empty() {
                     return Err(no_message(*send));
                 }
-                let (id, about) = (customer.clone(), answer.send.clone());
+                let id = customer.clone();
+                let about = answer.send.clone();
                 let read = move |rows: &dyn Records| attempts(rows, &id, &about);
                 answer.attempts =
                     self.customers.read_at(level, customer, read).await?.answer.remove(send).unwrap_or_default();
@@ -162,7 +165,8 @@ impl CustomerService {
         records: &mut Vec<DecisionRecord>,
     ) -> Result<(), AskError> {
         let ExplainSubject::Journey(journey) = subject.clone() else { return Ok(()) };
-        let (id, key) = (customer.id().clone(), customer.id().clone());
+        let id = customer.id().clone();
+        let key = customer.id().clone();
         let read = move |rows: &dyn Records| inputs(rows, &key, u64::MAX, usize::MAX);
         let rows = self.customers.read_at(level, &id, read).await?.answer;
         // Earlier releases stored these refusals.
@@ -222,7 +226,8 @@ impl CustomerService {
         let all = move |rows: &dyn Records| decision_records(rows, &id).collect::<Result<Vec<_>, _>>();
         let mut kept = self.customers.read(customer, all).await?;
         kept.reverse();
-        let (mut records, mut begins_late) = (Vec::new(), false);
+        let mut records = Vec::new();
+        let mut begins_late = false;
         if kept.first().is_none_or(|first| first.number > 1) {
             let first = kept.first().map(|first| first.input);
             let again = decided_until(&self.customers, customer, until).await?;

@@ -55,10 +55,12 @@ impl CustomerService {
             // The token names the primary, so an alias must be referred to it first.
             self.customers.read(&customer, |_| Ok(())).await?;
         }
-        let (list, shard, id) = (format!("export {customer}"), self.customers.shard_of(&customer), customer.clone());
+        let list = format!("export {customer}");
+        let shard = self.customers.shard_of(&customer);
+        let id = customer.clone();
         let place = page::place(&list, &request.page_token)?.map(|text| Place::parse(&text).ok_or_else(page::invalid));
-        let (place, all) =
-            (place.transpose()?.unwrap_or(Place::State), parse_filter(pb::ListMessagesRequest::default(), "")?);
+        let place = place.transpose()?.unwrap_or(Place::State);
+        let all = parse_filter(pb::ListMessagesRequest::default(), "")?;
         let library = self.customers.world().library;
         let read = move |records: &dyn Records| {
             // During a catch-up, an id may have stored events and no customer yet.
@@ -80,7 +82,8 @@ impl CustomerService {
                 // They are on other shards.
                 Place::Aliases(..) => Page::default(),
             };
-            let (profile, aliases) = (known.sections().profile.clone(), known.sections().identity.aliases.clone());
+            let profile = known.sections().profile.clone();
+            let aliases = known.sections().identity.aliases.clone();
             Ok(Some((page, profile, aliases, has_customer(records, &id)?)))
         };
         let ((mut page, mut next), profile, aliases, is_known) =
@@ -125,7 +128,8 @@ impl CustomerService {
     }
 
     async fn suppressions_of(&self, profile: &Profile) -> Result<Vec<pb::Suppression>, ClusterError> {
-        let (channels, country) = (self.address_channels(), profile.country_traits());
+        let channels = self.address_channels();
+        let country = profile.country_traits();
         let destinations = channels
             .iter()
             .filter_map(|channel| self.own_destination(channel.kind, &channel.address(profile)?, &country));
@@ -164,7 +168,8 @@ impl Place {
 }
 
 fn state(customer: &Customer) -> pb::ExportCustomerResponse {
-    let (enrolments, ledger) = (customer.sections().enrolments, customer.sections().ledger);
+    let enrolments = customer.sections().enrolments;
+    let ledger = customer.sections().ledger;
     let entry_counts = enrolments.runs.iter().map(|(journey, key, runs)| pb::EntryCount {
         journey: journey.to_string(),
         key: key.unwrap_or_default().to_owned(),

@@ -71,7 +71,8 @@ impl CustomerService {
     ) -> Result<bool, AskError> {
         let until = Instant::now() + WAIT_MAX;
         loop {
-            let (id, other) = (customer.clone(), other.cloned());
+            let id = customer.clone();
+            let other = other.cloned();
             let served = self.customers.shard_with(customer)?;
             let is_waiting =
                 served.read_applied(move |records| merges::has_request(records, &id, other.as_ref())).await?;
@@ -89,7 +90,8 @@ impl CustomerService {
         secondary: &CustomerId,
         claim: MergeStep,
     ) -> Result<pb::MergeCustomersResponse, Failure> {
-        let (mut steps, mut from) = (vec![claim], None);
+        let mut steps = vec![claim];
+        let mut from = None;
         loop {
             let call = Call::Seal { into: primary.id().clone(), claim: None, from };
             let (piece, next) = match self.call(secondary, &call).await? {

@@ -26,7 +26,8 @@ impl CustomerService {
         answer.staleness = age.map(staleness);
         if request.overview {
             let environment = world.environment();
-            (answer.name, answer.time) = (customer.sections().profile.name(), Some(instant::to_pb(world.at)));
+            answer.name = customer.sections().profile.name();
+            answer.time = Some(instant::to_pb(world.at));
             answer.zone = zone_name(&customer.explain_zone(None, &environment)).into_owned();
             answer.caps = customer.explain_caps(&environment).into_iter().map(cap_use).collect();
         }

@@ -87,8 +87,8 @@ impl CustomerService {
         let Search { shard, position, .. } = search;
         let here = |_| async move {
             let SearchPage { found, searched, after } = self.search_shard(search).await?;
-            let (searched_count, searched_shards) =
-                (before.saturating_add(searched), position + u32::from(after.is_none()));
+            let searched_count = before.saturating_add(searched);
+            let searched_shards = position + u32::from(after.is_none());
             let place = format!("{searched_shards} {searched_count} {}", after.as_ref().map_or("", CustomerId::as_str));
             Ok(pb::SearchCustomersResponse {
                 customers: found,
@@ -103,7 +103,8 @@ impl CustomerService {
 
     async fn search_shard(&self, mut search: Search) -> Result<SearchPage, AskError> {
         let served = self.customers.served(search.shard)?;
-        let (version, clock) = (self.definitions.version(), Arc::clone(&self.clock));
+        let version = self.definitions.version();
+        let clock = Arc::clone(&self.clock);
         search.text = folded(&search.text);
         let walk = move |records: &dyn Records| {
             let wants_dead =
@@ -179,7 +180,8 @@ fn parse(request: &pb::SearchCustomersRequest, list: &str, slots: &SlotTable) ->
     };
     let (position, searched, after) = read().ok_or_else(page::invalid)?;
     let shard = slots.get(position).ok_or_else(page::invalid)?;
-    let (trait_name, limit) = (Some(trait_name).filter(|name| !name.is_empty()), page::size(page_size)?);
+    let trait_name = Some(trait_name).filter(|name| !name.is_empty());
+    let limit = page::size(page_size)?;
     let messages = messages.transpose()?;
     Ok((
         Search { text, trait_name, in_events, newest, before, parked, messages, shard, position, after, limit },
@@ -194,7 +196,8 @@ fn hit(
     version: DefinitionsVersion,
     of_events: impl FnOnce() -> Option<(String, String)>,
 ) -> Option<(pb::FoundCustomer, Vec<Found>)> {
-    let (sections, parked) = (customer.sections(), customer.parked(version));
+    let sections = customer.sections();
+    let parked = customer.parked(version);
     if search.parked && parked.is_none() {
         return None;
     }
@@ -207,7 +210,8 @@ fn hit(
         sends.truncate(SENDS_MAX);
         sends.first()?;
     }
-    let (traits, name) = (&sections.profile.traits, sections.profile.name());
+    let traits = &sections.profile.traits;
+    let name = sections.profile.name();
     let has_text = |text: &str| folded(text).contains(&search.text);
     let of_trait = |name: &str| Some((name.to_owned(), plain(traits.get(name)?)));
     let matched = match &search.trait_name {
@@ -220,7 +224,8 @@ fn hit(
     };
     let shown = ["email", "phone"].into_iter().filter_map(of_trait).chain(matched);
     let traits = shown.map(|(name, value)| (name, one_line(&value, CHARS_MAX))).collect();
-    let (customer_id, name) = (customer.id().to_string(), one_line(&name, CHARS_MAX));
+    let customer_id = customer.id().to_string();
+    let name = one_line(&name, CHARS_MAX);
     Some((pb::FoundCustomer { customer_id, name, traits, parking: parked.map(parking), messages: Vec::new() }, sends))
 }
 

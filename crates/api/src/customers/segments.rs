@@ -47,7 +47,8 @@ impl CustomerService {
 
     /// The segments of the newest documents, with the members that this node leads.
     async fn segments_here(&self) -> Result<pb::ListSegmentsResponse, Failure> {
-        let (mut sizes, mut building) = (BTreeMap::<SegmentId, u64>::new(), false);
+        let mut sizes = BTreeMap::<SegmentId, u64>::new();
+        let mut building = false;
         for served in self.customers.led() {
             for (segment, size) in served.read(|records| segment_sizes(records)).await? {
                 *sizes.entry(segment).or_default() += size;
@@ -82,7 +83,8 @@ impl CustomerService {
             self.system.check_format(Format::MEMBER_TRAITS)?;
         }
         let list = page::by_shard(format!("members {segment}"), &self.customers.system.topology().slots);
-        let (after, limit) = (places::after(&list, &request.page_token)?, page::size(request.page_size)?);
+        let after = places::after(&list, &request.page_token)?;
+        let limit = page::size(request.page_size)?;
         let response = |mut page: Page<u8, _>| {
             page.truncate(fitting(page.items()));
             let (members, next_page_token) = page.with_token(&list);
@@ -105,9 +107,12 @@ impl CustomerService {
         limit: usize,
     ) -> Result<Page<u8, pb::Member>, AskError> {
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
-        let (mut found, mut bytes) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut bytes = 0;
         for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
-            let (shard, segment, traits) = (served.shard, segment.clone(), traits.to_vec());
+            let shard = served.shard;
+            let segment = segment.clone();
+            let traits = traits.to_vec();
             let behind = after.clone().filter(|place| place.0 == shard).map(|(_, customer, _)| customer);
             // It reads one member more than fits, which shows that another page follows.
             let read = move |records: &dyn Records| {

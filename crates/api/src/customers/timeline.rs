@@ -26,7 +26,9 @@ impl CustomerService {
         request: pb::TimelineRequest,
         customer: CustomerId,
     ) -> Result<pb::TimelineResponse, Failure> {
-        let (limit, list, id) = (page::size(request.page_size)?, list_of(&customer), customer.clone());
+        let limit = page::size(request.page_size)?;
+        let list = list_of(&customer);
+        let id = customer.clone();
         if !request.page_token.is_empty() && !request.before_merge {
             // The token names the primary, so an alias must be referred to it first.
             self.customers.read_at(level(request.stale), &customer, |_| Ok(())).await?;
@@ -60,7 +62,8 @@ impl CustomerService {
             before_merge: true,
             ..Default::default()
         });
-        let (here, there) = (|request, id| self.timeline_here(request, id), method!(CustomerServiceClient::timeline));
+        let here = |request, id| self.timeline_here(request, id);
+        let there = method!(CustomerServiceClient::timeline);
         let reply = self.forwarder.for_new_call().ask_leader_of(alias.clone(), request, here, there).await;
         let pb::TimelineResponse { mut entries, next_page_token, .. } =
             reply.map_err(|status| PeerError::Answered(Box::new(status)))?.into_inner();

@@ -121,7 +121,8 @@ impl Draft {
         let templates = TemplateSet::for_template(&request.template, &|id| template_source(definitions, id));
         let message = templates.preview(&request);
         let message = message.map_err(|error| AskError::Invalid { field: "template", message: error.to_string() })?;
-        let (to, vars) = (request.to, request.variables.vars);
+        let to = request.to;
+        let vars = request.variables.vars;
         let Preview { language, from, reply_to, subject, text, html, held, extras, holes } = message;
         let (journey, step) = step.map(|(journey, step)| (journey.to_string(), step.to_string())).unwrap_or_default();
         let hole = |Hole { part, variable, reason }| pb::Hole { part, variable, reason };
@@ -153,7 +154,8 @@ impl Look {
         let TemplateRequest { template, channel, journey, step, language, event, context, vars, .. } = request;
         let current = self.world.library.current();
         let Some(known) = current.templates.get(&template) else { return Err(no_template(&template, current)) };
-        let (environment, at) = (self.world.environment(), self.world.at);
+        let environment = self.world.environment();
+        let at = self.world.at;
         let is_narrowed = journey.is_some() || step.is_some();
         let event = event.map(|event| taken(event, at));
         let sample = customer.sample(&template, SampleOf { journey, step, event, context, vars }, &environment);
@@ -238,7 +240,8 @@ fn no_template(template: &TemplateId, current: &Definitions) -> AskError {
 /// What templates call `message`, as far as there is one.
 fn message_fields(channel: Option<&Channel>, step: Option<[&str; 2]>, at: Timestamp) -> Fields {
     let [journey, step] = step.map_or([None, None], |names| names.map(Some));
-    let (id, at) = (SendId(0).to_string(), at.to_string());
+    let id = SendId(0).to_string();
+    let at = at.to_string();
     let fields = [
         ("id", Some(id.as_str())),
         ("channel", channel.map(|channel| channel.id.as_str())),

@@ -28,8 +28,8 @@ impl DefinitionService {
                 wrong("keep_control", "is invalid: expected a number from 0 to less than 1, such as 0.1").into()
             );
         }
-        let (id, library) =
-            (JourneyId::new(&journey).map_err(|error| wrong("journey", error))?, self.definitions.newest());
+        let id = JourneyId::new(&journey).map_err(|error| wrong("journey", error))?;
+        let library = self.definitions.newest();
         let compiled = library.current().journeys.get(&id).ok_or_else(|| no_journey(&library, &id))?;
         let edited = Some(library.current().version);
         let published = self.definitions.view(Kind::Journey.name().to_owned(), journey, edited).await?;
@@ -38,7 +38,8 @@ impl DefinitionService {
                 RollOutError::UnknownExperiment(_) => wrong("experiment", error),
                 RollOutError::NotEditable(_) => wrong("journey", error),
             })?;
-        let (patch, sources) = (patch(&[(&published, &text)]), vec![published.with_text(&text)]);
+        let patch = patch(&[(&published, &text)]);
+        let sources = vec![published.with_text(&text)];
         let request = ApplyRequest { sources, dry_run, wait: true, by: by.clone(), edited, ..ApplyRequest::default() };
         Ok(pb::RollOutResponse { applied: Some(report_to_pb(self.publish(request).await?)), patch })
     }

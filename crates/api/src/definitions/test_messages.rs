@@ -46,7 +46,8 @@ impl DefinitionService {
         if to.is_empty() {
             return Err(wrong("to", "is required: specify one recipient address").into());
         }
-        let (template, customer_id) = (of.template.clone(), of.customer_id.clone());
+        let template = of.template.clone();
+        let customer_id = of.customer_id.clone();
         let mut look = Request::new(of);
         look.set_timeout(deadline.remaining());
         let preview = self.look_at_template(look).await;
@@ -67,7 +68,8 @@ impl DefinitionService {
     ) -> Result<pb::SendTestResponse, Failure> {
         let peer::TestMessage { template, customer_id, preview, to, .. } = message;
         let template = TemplateId::new(&template).map_err(|error| wrong("template", error))?;
-        let (preview, customer) = (preview.unwrap_or_default(), customer(&customer_id)?);
+        let preview = preview.unwrap_or_default();
+        let customer = customer(&customer_id)?;
         let Some(channel) = optional("channel", &preview.channel, ChannelId::new)? else {
             return Err(wrong(
                 "channel",
@@ -112,8 +114,8 @@ impl DefinitionService {
             message,
         };
         let screening = Screening { journey: None, destination, contact: Contact::TRANSACTIONAL, profile: None };
-        let (courier, route) =
-            (self.courier.clone(), Route::urgent(channel, known.map(|known| known.providers).unwrap_or_default()));
+        let courier = self.courier.clone();
+        let route = Route::urgent(channel, known.map(|known| known.providers).unwrap_or_default());
         // What has begun ends, also if nobody waits for it any more.
         let attempt = tokio::spawn(async move {
             let Some(mut admission) = courier.admit(route.clone(), 1, BRIEFLY).await.pop() else {

@@ -60,7 +60,8 @@ impl NameCounter {
 
     /// The counts in memory and in the shards that this node leads.
     pub(crate) async fn local(&self, customers: &LocalCustomers) -> Result<EventNames, AskError> {
-        let (_reading, led) = (self.storing.read().await, customers.led());
+        let _reading = self.storing.read().await;
+        let led = customers.led();
         let mut names = self.pending().names.clone();
         for stored in try_join_all(led.iter().map(|served| served.read(event_names::read))).await? {
             names.merge(stored);

@@ -64,7 +64,8 @@ impl EventWarnings {
 
 impl Kept {
     fn note(&self, warning: &EventWarning, customer: Option<&CustomerId>, at: Timestamp) {
-        let (field, message) = (one_line(&warning.field, CHARS_MAX), one_line(&warning.message, CHARS_MAX));
+        let field = one_line(&warning.field, CHARS_MAX);
+        let message = one_line(&warning.message, CHARS_MAX);
         let warning = EventWarning { reason: warning.reason.clone(), field, message };
         let mut given = self.given.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = given.get_mut(&warning) {

@@ -15,8 +15,8 @@ impl InsightService {
         let calendar = self.0.customers.calendar();
         let mut all = Vec::new();
         for (id, budget) in library.current().journeys.iter().filter_map(|(id, journey)| Some((id, journey.budget?))) {
-            let (account, times) =
-                (budget.account(id, calendar.now, &calendar.zone), budget.period(calendar.now, &calendar.zone));
+            let account = budget.account(id, calendar.now, &calendar.zone);
+            let times = budget.period(calendar.now, &calendar.zone);
             let held = rows.iter().filter(|row| row.journey == id.as_str()).flat_map(|row| &row.held_now);
             all.push(pb::BudgetUse {
                 journey: id.to_string(),

@@ -85,9 +85,12 @@ impl InsightService {
         let world = if is_draft { self.0.world_with(files).await? } else { self.0.customers.world() };
         let horizon = Horizon { now: world.at, days, zone: self.0.customers.calendar().zone };
         let (campaigns, not_forecast) = blocking(move || Campaigns::of(world, horizon, is_draft)).await?;
-        let (campaigns, mut shared, mut sample) = (Arc::new(campaigns), Shared::new(), None);
+        let campaigns = Arc::new(campaigns);
+        let mut shared = Shared::new();
+        let mut sample = None;
         for served in self.0.customers.led().into_iter().filter(|_| campaigns.all.len() > 1 && !counts_withheld) {
-            let (campaigns, mut counted) = (Arc::clone(&campaigns), std::mem::take(&mut shared));
+            let campaigns = Arc::clone(&campaigns);
+            let mut counted = std::mem::take(&mut shared);
             let walk = move |records: &dyn Records| {
                 let visited = sample::visit(records, sample_size, |customer| campaigns.count(customer, &mut counted))?;
                 Ok((counted, sample::sum([sample, visited])))
@@ -110,7 +113,8 @@ impl InsightService {
 impl Campaigns {
     /// With the ids of the journeys that cannot be forecast.
     fn of(world: World, horizon: Horizon, is_draft: bool) -> (Self, Vec<String>) {
-        let (mut all, mut not_forecast) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut not_forecast = Vec::new();
         let journeys = world.library.current().journeys.values();
         for journey in journeys.filter(|journey| journey.category != Category::Transactional && journey.sends()) {
             match Forecast::of(journey, &horizon) {
@@ -157,7 +161,8 @@ impl Campaigns {
 
     /// `None` if they would list too many days.
     fn overlaps(&self, mut shared: Shared) -> Option<Vec<pb::Overlap>> {
-        let (mut overlaps, mut room) = (Vec::new(), LISTED_DAYS_MAX);
+        let mut overlaps = Vec::new();
+        let mut room = LISTED_DAYS_MAX;
         for (one, (journey, forecast)) in self.all.iter().enumerate() {
             for (other, (other_journey, others)) in self.all.iter().enumerate().skip(one + 1) {
                 let (shared_customers, own_days) = shared.remove(&(one, other)).unwrap_or_default();

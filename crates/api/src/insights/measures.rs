@@ -28,8 +28,8 @@ impl InsightService {
         deadline: Deadline,
         request: &pb::GetMeasuresRequest,
     ) -> Result<pb::GetMeasuresResponse, Failure> {
-        let (only, mut query) =
-            (optional("measure", &request.measure, MeasureId::new)?, parse_period(request.days, &request.last_day)?);
+        let only = optional("measure", &request.measure, MeasureId::new)?;
+        let mut query = parse_period(request.days, &request.last_day)?;
         if request.by_day && only.is_none() {
             return Err(wrong("measure", "is required for results by day").into());
         }
@@ -59,8 +59,10 @@ impl InsightService {
         }
         let mut rows: Vec<_> = measures.iter().filter(|_| query.by.time.is_none()).map(|it| empty_row(it)).collect();
         for served in self.0.customers.led() {
-            let (measures, query, calendar, has_groups) =
-                (measures.clone(), query.clone(), calendar.clone(), only.is_some());
+            let measures = measures.clone();
+            let query = query.clone();
+            let calendar = calendar.clone();
+            let has_groups = only.is_some();
             let more = served.read(move |records| read(records, &measures, &query, &calendar, has_groups)).await?;
             rows = sum(rows.into_iter().chain(more));
         }
@@ -75,7 +77,8 @@ fn read(
     calendar: &Calendar,
     has_groups: bool,
 ) -> Result<Vec<pb::MeasureResult>, ReadError> {
-    let (figures, mut rows) = (Figures::of(records)?, Vec::new());
+    let figures = Figures::of(records)?;
+    let mut rows = Vec::new();
     for measure in measures {
         let scope = Scope::Measure(measure.id.clone());
         let totals = figures.totals(Depth::Steps, Whose::Of(&scope))?;
@@ -96,7 +99,8 @@ fn read(
         for (period, counts) in pages {
             let start_time = calendar.start(period).filter(|_| query.by.time.is_some()).map(instant::to_pb);
             let empty = pb::MeasureResult { start_time, ..empty_row(measure) };
-            let (mut all, mut completed) = (empty.clone(), 0);
+            let mut all = empty.clone();
+            let mut completed = 0;
             for (figure, amount) in counts {
                 let count = amount.count.try_into().unwrap_or(0);
                 match figure.measure {

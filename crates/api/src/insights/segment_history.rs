@@ -26,13 +26,14 @@ impl InsightService {
     ) -> Result<pb::SegmentHistory, Failure> {
         let segment = SegmentId::new(&request.segment).map_err(|error| wrong("segment", error))?;
         check_segment(&self.0.definitions.newest(), &segment)?;
-        let (days, calendar) =
-            (if request.days == 0 { DAYS_DEFAULT } else { request.days as usize }, self.0.customers.calendar());
+        let days = if request.days == 0 { DAYS_DEFAULT } else { request.days as usize };
+        let calendar = self.0.customers.calendar();
         let zone = calendar.zone.iana_name().unwrap_or("UTC");
         let here = async {
             let mut parts = Vec::new();
             for served in self.0.customers.led() {
-                let (segment, calendar) = (segment.clone(), calendar.clone());
+                let segment = segment.clone();
+                let calendar = calendar.clone();
                 parts.extend(served.read(move |records| read(records, segment, days, &calendar)).await?);
             }
             Ok(sum(parts, zone))
@@ -57,7 +58,8 @@ fn read(
     calendar: &Calendar,
 ) -> Result<Vec<pb::SegmentDay>, ReadError> {
     let mut members = segment_sizes(records)?.into_iter().find(|(id, _)| *id == segment).map_or(0, |(_, size)| size);
-    let (today, oldest) = (calendar.day(calendar.now), calendar.oldest(Grain::Day));
+    let today = calendar.day(calendar.now);
+    let oldest = calendar.oldest(Grain::Day);
     let days = std::iter::successors(Some(today), |day| day.yesterday().ok());
     let days: Vec<_> = days.take(count).take_while(|day| Period::Day(*day) >= oldest).collect();
     let since = Calendar::from_day(days.last().copied().unwrap_or(today));

@@ -20,7 +20,8 @@ impl InsightService {
         deadline: Deadline,
         request: &pb::GetTrialsRequest,
     ) -> Result<pb::GetTrialsResponse, Failure> {
-        let (library, only) = (self.0.definitions.newest(), request.policy.as_str());
+        let library = self.0.definitions.newest();
+        let only = request.policy.as_str();
         let policies = &library.current().policies;
         match policies.get(only) {
             None if !only.is_empty() => {

@@ -104,13 +104,14 @@ impl JourneyService {
 
     /// Reads the shard's gauges, or else its customers.
     async fn gauges(&self, served: &ServedShard, only: Option<JourneyId>) -> Result<Gauges, AskError> {
-        let (library, wanted) = (self.definitions.newest(), only.clone());
+        let library = self.definitions.newest();
+        let wanted = only.clone();
         if let Some(counted) = served.read(move |records| from_gauges(records, wanted.as_ref())).await? {
             return Ok(counted);
         }
         let walk = move |records: &dyn Records| {
-            let (mut counts, is_wanted) =
-                (Gauges::default(), |id: &JourneyId| only.as_ref().is_none_or(|only| only == id));
+            let mut counts = Gauges::default();
+            let is_wanted = |id: &JourneyId| only.as_ref().is_none_or(|only| only == id);
             for customer in CustomerScan::new(records, None, Detail::State) {
                 let customer = customer?;
                 let live = customer.sections().enrolments.live.values();

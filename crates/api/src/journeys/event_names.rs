@@ -22,7 +22,8 @@ impl JourneyService {
             all.trim(Timestamp::MIN);
             Ok(to_pb(&all))
         };
-        let (request, there) = (pb::ListEventNamesRequest::default(), method!(InsightServiceClient::list_event_names));
+        let request = pb::ListEventNamesRequest::default();
+        let there = method!(InsightServiceClient::list_event_names);
         self.forwarder.ask_leaders(deadline, &request, here, there, merge).await
     }
 }

@@ -31,8 +31,8 @@ impl JourneyService {
         deadline: Deadline,
         request: &pb::PreviewRequest,
     ) -> Result<pb::PreviewResponse, Failure> {
-        let (here, there) =
-            (self.preview_here(&request.files, request.sample_size), method!(JourneyServiceClient::preview));
+        let here = self.preview_here(&request.files, request.sample_size);
+        let there = method!(JourneyServiceClient::preview);
         self.forwarder.ask_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await
     }
 
@@ -89,7 +89,8 @@ fn preview_of(customer: &mut Customer, environment: &Environment<'_>, preview: &
 
 /// The sums over shards or nodes.
 fn sum(parts: Vec<pb::PreviewResponse>) -> pb::PreviewResponse {
-    let (mut total, sample) = (Previews::new(), sample::sum(parts.iter().map(|part| part.sample)));
+    let mut total = Previews::new();
+    let sample = sample::sum(parts.iter().map(|part| part.sample));
     for part in parts.into_iter().flat_map(|part| part.journeys) {
         let known = total.entry(part.journey.clone()).or_default();
         *known = pb::JourneyPreview {

@@ -22,12 +22,14 @@ impl JourneyService {
         customer: CustomerId,
     ) -> Result<pb::SimulateResponse, Failure> {
         let pb::SimulateRequest { events, files, version, as_decided, until, page_size, page_token, .. } = request;
-        let (size, list) = (page::size(page_size)?, format!("simulation {customer}"));
+        let size = page::size(page_size)?;
+        let list = format!("simulation {customer}");
         let after: usize = page::number(&list, &page_token)?.unwrap_or(0);
         if as_decided && (!events.is_empty() || !files.is_empty() || version != 0) {
             return Err(wrong("as_decided", "cannot be combined with `events`, `files` or `version`").into());
         }
-        let (events, until) = (parse_events(events, &customer)?, request::instant("until", until)?);
+        let events = parse_events(events, &customer)?;
+        let until = request::instant("until", until)?;
         let LocalCustomers { definitions, clock, .. } = &*self.customers;
         let documents = if as_decided {
             Documents::OfThen(definitions.newest())

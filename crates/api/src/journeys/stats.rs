@@ -97,7 +97,9 @@ impl JourneyService {
             let asked = Arc::clone(&asked);
             served.read(move |records| read(records, &asked.0, &asked.1, &asked.2))
         });
-        let (mut table, mut totals, mut is_partial) = (Table::default(), Vec::new(), false);
+        let mut table = Table::default();
+        let mut totals = Vec::new();
+        let mut is_partial = false;
         let mut participants = Participants::default();
         for part in try_join_all(reads).await? {
             participants.add(part.participants);
@@ -175,10 +177,8 @@ pub(crate) fn check_size(rows: usize) -> Result<(), RequestError> {
 
 fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
     check_workspace(request.workspace)?;
-    let (journey, version) = (
-        optional("journey", &request.journey, JourneyId::new)?,
-        (request.version != 0).then_some(DefinitionsVersion(request.version)),
-    );
+    let journey = optional("journey", &request.journey, JourneyId::new)?;
+    let version = (request.version != 0).then_some(DefinitionsVersion(request.version));
     let variant = match (optional("split", &request.split, StepId::new)?, request.variant.clone()) {
         (None, id) if id.is_empty() => None,
         (Some(split), id) if !id.is_empty() => Some(Variant { split, id }),
@@ -210,10 +210,8 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
             }
         }
     }
-    let (segment, channel) = (
-        optional("segment", &request.segment, SegmentId::new)?,
-        optional("channel", &request.channel, ChannelId::new)?,
-    );
+    let segment = optional("segment", &request.segment, SegmentId::new)?;
+    let channel = optional("channel", &request.channel, ChannelId::new)?;
     if (segment.is_some() || by.segment) && (variant.is_some() || by.variant) {
         let message =
             "cannot be combined with a variant: the experiments in the response compare variants within a segment";

@@ -38,7 +38,8 @@ impl MessageService {
         {
             return Ok(());
         }
-        let (id, version) = (send.kind.channel.clone(), send.kind.version);
+        let id = send.kind.channel.clone();
+        let version = send.kind.version;
         let channel = self.definitions.blocking(move |library, _| Ok(library.channel(&id, version).cloned())).await;
         let Some(channel) = channel.map_err(AskError::internal)?.filter(|_| self.list.exists()) else { return Ok(()) };
 
@@ -75,7 +76,9 @@ impl MessageService {
         report: &OutcomeReport,
     ) -> Result<(), AskError> {
         let Some(action) = action(send.kind.topic.as_ref(), report.status) else { return Ok(()) };
-        let (id, by, detail) = (format!("message {}", send.id), "report".to_owned(), report.detail.clone());
+        let id = format!("message {}", send.id);
+        let by = "report".to_owned();
+        let detail = report.detail.clone();
         let stated = self.list.state(vec![Statement { address, action, at: report.at, id, by, detail }]).await;
         stated.map(drop).map_err(|error| AskError::unavailable(self.customers.shard_of(&report.customer), error))
     }

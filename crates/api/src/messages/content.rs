@@ -43,7 +43,8 @@ impl MessageService {
         if let Some(record) = record.as_ref().filter(|_| is_attempted)
             && let Some(inputs) = self.render_inputs(customer, send).await?
         {
-            let (kind, at) = (inputs.channel_kind, inputs.at);
+            let kind = inputs.channel_kind;
+            let at = inputs.at;
             return self.written(customer, inputs.into_permit(record), kind, Some(at)).await;
         }
         let since = self.clock.now().saturating_sub(self.customers.settings().history_retention);
@@ -54,7 +55,8 @@ impl MessageService {
         };
         match (self.permit_then(&mut known, send).await?, record.map(|record| record.state)) {
             (PermitThen::Given { permitted, documents }, _) => {
-                let (kind, at) = (channel_kind(&documents, &permitted), permitted.at);
+                let kind = channel_kind(&documents, &permitted);
+                let at = permitted.at;
                 self.written(customer, Permitted { send, ..*permitted }, kind, Some(at)).await
             }
             (_, None) => Err(no_message(send)),
@@ -94,8 +96,10 @@ impl MessageService {
     /// The permit of the attempt that counts.
     async fn permit_then(&self, customer: &mut Customer, send: SendId) -> Result<PermitThen, AskError> {
         let id = customer.id().clone();
-        let (mut recorded, versions) = (recorded(&self.customers, &id).await?, self.definitions.newest());
-        let (settings, cluster) = (without_holds(self.customers.settings()), self.customers.cluster);
+        let mut recorded = recorded(&self.customers, &id).await?;
+        let versions = self.definitions.newest();
+        let settings = without_holds(self.customers.settings());
+        let cluster = self.customers.cluster;
         let send = recorded.rename_sends(customer, cluster, &settings, send);
         // The message is older than stored render inputs, so its template was never corrected.
         let settings = Settings { format: settings.format.min(Format::RENDER_INPUTS), ..settings };
@@ -187,7 +191,8 @@ fn to_pb(message: Rendered, from: Option<String>, attempted_at: Option<Timestamp
             ..whole
         },
         Rendered::Note(Note { to, title, body, data, held }) => {
-            let (subject, held) = (title.unwrap_or_default(), held.map(held_template::to_pb));
+            let subject = title.unwrap_or_default();
+            let held = held.map(held_template::to_pb);
             with_data(&data, pb::MessageContent { to, subject, text: body, held, ..whole })
         }
         Rendered::List(_) | Rendered::Feed(_) => whole,

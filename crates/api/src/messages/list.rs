@@ -77,7 +77,8 @@ impl SendView {
 impl MessageService {
     /// One send of a customer, if there is one.
     pub(super) async fn send_view(&self, customer: &CustomerId, send: SendId) -> Result<Option<SendView>, AskError> {
-        let (shard, id) = (self.customers.shard_of(customer), customer.clone());
+        let shard = self.customers.shard_of(customer);
+        let id = customer.clone();
         let read = move |records: &dyn Records| {
             let Some(known) = load_customer(records, &id)? else { return Ok(Vec::new()) };
             let ledger = known.sections().ledger;
@@ -93,8 +94,10 @@ impl MessageService {
     ) -> Result<pb::ListMessagesResponse, Failure> {
         let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
         let request = request.into_inner();
-        let (list, limit) = (list_name(&request, &self.system.topology().slots), page::size(request.page_size)?);
-        let (here, there) = (self.list_here(request.clone()), method!(MessageServiceClient::list));
+        let list = list_name(&request, &self.system.topology().slots);
+        let limit = page::size(request.page_size)?;
+        let here = self.list_here(request.clone());
+        let there = method!(MessageServiceClient::list);
         self.forwarder.ask_leaders(deadline, &request, here, there, |pages| merge::pages(&list, limit, pages)).await
     }
 
@@ -104,7 +107,8 @@ impl MessageService {
     ) -> Result<pb::ListMessagesResponse, Failure> {
         let list = list_name(&request, &self.system.topology().slots);
         let (mut sends, next) = self.stored_messages(parse_filter(request, &list)?).await?;
-        let (waiting, now) = (self.providers.waiting.all(), self.clock.now());
+        let waiting = self.providers.waiting.all();
+        let now = self.clock.now();
         for view in &mut sends {
             view.attempts.extend(why_waiting(&waiting, &view.found.send, now));
         }
@@ -132,7 +136,9 @@ impl MessageService {
         filter: &MessageFilter,
         by_time: bool,
     ) -> Result<Vec<SendView>, AskError> {
-        let (shard, id, filter) = (self.customers.shard_of(customer), customer.clone(), filter.clone());
+        let shard = self.customers.shard_of(customer);
+        let id = customer.clone();
+        let filter = filter.clone();
         let read = move |records: &dyn Records| {
             let Some(known) = load_customer(records, &id)? else { return Ok(None) };
             let mut sends = matching(known.sections().ledger, &filter);
@@ -165,7 +171,8 @@ impl MessageService {
             if wanted == 0 {
                 break;
             }
-            let (shard, filter) = (served.shard, filter.clone());
+            let shard = served.shard;
+            let filter = filter.clone();
             let after =
                 after.clone().filter(|(after, _, _)| *after == shard).map(|(_, customer, send)| (customer, send));
             let read = move |records: &dyn Records| views_of_all(records, shard, &filter, after.as_ref(), wanted);
@@ -183,7 +190,8 @@ fn views_of_all(
     after: Option<&(CustomerId, SendId)>,
     wanted: usize,
 ) -> Result<Vec<SendView>, ReadError> {
-    let (mut found, mut left) = (Vec::new(), wanted);
+    let mut found = Vec::new();
+    let mut left = wanted;
     let last = after.map(|(customer, _)| customer);
     let unfinished = last.and_then(|id| load_customer_at_rest(records, id).transpose());
     for customer in unfinished.into_iter().chain(CustomerScan::new(records, last, Detail::State)) {
@@ -262,7 +270,8 @@ fn place_by_time(view: &SendView) -> MessagePlace {
 pub(crate) fn why_waiting(waiting: &[Waiting], send: &SendRecord, now: Timestamp) -> Option<Attempted> {
     let is_its = |it: &&Waiting| it.channel.as_ref() == Some(&send.kind.channel) && it.category == send.kind.category;
     let obstacle = &waiting.iter().find(is_its).filter(|_| matches!(send.state, SendState::Released { .. }))?.obstacle;
-    let (provider, answer) = (obstacle.provider.clone().unwrap_or_default(), obstacle.reason.clone());
+    let provider = obstacle.provider.clone().unwrap_or_default();
+    let answer = obstacle.reason.clone();
     Some(Attempted { at: now, provider, outcome: Attempted::NOT_ASKED, answer, times: 1 })
 }
 

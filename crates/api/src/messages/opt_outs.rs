@@ -94,7 +94,9 @@ impl MessageService {
         }
         let OptOutRequest { number, is_stopped, at, by, id } = request;
         let address = destination::international(number.kind(), number.digits());
-        let (action, id, by) = (Action::of_keyword(is_stopped), id.unwrap_or_else(new_id), by.to_string());
+        let action = Action::of_keyword(is_stopped);
+        let id = id.unwrap_or_else(new_id);
+        let by = by.to_string();
         let stated = OptOut { is_stopped, at: at.unwrap_or_else(|| self.clock.now()), by: by.clone() };
         let statement = Statement { address: address.clone(), action, at, id, by, detail: String::new() };
         self.list.audit_lifts(std::slice::from_ref(&statement), Some(actor)).await?;
@@ -119,7 +121,8 @@ impl MessageService {
         {
             return Err(ClusterError::unavailable("the cluster's data format has just changed"));
         }
-        let (known, now) = (self.opt_out_of_system(number.clone()).await?, self.clock.wall_now());
+        let known = self.opt_out_of_system(number.clone()).await?;
+        let now = self.clock.wall_now();
         // Providers tell the time to the second; and what is said now is the newest, whichever node's clock wrote the last.
         if let Some(later) = known.as_ref().filter(|known| at.is_some_and(|at| known.at.as_second() > at.as_second())) {
             return Ok((later.clone(), false));

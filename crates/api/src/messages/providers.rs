@@ -25,12 +25,14 @@ impl MessageService {
     ) -> Result<pb::ListProvidersResponse, Failure> {
         check_workspace(request.get_ref().workspace)?;
         let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
-        let (here, there) = (async { Ok(self.own_providers()) }, method!(MessageServiceClient::list_providers));
+        let here = async { Ok(self.own_providers()) };
+        let there = method!(MessageServiceClient::list_providers);
         self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, |parts| Ok(merge(parts))).await
     }
 
     fn own_providers(&self) -> pb::ListProvidersResponse {
-        let (failing, waiting) = (self.providers.failing(), self.providers.waiting.all());
+        let failing = self.providers.failing();
+        let waiting = self.providers.waiting.all();
         let providers = self.providers.courier.activity().map(|(name, channels, activity)| {
             let queues = waiting.iter().filter(|queue| queue.obstacle.provider.as_deref() == Some(name));
             let error = |(at, outcome, answer): (_, &str, _)| pb::ProviderError {
@@ -68,7 +70,8 @@ fn merge(parts: Vec<pb::ListProvidersResponse>) -> pb::ListProvidersResponse {
     let mut all = BTreeMap::<String, pb::ProviderStatus>::new();
     for part in parts.into_iter().flat_map(|part| part.providers) {
         let sum = all.entry(part.name.clone()).or_default();
-        (sum.name, sum.channels) = (part.name, part.channels);
+        sum.name = part.name;
+        sum.channels = part.channels;
         sum.failing_since_time =
             sum.failing_since_time.into_iter().chain(part.failing_since_time).min_by_key(|at| at.seconds);
         sum.waiting += part.waiting;

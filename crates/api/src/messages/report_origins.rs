@@ -41,7 +41,8 @@ impl MessageService {
                 MessageStatus::Bounced => MessageStatus::Undelivered,
                 _ => {
                     // The complaint may be the customer's, so their marketing stops for all topics.
-                    let (known, mut without_topic) = (self.customers.customer(&report.customer).await?, send.clone());
+                    let known = self.customers.customer(&report.customer).await?;
+                    let mut without_topic = send.clone();
                     Arc::make_mut(&mut without_topic.kind).topic = None;
                     let unsubscribe = OutcomeReport { status: MessageStatus::Unsubscribed, ..report.clone() };
                     self.suppress_reported(&known.sections().profile.clone(), &without_topic, &unsubscribe).await?;
@@ -95,7 +96,8 @@ impl MessageService {
         if !library.current().taxonomy.channels.get(&send.kind.channel).is_some_and(|channel| channel.ignore_machines) {
             return Ok(Some(report));
         }
-        let (customer, id) = (report.customer.clone(), send.id);
+        let customer = report.customer.clone();
+        let id = send.id;
         let is_same = move |input: &Input| matches!(input, Input::Report { send, detail, .. } if *send == id && detail.ends_with(mark));
         let is_known = self.customers.read(&report.customer, move |records| {
             Ok(inputs(records, &customer, u64::MAX, RECENT_INPUTS)?.iter().any(|row| is_same(&row.input)))

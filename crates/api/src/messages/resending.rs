@@ -103,14 +103,17 @@ impl MessageService {
         by: Owner,
     ) -> Result<pb::RetryMessageResponse, AskError> {
         self.system.check_format(Format::FAILED_RETRIES)?;
-        let (customer, last) = (known.id().clone(), known.sections().ledger.last_retry(failed.id).unwrap_or(failed));
+        let customer = known.id().clone();
+        let last = known.sections().ledger.last_retry(failed.id).unwrap_or(failed);
         if last.may_arrive() {
             return Ok(pb::RetryMessageResponse {
                 message: Some(self.new_send(&customer, last.id).await?),
                 already_retried: true,
             });
         }
-        let (send, again, carried) = (last.id, last.id.retry(), self.carried_of(known, last).await?);
+        let send = last.id;
+        let again = last.id.retry();
+        let carried = self.carried_of(known, last).await?;
         self.customers
             .done(customer.clone(), Command::Resend { send, again, carried, by, reason: String::new() })
             .await?;
@@ -125,7 +128,8 @@ impl MessageService {
 
     /// What the enrolment carried when the message was rendered, for a resend or a retry; `None` if that is no longer known.
     async fn carried_of(&self, customer: Customer, send: SendRecord) -> Result<Option<Carried>, AskError> {
-        let (id, sections) = (customer.id().clone(), customer.sections());
+        let id = customer.id().clone();
+        let sections = customer.sections();
         let is_retry = !matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. });
         // A retry that a check refused had no permit, and stands for the send that it replaced.
         let replaced = |send: &SendRecord| {
@@ -148,7 +152,8 @@ impl MessageService {
         });
         let in_enrolment = sections.enrolments.live.get(&send.enrolment).map(|enrolment| enrolment.event.clone());
         let whole = in_history.into_iter().chain(in_enrolment).find(|event| stored.is_of(event));
-        let (library, templates) = (self.definitions.newest(), self.definitions.templates());
+        let library = self.definitions.newest();
+        let templates = self.definitions.templates();
         if is_retry
             && whole.is_none()
             && !RenderInputs::suffice_for_retry(&rendered.kind, &library, |version, id| templates.reads(version, id))

@@ -74,7 +74,8 @@ impl Start {
             let pb::Message { id, state, reason, .. } = message::to_pb(&self.customer, send);
             pb::SendMessageResponse { message_id: id, state, reason, duplicate: false }
         };
-        let (journey, key) = (&self.journey.id, Some(&self.key));
+        let journey = &self.journey.id;
+        let key = Some(&self.key);
         let ids = identity.aliases.iter().map(|alias| &alias.secondary).chain([&self.customer]);
         let runs = enrolments.runs.get(journey, key);
         let own: Vec<_> = ids.filter_map(|id| Some(EnrolmentId::derive(id, journey, key, runs?.last))).collect();
@@ -84,7 +85,8 @@ impl Start {
             return Ok(with_message(&send));
         }
         // The decision records also know refusals, journeys that were renamed, and messages that have left the ledger.
-        let (cause, mut exit) = (Cause::Event(self.event.clone()), None);
+        let cause = Cause::Event(self.event.clone());
+        let mut exit = None;
         for record in decision_records(records, &self.customer) {
             let record = record?;
             let is_caused = own.is_empty() && record.cause == cause;

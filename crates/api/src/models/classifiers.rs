@@ -26,9 +26,10 @@ const WORK_MAX: usize = 5_000_000;
 
 impl ModelService {
     pub(super) async fn train_here(&self, request: pb::TrainRequest) -> Result<pb::FitModelResponse, Failure> {
-        let (library, classifier) = (self.store().newest(), self.classifier(&request.id)?);
-        let (model, examples) =
-            (Model::named(library.current(), &request.id)?, examples(request.examples, &classifier.labelling)?);
+        let library = self.store().newest();
+        let classifier = self.classifier(&request.id)?;
+        let model = Model::named(library.current(), &request.id)?;
+        let examples = examples(request.examples, &classifier.labelling)?;
         let mut fit = Box::new(Fit { observations: examples.len() as u64, ..model.next_fit() });
         let by_embeddings = self.fit_embeddings(&examples, &classifier).await?;
         let is_required =
@@ -120,7 +121,8 @@ impl ModelService {
 
 /// The examples, or what is wrong with the first bad one.
 fn examples(uploaded: Vec<pb::Example>, labelling: &Labelling) -> Result<Vec<Example>, RequestError> {
-    let (mut examples, mut names) = (Vec::new(), BTreeSet::new());
+    let mut examples = Vec::new();
+    let mut names = BTreeSet::new();
     for (pb::Example { text, labels, line }, position) in uploaded.into_iter().zip(1..) {
         let bad =
             |message: String| wrong("examples", format!("line {}: {message}", if line > 0 { line } else { position }));

@@ -16,7 +16,9 @@ use crate::text;
 
 impl ModelService {
     pub(super) async fn list_here(&self, only: &str) -> Result<pb::ListModelsResponse, Failure> {
-        let (library, proposals, mut models) = (self.store().newest(), self.store().proposals().await?, Vec::new());
+        let library = self.store().newest();
+        let proposals = self.store().proposals().await?;
+        let mut models = Vec::new();
         let all =
             if only.is_empty() { Model::all(library.current()) } else { vec![Model::named(library.current(), only)?] };
         for model in all {
@@ -90,7 +92,8 @@ fn engagement(model: &Model<'_>) -> pb::Model {
 }
 
 fn split(model: &Model<'_>, AdaptiveSplit { journey, split, .. }: AdaptiveSplit<'_>) -> pb::Model {
-    let (fit, mut weights) = (split.fit(model.definitions), Vec::new());
+    let fit = split.fit(model.definitions);
+    let mut weights = Vec::new();
     let stops = split.stops(fit);
     for group in split.learn().into_iter().flat_map(|learn| &learn.by).map(Some).chain([None]) {
         let learned = split.learned(fit, group).unwrap_or_default();

@@ -20,7 +20,8 @@ impl ModelService {
         request: pb::RecommendRequest,
         customer: Option<CustomerId>,
     ) -> Result<pb::RecommendResponse, Failure> {
-        let ((id, recommender), library) = (self.models.recommender(&request.id)?, self.store().newest());
+        let (id, recommender) = self.models.recommender(&request.id)?;
+        let library = self.store().newest();
         let count = Some(request.count as usize).filter(|count| *count > 0).unwrap_or(COUNT_DEFAULT);
         if count > COUNT_MAX {
             return Err(wrong("count", format!("is too large: expected at most {COUNT_MAX}")).into());

@@ -52,7 +52,9 @@ impl OwnCalls {
         let Some((outcome, _)) = message::OUTCOMES.into_iter().find(|(_, known)| *known == status) else {
             return Ok(false);
         };
-        let (customer_id, message_id, time) = (customer.to_string(), send.to_string(), at.map(instant::to_pb));
+        let customer_id = customer.to_string();
+        let message_id = send.to_string();
+        let time = at.map(instant::to_pb);
         let request = pb::ReportOutcomeRequest {
             workspace: 0,
             customer_id,
@@ -184,7 +186,8 @@ impl OwnCalls {
         let OptOutRequest { number, is_stopped, at, by, id } = request;
         let opt_out = Some(pb::OptOut { stopped: is_stopped, time: at.map(instant::to_pb), by: by.to_string() });
         // Whoever reads it takes the zeros away again, and none of the number itself.
-        let (channel_type, phone) = (number.kind().name().to_owned(), format!("00{}", number.digits()));
+        let channel_type = number.kind().name().to_owned();
+        let phone = format!("00{}", number.digits());
         let request = pb::SetOptOutRequest { workspace: 0, channel_type, phone, opt_out, id: id.unwrap_or_default() };
         Ok(self.messages.set_opt_out(bounded(request)).await?.into_inner().changed)
     }

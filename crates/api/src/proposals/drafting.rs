@@ -64,7 +64,9 @@ impl ProposalService {
         documents: &[String],
         days: u32,
     ) -> Result<(Vec<pb::JourneyInsight>, Vec<pb::JourneyExperiment>), Failure> {
-        let (library, mut insights, mut all) = (self.store().newest(), Vec::new(), Vec::new());
+        let library = self.store().newest();
+        let mut insights = Vec::new();
+        let mut all = Vec::new();
         let journeys = documents.iter().filter_map(|name| name.strip_prefix("Journey/"));
         let journeys: Vec<_> = journeys.filter(|id| library.current().journeys.contains_key(*id)).collect();
         for id in journeys.into_iter().take(JOURNEYS_MAX) {

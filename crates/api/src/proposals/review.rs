@@ -38,12 +38,14 @@ impl ProposalService {
             let request = pb::StatsRequest { days, ..Default::default() };
             self.insights.0.stats_of_all(deadline, &request).await.map(|stats| stats.rows)
         };
-        let (library, calendar, views) =
-            (self.store().newest(), self.insights.0.customers.calendar(), self.store().views().await?);
+        let library = self.store().newest();
+        let calendar = self.insights.0.customers.calendar();
+        let views = self.store().views().await?;
         let ever = rows(0).await?;
         let quarter = rows(UNUSED_DAYS).await?;
         let month = rows(RECENT_DAYS).await?;
-        let (budgets, mut journeys) = (self.insights.budgets(&ever).await?, Vec::new());
+        let budgets = self.insights.budgets(&ever).await?;
+        let mut journeys = Vec::new();
         for document in views.into_iter().filter(|view| view.kind == Kind::Journey.name()) {
             let Some(journey) = library.current().journeys.get(document.id.as_str()) else { continue };
             if journey.category == Category::Transactional || journey.valid.has_ended(calendar.now, &calendar.zone) {
@@ -51,7 +53,9 @@ impl ProposalService {
             }
             let row =
                 |rows: &[pb::Figures]| rows.iter().find(|row| row.journey == document.id).cloned().unwrap_or_default();
-            let (ever, quarter, month) = (row(&ever), row(&quarter), row(&month));
+            let ever = row(&ever);
+            let quarter = row(&quarter);
+            let month = row(&month);
             let budget = budgets.iter().find(|budget| budget.journey == document.id).cloned();
             journeys.push(JourneyResults {
                 quarter,

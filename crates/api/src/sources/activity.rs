@@ -130,7 +130,8 @@ mod tests {
             (&"u".repeat(19), false),
             (&"u".repeat(20), true),
         ] {
-            let (mut seen, mut now) = (SeenOfSource::default(), Timestamp::UNIX_EPOCH);
+            let mut seen = SeenOfSource::default();
+            let mut now = Timestamp::UNIX_EPOCH;
             for request in requests.chars() {
                 match request {
                     'w' => seen.note_signature(&Err(SignatureError::Wrong(String::new())), now),

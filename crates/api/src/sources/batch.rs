@@ -198,7 +198,8 @@ impl Batch {
     /// What has become of the payloads.
     pub fn counts(&self) -> SourceCounts {
         let count = |kind| self.left.iter().filter(|(_, left)| left.kind == kind).count() as u64;
-        let (unmatched, set_aside) = (count(LeftoverKind::Unmatched), count(LeftoverKind::SetAside));
+        let unmatched = count(LeftoverKind::Unmatched);
+        let set_aside = count(LeftoverKind::SetAside);
         SourceCounts { payloads: self.payloads.len() as u64, events: self.durable, unmatched, set_aside }
     }
 
@@ -211,12 +212,14 @@ impl Batch {
             last.extend(alike.split_off(alike.len().saturating_sub(Leftover::KEPT)));
         }
         let leftover = |(payload, Left { kind, place, reason }): &(usize, Left)| {
-            let (is_erased, payload) = (self.erased.contains(payload), &self.payloads[*payload]);
+            let is_erased = self.erased.contains(payload);
+            let payload = &self.payloads[*payload];
             let item = self.source.later_item(payload, place);
             let body = if is_erased { &[] } else { item.as_ref().map_or(&payload.body[..], String::as_bytes) };
             let mut excerpt = String::from_utf8_lossy(&body[..body.len().min(EXCERPT_BYTES_MAX)]).into_owned();
             excerpt.extend((body.len() > EXCERPT_BYTES_MAX).then_some('…'));
-            let (offset, reason) = (are_records.then_some(payload.offset), one_line(reason, REASON_CHARS_MAX));
+            let offset = are_records.then_some(payload.offset);
+            let reason = one_line(reason, REASON_CHARS_MAX);
             Leftover { kind: *kind, at, offset, reason, excerpt }
         };
         last.into_iter().map(leftover).collect()

@@ -61,9 +61,11 @@ impl SourceService {
         let mut counts = seen.counts;
         if let Origin::Topic(topic) = &source.origin {
             let path = topic.path();
-            (status.origin, counts) = (format!("{} {path}", topic.kind.name()), SourceCounts::default());
+            status.origin = format!("{} {path}", topic.kind.name());
+            counts = SourceCounts::default();
             for (progress, leftovers) in kept.into_iter().filter(|(progress, _)| progress.partition.topic == path) {
-                let (partition, next_offset) = (progress.partition.number, progress.next);
+                let partition = progress.partition.number;
+                let next_offset = progress.next;
                 counts += progress.counts;
                 status.partitions.push(pb::PartitionStatus {
                     partition,
@@ -86,7 +88,8 @@ impl SourceService {
 }
 
 fn leftover(partition: Option<u32>, Leftover { kind, at, offset, reason, excerpt }: Leftover) -> pb::Leftover {
-    let (set_aside, time) = (kind == LeftoverKind::SetAside, Some(instant::to_pb(at)));
+    let set_aside = kind == LeftoverKind::SetAside;
+    let time = Some(instant::to_pb(at));
     pb::Leftover { set_aside, reason, time, partition, offset, excerpt }
 }
 
@@ -103,7 +106,8 @@ fn partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<Kept>, 
 
 /// The sums over all nodes. The first part is that of the node that was asked.
 pub(super) fn merge(parts: Vec<Part<pb::ListSourcesResponse>>) -> Result<pb::ListSourcesResponse, Failure> {
-    let (mut sources, mut missing_nodes) = (BTreeMap::<String, pb::SourceStatus>::new(), Vec::new());
+    let mut sources = BTreeMap::<String, pb::SourceStatus>::new();
+    let mut missing_nodes = Vec::new();
     for (place, Part { node, answer }) in parts.into_iter().enumerate() {
         match answer {
             Ok(part) => {

@@ -47,7 +47,8 @@ impl SourceService {
         });
         let source = definitions.event_source(source.id.as_str()).unwrap_or(source);
         let name = Scheme::name_of(None, Signed { url: "", headers: &payload.headers, body: &payload.body });
-        let (id, mut waiting) = (source.id.clone(), VecDeque::from([Payload { name, ..payload }]));
+        let id = source.id.clone();
+        let mut waiting = VecDeque::from([Payload { name, ..payload }]);
         let format = self.system.format();
         let mut batch = blocking(move || Batch::map(&source, &mut waiting, u64::MAX, format)).await?;
         batch.address_with(&self.finder, &mut Found::new()).await.map_err(|reason| AskError::NotYet { reason })?;

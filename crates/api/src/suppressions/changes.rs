@@ -70,7 +70,8 @@ impl SuppressionService {
         let LiftRequest { address, cause, scope, customer, id, by, reason } = request;
         self.check_list()?;
         self.list.catch_up().await?;
-        let (destinations, id) = (self.destinations(&address), id.unwrap_or_else(new_id));
+        let destinations = self.destinations(&address);
+        let id = id.unwrap_or_else(new_id);
         let mut addresses: Vec<_> = destinations.iter().map(|destination| destination.address.clone()).collect();
         // A number may also be listed by the digits that were written. Others with the same national digits are other people's.
         let own = destinations.into_iter().map(|one| Destination { national_digits: Vec::new(), ..one });
@@ -121,7 +122,8 @@ impl SuppressionService {
             let instead = "expected one email address, or one phone number with `+` and a country code";
             return Err(format!("`{}` is not a valid address: {instead}", written.text));
         }
-        let (action, id) = (Action::Suppress(cause, scope), id.unwrap_or_else(|| usual_id.to_owned()));
+        let action = Action::Suppress(cause, scope);
+        let id = id.unwrap_or_else(|| usual_id.to_owned());
         let statement = |Destination { address, .. }| Statement {
             address,
             action: action.clone(),

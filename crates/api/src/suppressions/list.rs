@@ -49,7 +49,8 @@ impl SuppressionService {
         let address = (!address.is_empty()).then(|| written(address, "")).transpose()?;
         let filter =
             Filter { kind: parse_kind(&channel_type)?, cause: parse_cause(&cause)?, includes_lifted: include_lifted };
-        let (after, limit) = (after.transpose()?, page::size(page_size)?);
+        let after = after.transpose()?;
+        let limit = page::size(page_size)?;
         self.check_list()?;
         if let Some(by) = exported_by {
             self.audit_list("export", by, Vec::new()).await?;
@@ -78,7 +79,9 @@ fn scan(
     after: Option<u128>,
     limit: usize,
 ) -> Result<(Vec<Record>, Option<u128>), ReadError> {
-    let (mut found, mut entries, mut last) = (Vec::new(), 0, None);
+    let mut found = Vec::new();
+    let mut entries = 0;
+    let mut last = None;
     for (scanned, row) in rows::records(records, after.map(ListKey)).enumerate() {
         if found.len() == limit || entries >= ENTRIES_MAX || scanned == SCANNED_MAX {
             return Ok((found, last));

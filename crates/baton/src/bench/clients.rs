@@ -104,7 +104,8 @@ impl Clients {
     pub(super) async fn pace(&self, events_per_second: f64, took: Duration) -> anyhow::Result<()> {
         let began = Instant::now();
         let between = Duration::from_secs_f64(f64::from(self.0.calls.batch) / events_per_second);
-        let (mut calls, mut leaves) = (JoinSet::new(), Duration::ZERO);
+        let mut calls = JoinSet::new();
+        let mut leaves = Duration::ZERO;
         while leaves < took
             && let Some((way, places)) = self.next_batch()
         {
@@ -174,7 +175,8 @@ impl Clients {
 
     /// Sends events until each is answered for good.
     async fn deliver(&self, mut way: usize, mut open: Vec<u64>) -> anyhow::Result<()> {
-        let (began, mut tries) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut tries = 0;
         loop {
             let (asked, why);
             (open, asked, why) = self.send(way, open).await?;
@@ -207,7 +209,9 @@ impl Clients {
             }
             Err(status) => return Err(status).context("the cluster rejected the events"),
         };
-        let (mut again, mut after, mut why) = (Vec::new(), Duration::ZERO, String::new());
+        let mut again = Vec::new();
+        let mut after = Duration::ZERO;
+        let mut why = String::new();
         for (place, result) in places.into_iter().zip(results) {
             match result.result.context("the response has no result for an event")? {
                 Answer::Accepted(_) => tally.accepted += 1,

@@ -25,7 +25,8 @@ impl InstantText {
     /// The text of an instant in the years 0 to 9999.
     pub(super) fn of(&mut self, instant: Timestamp) -> [u8; LENGTH] {
         let microseconds = instant.as_microsecond();
-        let (second, fraction) = (microseconds.div_euclid(1_000_000), microseconds.rem_euclid(1_000_000));
+        let second = microseconds.div_euclid(1_000_000);
+        let fraction = microseconds.rem_euclid(1_000_000);
         if second != self.second {
             let whole = instant.strftime("%Y-%m-%dT%H:%M:%S").to_string();
             self.text[..WHOLE_SECONDS].copy_from_slice(&whole.as_bytes()[..WHOLE_SECONDS]);

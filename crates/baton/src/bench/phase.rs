@@ -45,12 +45,15 @@ pub(super) async fn measure(
         recorder.take_phase();
         recorder.mark(name);
     }
-    let (before, own_before, began) = (machine::usage(&processes), machine::own_cpu(), Instant::now());
+    let before = machine::usage(&processes);
+    let own_before = machine::own_cpu();
+    let began = Instant::now();
     let machine_before = Processors::now();
     work.await?;
     let seconds = began.elapsed().as_secs_f64();
     let stolen_percent = Processors::now().stolen_percent_since(machine_before);
-    let (after, own_cpu) = (machine::usage(&processes), machine::own_cpu().saturating_sub(own_before));
+    let after = machine::usage(&processes);
+    let own_cpu = machine::own_cpu().saturating_sub(own_before);
     let times = stage.recorder.borrow_mut().take_phase();
     let events = float(times.events.max(1));
     // A node that was killed meanwhile is another process now, and its times are lost.

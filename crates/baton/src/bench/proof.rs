@@ -60,7 +60,8 @@ impl Proof {
 pub(super) async fn prove(stage: &Stage, clients: &Clients) -> anyhow::Result<Proof> {
     clients.flush().await?;
     tell("verifying that nothing was lost or duplicated");
-    let (expected, tally) = (clients.stream().expected(), clients.tally());
+    let expected = clients.stream().expected();
+    let tally = clients.tally();
     if let Some(sink) = &stage.sink {
         arrival(sink, expected.messages).await;
     }
@@ -88,11 +89,13 @@ pub(super) async fn prove(stage: &Stage, clients: &Clients) -> anyhow::Result<Pr
 
 /// Waits until so many distinct messages have arrived, or none comes any more.
 pub(super) async fn arrival(sink: &Sink, count: u64) {
-    let (mut seen, mut seen_at) = (0, Instant::now());
+    let mut seen = 0;
+    let mut seen_at = Instant::now();
     loop {
         let arrived = sink.arrivals.borrow().count();
         if arrived > seen {
-            (seen, seen_at) = (arrived, Instant::now());
+            seen = arrived;
+            seen_at = Instant::now();
         }
         if arrived >= count || seen_at.elapsed() > SILENCE_MAX {
             return;

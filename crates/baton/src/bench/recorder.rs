@@ -84,8 +84,11 @@ impl Times {
 impl Recorder {
     pub(super) fn new() -> Self {
         let now = Instant::now();
-        let (phase, second) = (Times::new(), Times::new());
-        let (processors, seconds, marks) = (Processors::now(), Vec::new(), Vec::new());
+        let phase = Times::new();
+        let second = Times::new();
+        let processors = Processors::now();
+        let seconds = Vec::new();
+        let marks = Vec::new();
         Self { began: now, phase, second, second_began: now, processors, seconds, marks }
     }
 

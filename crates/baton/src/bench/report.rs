@@ -72,8 +72,10 @@ impl Report {
     /// In one line.
     pub(super) fn title(&self) -> String {
         let Self { workload, version, nodes, processors, events_per_call, customers, .. } = self;
-        let (nodes, processors) = (counted(nodes, "node"), counted(processors, "processor"));
-        let (customers, events) = (counted(customers, "customer"), counted(events_per_call, "event"));
+        let nodes = counted(nodes, "node");
+        let processors = counted(processors, "processor");
+        let customers = counted(customers, "customer");
+        let events = counted(events_per_call, "event");
         format!("{workload}: Baton {version}, {nodes}, {processors}, {customers}, {events} per call")
     }
 

@@ -48,9 +48,11 @@ impl Sink {
 }
 
 async fn accept(listener: TcpListener, arrivals: Rc<RefCell<Arrivals>>) {
-    let (mut connections, clock) = (JoinSet::new(), Rc::new(WallClock::default()));
+    let mut connections = JoinSet::new();
+    let clock = Rc::new(WallClock::default());
     while let Ok((stream, _)) = listener.accept().await {
-        let (arrivals, clock) = (Rc::clone(&arrivals), Rc::clone(&clock));
+        let arrivals = Rc::clone(&arrivals);
+        let clock = Rc::clone(&clock);
         // A node that goes away in the middle sends the message again.
         connections.spawn_local(async move { serve(stream, &arrivals, &clock).await.unwrap_or_default() });
         while connections.try_join_next().is_some() {}

@@ -80,7 +80,8 @@ impl Stage {
                 Some(address) => Some(Sink::start(address, arrivals).await.context("cannot start the message sink")?),
                 None => None,
             };
-            let (processes, crash_with) = (target.processes.clone(), target.crash_with.clone());
+            let processes = target.processes.clone();
+            let crash_with = target.crash_with.clone();
             (sink, Subject::Theirs { client: named, processes, crash_with })
         } else {
             tell("starting a cluster");
@@ -90,7 +91,8 @@ impl Stage {
         };
         let subject = Rc::new(subject);
         let client = subject.client_config().await;
-        let (endpoints, connection) = (client.endpoints.clone(), Connection::with(client).await?);
+        let endpoints = client.endpoints.clone();
+        let connection = Connection::with(client).await?;
         let mut ticker = JoinSet::new();
         ticker.spawn_local(tick(Rc::clone(&recorder), Rc::clone(&subject)));
         let stage = Self { connection, endpoints, recorder, sink, subject, ticker };
@@ -142,7 +144,8 @@ async fn tick(recorder: Rc<RefCell<Recorder>>, subject: Rc<Subject>) {
     seconds.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         seconds.tick().await;
-        let (memory, customers) = (subject.memory_mib().await, subject.customers_mib().await);
+        let memory = subject.memory_mib().await;
+        let customers = subject.customers_mib().await;
         recorder.borrow_mut().end_second(memory, customers);
     }
 }

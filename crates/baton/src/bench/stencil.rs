@@ -47,8 +47,10 @@ impl Stencil {
             let windows = bytes.windows(mark.len()).enumerate();
             windows.filter(|(_, window)| *window == mark.as_bytes()).map(|(at, _)| at).collect()
         };
-        let (numbers, customers) = (places(NUMBER), places(CUSTOMER));
-        let (happened, due) = (places(HAPPENED), places(DUE));
+        let numbers = places(NUMBER);
+        let customers = places(CUSTOMER);
+        let happened = places(HAPPENED);
+        let due = places(DUE);
         Self { bytes, numbers, customers, happened, due }
     }
 

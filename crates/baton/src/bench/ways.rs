@@ -69,7 +69,9 @@ impl Ways {
             }
             nodes = vec![(0, all)];
         }
-        let (client, calls, is_stale) = (connection.client().clone(), Cell::new(0), Cell::new(false));
+        let client = connection.client().clone();
+        let calls = Cell::new(0);
+        let is_stale = Cell::new(false);
         let ways = Self { client, nodes, leaders: RefCell::default(), slots: RefCell::default(), calls, is_stale };
         ways.learn(&cluster);
         Ok(ways)

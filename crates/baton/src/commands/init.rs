@@ -35,7 +35,9 @@ impl InitProject {
             let message = format!("{} already contains files", documents.display());
             return Err(Failure::new(Exit::Refused, message, "name another directory, as in `baton init example`"));
         }
-        let (schema, mut created, mut kept) = (json_schema(&Kind::ALL), Vec::new(), Vec::new());
+        let schema = json_schema(&Kind::ALL);
+        let mut created = Vec::new();
+        let mut kept = Vec::new();
         for (name, text) in FILES.into_iter().chain([("baton.schema.json", schema.as_str())]) {
             let path = self.directory.join(name);
             if path.symlink_metadata().is_ok() {

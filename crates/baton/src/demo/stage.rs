@@ -139,7 +139,8 @@ impl Stage {
     /// Waits until the customer has no merge in progress.
     pub async fn wait_for_merge(&self, customer_id: String) -> anyhow::Result<()> {
         let request = pb::GetCustomerRequest { customer_id, ..pb::GetCustomerRequest::default() };
-        let (client, began) = (self.connection.client(), Instant::now());
+        let client = self.connection.client();
+        let began = Instant::now();
         loop {
             let customer = client.ask(request.clone(), async |node, request| node.customers().get(request).await);
             if customer.await.map_err(baton_ctl::Failure::from)?.aliases.iter().all(|alias| !alias.in_progress) {
@@ -190,7 +191,8 @@ impl Stage {
 
     /// Where people and services reach the nodes.
     pub async fn addresses(&self) -> Addresses {
-        let (http, endpoints) = (self.nodes.http().await, self.nodes.endpoints().await);
+        let http = self.nodes.http().await;
+        let endpoints = self.nodes.endpoints().await;
         Addresses { console: format!("http://{}/console", http[0]), endpoints }
     }
 

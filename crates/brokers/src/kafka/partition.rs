@@ -69,7 +69,8 @@ fn assign(client: &Client, topic: &str, partition: u32, from: u64) -> KafkaResul
 
 fn read(client: &Client, reading: &Reading, sender: &mpsc::Sender<Result<Fetched, BrokerError>>) -> KafkaResult<()> {
     assign(client, &reading.topic, reading.partition, reading.from)?;
-    let (mut next, mut was_interrupted) = (reading.from, false);
+    let mut next = reading.from;
+    let mut was_interrupted = false;
     loop {
         let records = fetch(client, &mut was_interrupted)?;
         let has_reconnected = !records.is_empty() && std::mem::take(&mut was_interrupted);
@@ -88,7 +89,8 @@ fn read(client: &Client, reading: &Reading, sender: &mpsc::Sender<Result<Fetched
 
 /// The records that are there, or the first that comes within a moment.
 fn fetch(client: &Client, was_interrupted: &mut bool) -> KafkaResult<Vec<Payload>> {
-    let (mut records, mut bytes) = (Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut bytes = 0;
     while records.len() < FETCH_RECORDS_MAX && bytes < FETCH_BYTES_MAX {
         match client.consumer.poll(if records.is_empty() { FETCH_WAIT } else { Duration::ZERO }) {
             None => break,

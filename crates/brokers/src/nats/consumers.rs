@@ -42,7 +42,8 @@ impl Consumers {
     pub(super) async fn of(stream: &Stream, reading: &Reading) -> Result<Self, BrokerError> {
         let names: Vec<String> =
             stream.consumer_names().try_collect().await.map_err(|error| failed("consumers", error))?;
-        let (mut earlier, mut others) = (Vec::new(), Vec::new());
+        let mut earlier = Vec::new();
+        let mut others = Vec::new();
         for name in names {
             match cluster_and_epoch(&name, reading.source.as_str()) {
                 Some((cluster, epoch)) if cluster == reading.cluster && epoch <= reading.epoch.0 => earlier.push(name),
@@ -77,7 +78,8 @@ impl Predecessors {
         if self.0.is_empty() {
             return Ok(true);
         }
-        let (others, mut are_gone) = (Consumers::of(stream, reading).await?.others, true);
+        let others = Consumers::of(stream, reading).await?.others;
+        let mut are_gone = true;
         for (_, name) in others.into_iter().filter(|(cluster, _)| self.0.contains(cluster)) {
             if is_abandoned(stream, &name).await? {
                 tracing::info!(consumer = name, "deleting a NATS consumer from before the restore");

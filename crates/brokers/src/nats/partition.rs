@@ -59,7 +59,8 @@ impl NatsPartition {
         losses: Arc<Losses>,
     ) -> Self {
         let connects = client.statistics().connects.load(Ordering::Relaxed);
-        let (unacknowledged, background) = (VecDeque::new(), JoinSet::new());
+        let unacknowledged = VecDeque::new();
+        let background = JoinSet::new();
         Self {
             stream,
             messages,
@@ -75,7 +76,9 @@ impl NatsPartition {
     }
 
     async fn fetch_some(&mut self) -> Result<Fetched, BrokerError> {
-        let (mut records, mut bytes, expected) = (Vec::new(), 0, self.next);
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        let expected = self.next;
         // The client drops its connection when it cannot parse a message, and tells no reader.
         if self.client.statistics().connects.load(Ordering::Relaxed) != self.connects {
             let is_repeated = self.losses.last_at.swap(self.next, Ordering::Relaxed) == self.next;
@@ -114,7 +117,8 @@ impl NatsPartition {
         if info.consumer_sequence != self.delivered || info.delivered > 1 {
             return Err(BrokerError("a message was lost in transit".to_owned()));
         }
-        let (offset, nanos) = (info.stream_sequence, info.published.unix_timestamp_nanos());
+        let offset = info.stream_sequence;
+        let nanos = info.published.unix_timestamp_nanos();
         let name = super::record_name(info.stream, offset, nanos);
         let (message, acker) = message.split();
         self.unacknowledged.push_back((offset, acker));
@@ -126,7 +130,8 @@ impl NatsPartition {
             let values: Vec<&str> = values.iter().map(async_nats::HeaderValue::as_str).collect();
             (name.to_string().to_ascii_lowercase(), values.join(", "))
         });
-        let (at, key) = (Timestamp::from_nanosecond(nanos).ok(), Some(message.subject.to_string()));
+        let at = Timestamp::from_nanosecond(nanos).ok();
+        let key = Some(message.subject.to_string());
         Ok(Some(Payload { offset, name, at, headers: headers.collect(), key, body: message.payload }))
     }
 }

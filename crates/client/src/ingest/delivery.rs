@@ -195,14 +195,16 @@ impl Delivery {
                 self.take(&call.events, results, &mut pauses);
             }
             CallEnd::Answered(results) => {
-                let (events, results) = (counted(call.events.len(), "event"), counted(results.len(), "result"));
+                let events = counted(call.events.len(), "event");
+                let results = counted(results.len(), "result");
                 let fault = format!("the node returned {results} for {events}");
                 self.refuse(&call.events, &Status::internal(fault));
             }
             CallEnd::Refused(status) => self.refuse(&call.events, &status),
             CallEnd::Failed { reason, after } => {
                 for (number, pause) in &mut pauses {
-                    (pause.has_failed, pause.after) = (true, after);
+                    pause.has_failed = true;
+                    pause.after = after;
                     self.customers[*number].reason.clone_from(&reason);
                 }
             }

@@ -38,7 +38,8 @@ pub(super) struct State {
 impl State {
     pub(super) fn lead_everything(&mut self, node: u64) {
         for (leader, epoch) in &mut self.leaders {
-            (*leader, *epoch) = (node, *epoch + 1);
+            *leader = node;
+            *epoch = *epoch + 1;
         }
     }
 }

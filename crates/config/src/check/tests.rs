@@ -106,6 +106,7 @@ fn what_the_configuration_says_reaches_the_actors() {
     let actors = config.unwrap().actors();
     assert_eq!((actors.retry_wait.as_millis(), actors.retry_wait_max.as_millis(), actors.attempts_max), (7, 70, 3));
     assert_eq!(actors.near_window.as_secs(), 60 * 600, "timers are read ahead as far as before, in machine time");
-    let (actors, default) = (Config::default().actors(), baton_actors::ActorsConfig::default());
+    let actors = Config::default().actors();
+    let default = baton_actors::ActorsConfig::default();
     assert_eq!(actors, default);
 }

@@ -349,7 +349,8 @@ fn the_documented_files_of_three_nodes_are_taken_as_they_are_and_with_the_way_in
         let named = format!("node-{number}.example.internal:7401");
         assert_eq!(loaded.config.node.advertise_peer, named, "what is written is what counts");
 
-        let (id, token) = ("0".repeat(31) + "1", "a-token");
+        let id = "0".repeat(31) + "1";
+        let token = "a-token";
         let way_in = text.replace("# id = \"…\"", &format!("id = \"{id}\""));
         let way_in = way_in.replace("# join_token = \"…\"", &format!("join_token = \"{token}\""));
         let cluster = load(&way_in).unwrap().config.cluster;

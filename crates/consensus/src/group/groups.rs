@@ -169,7 +169,8 @@ impl Groups {
     /// Starts a group's replica here: a new one, or the one whose log and records this node holds. A group with a single
     /// voter stands for election at once.
     pub fn create_group(&self, spec: GroupSpec) -> BoxFuture<'_, Result<Group, CreateError>> {
-        let (this, id) = (self.clone(), spec.group);
+        let this = self.clone();
+        let id = spec.group;
         Box::pin(async move {
             let created = self.inner.runtime.spawn(async move { this.create(spec).await }).await;
             created.unwrap_or_else(|lost| Err(CreateError::Raft { group: id, reason: lost.to_string() }))
@@ -194,7 +195,9 @@ impl Groups {
             let rules = Rules { standing, allowed: inner.allowed.subscribe(), restarted, lease: inner.config.lease() };
             let candidacy = Candidacy::begin(&raft, replica_id, beginning, rules).await.map_err(failed)?;
             let leadership = watch_leadership(&raft, when_failed(&inner.failed, &replica));
-            let (readers, ahead, walkers) = (inner.readers.clone(), inner.ahead.clone(), inner.walkers.clone());
+            let readers = inner.readers.clone();
+            let ahead = inner.ahead.clone();
+            let walkers = inner.walkers.clone();
             let group = GroupInner {
                 id,
                 replica_id,
@@ -230,7 +233,9 @@ impl Groups {
         let durable = inner.log.durable(id.0);
         let (state_machine, released) = StateMachine::new(replica.clone(), durable, threads, inner.observer.clone());
         let log = LogStore::new(inner.log.clone(), id.0);
-        let (links, readers, sending) = (inner.links.clone(), inner.readers.clone(), inner.sending.clone());
+        let links = inner.links.clone();
+        let readers = inner.readers.clone();
+        let sending = inner.sending.clone();
         let peers = Peers { group: id, replica: replica_id, links, sending, readers, agreed: Arc::default() };
         let raft = Raft::new(replica_id.0, inner.raft_config.clone(), peers, log, state_machine).await;
         let raft = raft.map_err(|fatal| CreateError::Raft { group: id, reason: fatal.to_string() })?;
@@ -328,7 +333,9 @@ impl Groups {
 
 /// What is done when a group stops by itself.
 fn when_failed(failed: &watch::Sender<Option<GroupFailed>>, replica: &Replica) -> impl FnOnce(String) + Send + 'static {
-    let (failed, group, is_stuck) = (failed.clone(), replica.group(), replica.is_stuck());
+    let failed = failed.clone();
+    let group = replica.group();
+    let is_stuck = replica.is_stuck();
     move |reason| {
         if !is_stuck.load(Ordering::Relaxed) {
             failed.send_replace(Some(GroupFailed { group, reason: reason.into() }));

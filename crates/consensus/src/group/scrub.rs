@@ -61,7 +61,8 @@ impl Groups {
         is_urgent: impl Fn() -> bool + Send + Sync + 'a,
         waits_for: &'a watch::Sender<Option<ScrubWait>>,
     ) -> BoxFuture<'a, Result<(), ScrubFailed>> {
-        let (records, running) = (Arc::clone(records), Arc::new(waits_for.clone()));
+        let records = Arc::clone(records);
+        let running = Arc::new(waits_for.clone());
         Box::pin(async move {
             for group in self.all() {
                 // An interrupted transfer may never be resumed. One that is running starts again.
@@ -81,7 +82,8 @@ impl Groups {
         is_urgent: &(dyn Fn() -> bool + Sync),
         waits_for: &watch::Sender<Option<ScrubWait>>,
     ) -> Result<(), ScrubFailed> {
-        let (inner, local) = (&*self.inner, self.inner.config.local_snapshots.clone());
+        let inner = &*self.inner;
+        let local = self.inner.config.local_snapshots.clone();
         let largest = self.all().iter().map(Group::disk_bytes).max().filter(|_| local.is_some());
         while has_less_room(inner, ROOM_MIN_BYTES + SNAPSHOT_FACTOR * largest.unwrap_or(0)).await {
             waits_for.send_replace(Some(ScrubWait::DiskSpace));
@@ -112,7 +114,8 @@ impl Groups {
     /// Deletes the local snapshots of replicas that have left. Returns whether the checkpoints have replaced all others.
     async fn remove_old_snapshots(&self, scrubbed: &Scrubbed) -> io::Result<bool> {
         let Some(local) = self.inner.config.local_snapshots.clone() else { return Ok(true) };
-        let (groups, through): (Vec<_>, _) = (self.all().iter().map(Group::id).collect(), scrubbed.through.clone());
+        let groups: Vec<_> = self.all().iter().map(Group::id).collect();
+        let through = scrubbed.through.clone();
         let remove = move || {
             local.keep_only(&groups)?;
             for (group, through) in through {

@@ -43,7 +43,8 @@ mod tests {
 
     /// What is known when a replica with this last entry votes, in term 9, for one that has the other.
     fn voted(own: LogId, its: LogId, vote_granted: bool) -> Agreed {
-        let (agreed, vote) = (Agreed::default(), Vote::new(9, 1));
+        let agreed = Agreed::default();
+        let vote = Vote::new(9, 1);
         let answer = VoteResponse { vote, vote_granted, last_log_id: Some(its) };
         agreed.note(VOTER, &VoteRequest::new(vote, Some(own)), &answer);
         agreed
@@ -51,8 +52,8 @@ mod tests {
 
     #[test]
     fn logs_agree_up_to_the_shorter_end_if_one_leader_wrote_both() {
-        let (agreed, vote) =
-            (voted(LogId::new_term_index(8, 70), LogId::new_term_index(8, 60), true), Vote::new_committed(9, 1));
+        let agreed = voted(LogId::new_term_index(8, 70), LogId::new_term_index(8, 60), true);
+        let vote = Vote::new_committed(9, 1);
         assert!(
             agreed.has(VOTER, &vote, LogId::new_term_index(8, 60))
                 && agreed.has(VOTER, &vote, LogId::new_term_index(5, 40))

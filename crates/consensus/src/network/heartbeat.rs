@@ -21,7 +21,9 @@ pub(super) async fn append(
     raft: &Raft,
     request: AppendEntriesRequest<TypeConfig>,
 ) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
-    let (leader, matched, is_heartbeat) = (request.vote, request.prev_log_id, request.entries.is_empty());
+    let leader = request.vote;
+    let matched = request.prev_log_id;
+    let is_heartbeat = request.entries.is_empty();
     let mut answer = Box::pin(raft.append_entries(request));
     if !is_heartbeat {
         return answer.await;

@@ -128,7 +128,8 @@ impl Conversation {
                 if self.tasks.len() >= CALLS_MAX {
                     return Err(refusal(Code::Busy, "too many requests from this node are in flight"));
                 }
-                let (head, answers) = (head.clone(), self.answers.clone());
+                let head = head.clone();
+                let answers = self.answers.clone();
                 self.tasks.spawn(async move {
                     let answer = serve(&group, body).await.unwrap_or_else(Body::Refusal);
                     // Fails when nobody reads the answers any more.
@@ -265,7 +266,8 @@ fn vote_request(group: &Group, bytes: &Bytes) -> Result<VoteRequest<TypeConfig>,
 async fn take_part(group: &Group, folder: PathBuf, part: SnapshotPart) -> Result<SnapshotResult, String> {
     let mut incoming = group.inner().incoming.lock().await;
     let current = incoming.take().filter(|current| current.is_of(&part));
-    let (vote, meta) = (part.vote.clone(), part.meta.clone());
+    let vote = part.vote.clone();
+    let meta = part.meta.clone();
     let writing = group.inner().readers.run(move || {
         let mut current = match current {
             Some(current) => current,

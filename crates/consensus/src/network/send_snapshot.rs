@@ -77,9 +77,12 @@ pub(super) async fn send(
         return Err(CallError::other("the snapshot had to wait for those of other groups"));
     };
     let lent = snapshot.snapshot.lent.take();
-    let (vote, meta) = (encode(&vote)?, encode(&snapshot.meta)?);
+    let vote = encode(&vote)?;
+    let meta = encode(&snapshot.meta)?;
     let mut chunks = snapshot.snapshot.into_chunks();
-    let (member, mut due, mut sent) = (ReplicaId(peer.target), 0, 0);
+    let member = ReplicaId(peer.target);
+    let mut due = 0;
+    let mut sent = 0;
     loop {
         let sending = peer.peers.sending.clone();
         let pulled = peer.peers.readers.run(move || {
@@ -95,7 +98,8 @@ pub(super) async fn send(
         if chunk.number < due {
             continue;
         }
-        let (number, time_max) = (chunk.number, if chunk.last { install_time(install_max, sent) } else { PART_MAX });
+        let number = chunk.number;
+        let time_max = if chunk.last { install_time(install_max, sent) } else { PART_MAX };
         let part = SnapshotPart {
             group: peer.peers.group.0,
             from: peer.peers.replica.0,

@@ -45,7 +45,8 @@ fn check<T: Serialize + DeserializeOwned + Debug>(value: &T, expected: &str) {
 fn what_replicas_say_to_each_other_is_what_they_always_said() {
     let vote = Vote::new_committed(4, LEADER);
     let entry = LogEntry { log_id: id(4, 300), payload: EntryPayload::Normal(Payload(Bytes::from_static(b"batch"))) };
-    let (prev_log_id, leader_commit) = (Some(id(3, 299)), Some(id(3, 290)));
+    let prev_log_id = Some(id(3, 299));
+    let leader_commit = Some(id(3, 290));
     let append = AppendEntriesRequest::<TypeConfig> { vote, prev_log_id, entries: vec![entry], leader_commit };
     check(&append, "0104010b010103ab020104ac02010562617463680103a202");
     let heartbeat =

@@ -153,7 +153,9 @@ fn remove_partial(folder: &Path) -> io::Result<()> {
 
 fn parse_name(path: &Path) -> Option<LogId> {
     let mut parts = path.file_name()?.to_str()?.split('.');
-    let (index, term, ending) = (parts.next()?, parts.next()?, parts.next()?);
+    let index = parts.next()?;
+    let term = parts.next()?;
+    let ending = parts.next()?;
     if ending != WHOLE || parts.next().is_some() {
         return None;
     }

@@ -86,7 +86,8 @@ impl Outgoing {
         state.lent.retain(|still| still.strong_count() > 0);
         state.lent.push(Arc::downgrade(&still));
         drop(state);
-        let (meta, mut data) = (still.meta.clone(), SnapshotData::of(&*still.view));
+        let meta = still.meta.clone();
+        let mut data = SnapshotData::of(&*still.view);
         data.lent = Some(Lent { still, outgoing: self.clone() });
         (meta, data)
     }
@@ -107,7 +108,8 @@ impl Lent {
     /// A member has taken so many bytes of it: a further try is one of these rows. Such a try begins with the first part, though the member
     /// has more.
     pub(crate) fn took(&self, member: ReplicaId, bytes: u64) {
-        let (mut state, now) = (self.outgoing.state(), Instant::now());
+        let mut state = self.outgoing.state();
+        let now = Instant::now();
         let again = state.begun.as_ref().is_some_and(|(begun, _)| Arc::ptr_eq(begun, &self.still));
         let before = state.arrived.get(&member).filter(|_| again).map_or(0, |((arrived, _), _)| *arrived);
         let arrived = bytes.max(before);

@@ -58,7 +58,8 @@ fn rows_come_back_as_they_were() {
 
 #[test]
 fn a_transfer_that_is_tried_again_has_not_lost_what_arrived() {
-    let (outgoing, member) = (Outgoing::default(), ReplicaId(2));
+    let outgoing = Outgoing::default();
+    let member = ReplicaId(2);
     let took = |(_, data): (SnapshotMeta, SnapshotData), bytes| data.lent.unwrap().took(member, bytes);
     took(outgoing.begin(SnapshotMeta::default(), Arc::new(Fixed(Vec::new())), 1_000), 600);
     took(outgoing.begun().unwrap(), 10);

@@ -47,7 +47,8 @@ pub(super) async fn preview(api: &Api, form: &Form<'_>) -> Markup {
 }
 
 pub(super) fn fields(form: &Form<'_>, preview: &Markup) -> Markup {
-    let (steps, mut segments) = (graph::steps(&form.tree), form.options("Segment", "Choose…"));
+    let steps = graph::steps(&form.tree);
+    let mut segments = form.options("Segment", "Choose…");
     let kinds: Vec<_> = steps.iter().map(graph::kind).collect();
     segments.push((EVERYONE, "All customers"));
     html! {

@@ -106,8 +106,8 @@ impl Codec {
             },
             Self::Audience => {
                 let (first, second) = value.get("all").map_or((value, value), |all| (&all[0], &all[1]));
-                let (to, without) =
-                    (first["segment"].as_str().unwrap_or(EVERYONE), second["not"]["segment"].as_str().unwrap_or(""));
+                let to = first["segment"].as_str().unwrap_or(EVERYONE);
+                let without = second["not"]["segment"].as_str().unwrap_or("");
                 parts(&[to, without]).filter(|_| audience(to, without).as_ref() == Some(value))
             }
             Self::Schedule => parts(&schedule_parts(value.as_str()?)?),
@@ -177,7 +177,8 @@ fn is_literal(text: &str) -> bool {
 }
 
 fn audience(to: &str, without: &str) -> Option<Value> {
-    let (included, excluded) = (json!({"segment": to}), json!({"not": {"segment": without}}));
+    let included = json!({"segment": to});
+    let excluded = json!({"not": {"segment": without}});
     match (to, without) {
         (EVERYONE, "") => None,
         (EVERYONE, _) => Some(excluded),

@@ -125,7 +125,8 @@ impl Command {
 
 /// Removes a value, and the optional map around it if that is then empty.
 pub(super) fn remove(text: &str, at: &str) -> Result<String, NotEditable> {
-    let (text, parent) = (edit::remove(text, &path(at))?, at.rsplit_once('.').map_or("", |(parent, _)| parent));
+    let text = edit::remove(text, &path(at))?;
+    let parent = at.rsplit_once('.').map_or("", |(parent, _)| parent);
     let is_optional = matches!(
         parent.rsplit('.').next(),
         Some("goal" | "holdout" | "reentry" | "valid" | "vars" | "languages" | "refund" | "for")

@@ -57,7 +57,8 @@ impl Draft {
             }
         }
         let version = if version == 0 { visitor.api.version().await? } else { version };
-        let (files, catalogue) = (stored.files.clone(), visitor.api.documents("").await?);
+        let files = stored.files.clone();
+        let catalogue = visitor.api.documents("").await?;
         let main = name.strip_prefix("Broadcast/").map_or_else(|| name.to_owned(), |id| format!("Journey/{id}"));
         Ok(Self { stored, main, files, version, catalogue, opened: Vec::new() })
     }
@@ -95,7 +96,9 @@ impl Draft {
     pub(super) async fn save(&mut self, visitor: &Visitor) -> Result<(), Status> {
         let files: Vec<_> = self.files.iter().filter(|file| !self.is_only_shown(file)).cloned().collect();
         if files != self.stored.files {
-            let (name, revision, by) = (self.stored.name.clone(), self.stored.revision, visitor.name.clone());
+            let name = self.stored.name.clone();
+            let revision = self.stored.revision;
+            let by = visitor.name.clone();
             let request = pb::SaveDraftRequest {
                 workspace: 0,
                 name,

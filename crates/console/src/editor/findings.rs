@@ -48,8 +48,8 @@ impl Check {
         let mut findings: Vec<_> = errors.into_iter().map(|error| Finding::problem(draft, error)).collect();
         for change in &changes {
             if broadcast::is_moved_to_the_past(api, change).await? {
-                let (file, message) =
-                    (change.name.clone(), "This time has passed. Choose a later one, or send now.".to_owned());
+                let file = change.name.clone();
+                let message = "This time has passed. Choose a later one, or send now.".to_owned();
                 let line = parse(draft, &file).map_or(1, |tree| tree.locate(&path(broadcast::AT)).line.into());
                 findings.push(Finding { file, path: broadcast::AT.to_owned(), line, message, is_problem: true });
             }
@@ -144,7 +144,8 @@ impl Editor {
 
     /// The URL of the field that a finding is about.
     fn place(&self, Finding { file, path: at, .. }: &Finding) -> String {
-        let (tree, page) = (self.draft.tree(file).unwrap_or_default(), self.address(file, ""));
+        let tree = self.draft.tree(file).unwrap_or_default();
+        let page = self.address(file, "");
         let step = at
             .strip_prefix("steps[")
             .and_then(|rest| graph::steps(&tree).get(rest.split(']').next()?.parse::<usize>().ok()?));

@@ -168,9 +168,11 @@ impl Form<'_> {
         inputs: impl FnOnce(&Inputs) -> Markup,
     ) -> Markup {
         let parts = codec.show(self.get(at)).filter(|parts| parts.iter().all(|part| !part.contains(lost)));
-        let (id, findings) = (anchor(&self.file, at), self.editor.check.at(&self.file, at).collect::<Vec<_>>());
+        let id = anchor(&self.file, at);
+        let findings = self.editor.check.at(&self.file, at).collect::<Vec<_>>();
         let problems = findings.iter().any(|finding| finding.is_problem).then(|| format!("{id}-problems"));
-        let (name, is_disabled) = (json!([codec, self.file, at]).to_string(), !self.editor.may_edit);
+        let name = json!([codec, self.file, at]).to_string();
+        let is_disabled = !self.editor.may_edit;
         html! { div.field id=(id) {
             span.label { (label) }
             @if let Some(parts) = parts { div.inputs { (inputs(&Inputs { name, parts, is_disabled, problems })) } } @else { (self.only_yaml(at)) }

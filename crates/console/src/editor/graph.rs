@@ -67,9 +67,11 @@ pub(super) fn edges(journey: &Value) -> Vec<Edge> {
 
 /// Inserts a step into an edge. Each of its empty targets becomes the old target of that edge.
 pub(super) fn insert(text: &str, at: &str, step: &Value) -> Result<String, NotEditable> {
-    let (journey, new) = (read(text), Some(id(step).to_owned()));
-    let (all, edge, mut defaults) =
-        (steps(&journey), edges(&journey).into_iter().find(|edge| edge.at == at), defaults(&journey));
+    let journey = read(text);
+    let new = Some(id(step).to_owned());
+    let all = steps(&journey);
+    let edge = edges(&journey).into_iter().find(|edge| edge.at == at);
+    let mut defaults = defaults(&journey);
     let mut text = text.to_owned();
     let (index, to) = match edge {
         None if at == ENTRY => (0, all.first().map(|first| id(first).to_owned())),
@@ -100,7 +102,8 @@ pub(super) fn insert(text: &str, at: &str, step: &Value) -> Result<String, NotEd
 /// Deletes a step. What led to it then leads where its first edge did.
 pub(super) fn delete(text: &str, index: usize) -> Result<String, NotEditable> {
     let journey = read(text);
-    let (deleted, mut defaults) = (steps(&journey).get(index).map(|step| id(step).to_owned()), defaults(&journey));
+    let deleted = steps(&journey).get(index).map(|step| id(step).to_owned());
+    let mut defaults = defaults(&journey);
     let successor =
         edges(&journey).into_iter().find(|edge| edge.from == index && edge.to != deleted).and_then(|edge| edge.to);
     let mut text = edit::remove(text, &path("steps").item(index))?;
@@ -122,7 +125,8 @@ pub(super) fn unused_id(journey: &Value, wanted: &str) -> String {
 
 /// The fields that can name a step's targets, with their labels.
 fn outcomes(step: &Value) -> Vec<(String, String)> {
-    let (kind, one) = (kind(step), |field: &str, label: &str| (field.to_owned(), label.to_owned()));
+    let kind = kind(step);
+    let one = |field: &str, label: &str| (field.to_owned(), label.to_owned());
     let body = &step[kind];
     let each = |list: &str, noun: &str| -> Vec<_> {
         let items = body[list].as_array().into_iter().flatten().zip(0..);
@@ -173,14 +177,16 @@ fn defaults(journey: &Value) -> BTreeMap<String, Option<String>> {
 
 fn reconnect(mut text: String, defaults: &BTreeMap<String, Option<String>>) -> Result<String, NotEditable> {
     let journey = read(&text);
-    let (all, edges) = (steps(&journey), edges(&journey));
+    let all = steps(&journey);
+    let edges = edges(&journey);
     for (index, step) in all.iter().enumerate() {
         let uses_default = step.get("next").is_some() || edges.iter().any(|edge| edge.from == index && edge.is_default);
         let Some(wanted) = defaults.get(id(step)).filter(|wanted| uses_default && **wanted != next(&journey, index))
         else {
             continue;
         };
-        let (at, following) = (format!("steps[{index}].next"), all.get(index + 1));
+        let at = format!("steps[{index}].next");
+        let following = all.get(index + 1);
         if wanted.as_deref() != following.map(id) && !(wanted.is_none() && following.is_some_and(is_end)) {
             text = connect(&text, &at, "", wanted.as_deref())?;
         } else if step.get("next").is_some() {

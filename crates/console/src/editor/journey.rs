@@ -176,8 +176,9 @@ pub(super) async fn simulation(api: &Api, form: &Form<'_>) -> Markup {
 }
 
 async fn simulate(api: &Api, form: &Form<'_>, customer: &pb::Customer) -> Result<Markup, Status> {
-    let (customer_id, files, mut until) =
-        (customer.customer_id.clone(), form.editor.draft.stored.files.clone(), customer.time.unwrap_or_default());
+    let customer_id = customer.customer_id.clone();
+    let files = form.editor.draft.stored.files.clone();
+    let mut until = customer.time.unwrap_or_default();
     until.seconds += SIMULATED_DAYS * 86_400;
     let mut request =
         pb::SimulateRequest { customer_id, files, until: Some(until), page_size: 1_000, ..Default::default() };

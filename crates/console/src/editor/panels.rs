@@ -61,7 +61,8 @@ pub(super) fn place(address: &Address) -> Markup {
 }
 
 pub(crate) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
-    let (api, (kind, id)) = (&visitor.api, split(page.get("draft")));
+    let api = &visitor.api;
+    let (kind, id) = split(page.get("draft"));
     let (draft, section, back, label) = if page.get("proposal").is_empty() {
         let back = Address::editor(kind, id).with("doc", page.get("doc"));
         (Draft::load(visitor, page.get("draft"), 0).await?, Section::of_kind(kind), back, "Back to the editor")
@@ -127,7 +128,8 @@ impl Estimate {
 }
 
 async fn size(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, Status> {
-    let (segment, files) = (split(page.get("doc")).1.to_owned(), draft.stored_of("Segment"));
+    let segment = split(page.get("doc")).1.to_owned();
+    let files = draft.stored_of("Segment");
     let is_change = !files.is_empty() && draft.published(page.get("doc")).is_some();
     let estimate = Estimate::of(api, page, pb::GetAudienceRequest { segment, files, ..Default::default() }).await?;
     let pb::Audience { sent, kept_out, .. } = &estimate.audience;
@@ -155,7 +157,8 @@ async fn recipients(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, 
     let pb::Audience { sent, held, not_sent, kept_out, .. } = &estimate.audience;
     let left_out: Vec<_> =
         kept_out.iter().filter(|count| count.name != "entry_where").chain(not_sent).cloned().collect();
-    let (reached, all) = (total(sent) + total(held), total(sent) + total(held) + total(&left_out));
+    let reached = total(sent) + total(held);
+    let all = total(sent) + total(held) + total(&left_out);
     Ok(html! {
         p { b.large { (estimate.number(reached)) } " " span.soft { "of " (estimate.number(all)) " will get it" } }
         (estimate.progress(page))
@@ -216,7 +219,8 @@ async fn extrapolate(
 }
 
 async fn conflicts(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, Status> {
-    let (id, now) = (split(&draft.main).1, api.now().await?);
+    let id = split(&draft.main).1;
+    let now = api.now().await?;
     let ahead =
         draft.text(&draft.main).and_then(broadcast::latest).map_or(0, |at| at.duration_since(now).as_hours() / 24);
     let request = pb::GetConflictsRequest {

@@ -27,14 +27,16 @@ struct Card {
 
 /// `statistics` are those of the published journey, by step.
 pub(super) fn of(form: &Form<'_>, statistics: &[pb::Figures]) -> Markup {
-    let (edges, page) = (graph::edges(&form.tree), form.editor.page.clone().with("add", "").with("step", ""));
+    let edges = graph::edges(&form.tree);
+    let page = form.editor.page.clone().with("add", "").with("step", "");
     let (cards, ends) = cards(form, &edges);
     let layout = arrange(cards.len(), &ends);
-    let (width, height) =
-        (layout.width + 8, layout.boxes.iter().map(|spot| top(*spot)).max().unwrap_or(0) + BOX_HEIGHT + 4);
+    let width = layout.width + 8;
+    let height = layout.boxes.iter().map(|spot| top(*spot)).max().unwrap_or(0) + BOX_HEIGHT + 4;
     let names: Vec<_> =
         [(ENTRY, "")].into_iter().chain(edges.iter().map(|edge| (edge.at.as_str(), edge.label.as_str()))).collect();
-    let (open, adding) = (form.editor.page.get("step"), form.editor.page.get("add"));
+    let open = form.editor.page.get("step");
+    let adding = form.editor.page.get("add");
     html! { svg.picture width=(width) height=(height) viewBox={ "-4 0 " (width) " " (height) } role="group" aria-label="Steps of the journey" {
         @for (place, (card, spot)) in cards.iter().zip(&layout.boxes).enumerate() {
             @let note = match statistics.iter().find(|row| card.opens.as_ref() == Some(&row.step) && row.waiting > 0) {
@@ -67,7 +69,8 @@ pub(super) fn of(form: &Form<'_>, statistics: &[pb::Figures]) -> Markup {
 fn cards(form: &Form<'_>, edges: &[graph::Edge]) -> (Vec<Card>, Vec<(usize, usize)>) {
     let steps = graph::steps(&form.tree);
     let problems = |file: &str, at: &str| form.editor.check.at(file, at).filter(|finding| finding.is_problem).count();
-    let (title, line) = ("Entry".to_owned(), journey::entry_in_words(form));
+    let title = "Entry".to_owned();
+    let line = journey::entry_in_words(form);
     let mut cards =
         vec![Card { kind: "entry", title, line, opens: Some(String::new()), problems: problems(&form.file, "entry") }];
     cards.extend(steps.iter().enumerate().map(|(index, step)| Card {
@@ -94,7 +97,8 @@ fn cards(form: &Form<'_>, edges: &[graph::Edge]) -> (Vec<Card>, Vec<(usize, usiz
     }
     for (is_loop, (_, to)) in loops(cards.len(), &ends).into_iter().zip(&mut ends) {
         if is_loop {
-            let (title, opens) = (format!("Back to {}", cards[*to].title), cards[*to].opens.clone());
+            let title = format!("Back to {}", cards[*to].title);
+            let opens = cards[*to].opens.clone();
             *to = cards.len();
             cards.push(Card { kind: "back", title, line: "Loop".to_owned(), opens, problems: 0 });
         }
@@ -118,7 +122,8 @@ fn curve(port: i64, route: &[Spot]) -> String {
     let mut parts = vec![format!("M{port} {}", top(route[0]) + BOX_HEIGHT)];
     let mut x = port;
     for spot in &route[1..] {
-        let (start, end) = (top(*spot) - ROW_HEIGHT + BOX_HEIGHT + STUB, top(*spot));
+        let start = top(*spot) - ROW_HEIGHT + BOX_HEIGHT + STUB;
+        let end = top(*spot);
         parts.push(format!("V{start}C{x} {end} {} {start} {} {end}", spot.x, spot.x));
         x = spot.x;
     }

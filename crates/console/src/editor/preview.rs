@@ -38,7 +38,8 @@ pub(super) struct Sample {
 impl Sample {
     /// By the id, address or name in the page's `as`. Without one, any customer will do.
     pub(super) async fn choose(api: &Api, page: &Address) -> Self {
-        let (query, mut suggestions) = (page.owned("as"), Vec::new());
+        let query = page.owned("as");
+        let mut suggestions = Vec::new();
         let mut id = at_once(api, &query).await.unwrap_or_default().pop();
         if id.is_none() {
             let request = pb::SearchCustomersRequest { text: query.clone(), ..Default::default() };
@@ -80,7 +81,9 @@ pub(super) async fn of_step(api: &Api, form: &Form<'_>, index: usize) -> Markup 
 
 /// `of` names the template, and optionally the step, channel and language.
 pub(super) async fn sheet(api: &Api, editor: &Editor, of: Address) -> Markup {
-    let (page, draft, sample) = (&editor.page, &editor.draft, Sample::choose(api, &editor.page).await);
+    let page = &editor.page;
+    let draft = &editor.draft;
+    let sample = Sample::choose(api, &editor.page).await;
     let has_channel = !of.get("channel").is_empty();
     let of = if has_channel { of } else { of.with("channel", page.get("channel")) }
         .with("draft", &draft.stored.name)

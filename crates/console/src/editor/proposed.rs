@@ -46,7 +46,8 @@ pub(crate) async fn broadcasts(api: &Api, page: &Address, changes: &[pb::Documen
 }
 
 async fn messages(api: &Api, page: &Address, draft: &Draft) -> Markup {
-    let (journey, sample) = (draft.tree(&draft.main).unwrap_or_default(), Sample::choose(api, page).await);
+    let journey = draft.tree(&draft.main).unwrap_or_default();
+    let sample = Sample::choose(api, page).await;
     let mut shown = Vec::new();
     if let Some(customer) = &sample.customer {
         for index in broadcast::messages(&journey) {

@@ -21,7 +21,8 @@ use crate::parts::diff::side_by_side;
 use crate::visitor::Visitor;
 
 pub(super) async fn show(api: &Api, editor: &Editor) -> Markup {
-    let (draft, changes) = (&editor.draft, &editor.check.changes);
+    let draft = &editor.draft;
+    let changes = &editor.check.changes;
     let newer: Vec<_> =
         changes.iter().filter_map(|change| change.published.as_ref()).filter(|it| it.version > draft.base()).collect();
     let overtaken =
@@ -97,7 +98,9 @@ fn decision(editor: &Editor, overtaken_by: Option<u64>, deleted: &[&str]) -> Mar
 
 /// Does what the form's button says, deletes the draft, and returns the page that follows.
 pub(super) async fn finish(visitor: &Visitor, mut draft: Draft, form: &Address) -> Result<Address, Status> {
-    let (api, (kind, id), by) = (&visitor.api, split(&draft.stored.name), visitor.name.clone());
+    let api = &visitor.api;
+    let (kind, id) = split(&draft.stored.name);
+    let by = visitor.name.clone();
     if form.get("do") == "discard" {
         let list = Section::of_kind(kind).address();
         draft.files.clear();
@@ -127,7 +130,8 @@ pub(super) async fn finish(visitor: &Visitor, mut draft: Draft, form: &Address) 
         Address::published(split(&draft.main).0, id).with("done", Act::Publish.name())
     } else {
         let verb = if draft.published(&draft.main).is_some() { "Change" } else { "Add" };
-        let (title, reason) = (format!("{verb} the {} {id}", kind.to_lowercase()), form.owned("reason"));
+        let title = format!("{verb} the {} {id}", kind.to_lowercase());
+        let reason = form.owned("reason");
         let request = pb::CreateProposalRequest { files, title, reason, by, edited_version, ..Default::default() };
         let number = api.proposals().create(within(PUBLISH_MAX, request)).await?.into_inner().number;
         Address::of("proposal").with("id", &number.to_string())

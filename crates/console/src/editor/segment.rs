@@ -16,10 +16,8 @@ use crate::parts::text::{number, object, prose};
 const TREND_DAYS: u32 = 90;
 
 pub(super) async fn show(api: &Api, form: &Form<'_>) -> Result<Markup, Status> {
-    let (mut insights, request) = (
-        api.insights(),
-        pb::GetSegmentHistoryRequest { workspace: 0, segment: form.id().to_owned(), days: TREND_DAYS },
-    );
+    let mut insights = api.insights();
+    let request = pb::GetSegmentHistoryRequest { workspace: 0, segment: form.id().to_owned(), days: TREND_DAYS };
     let (history, users) = futures::join!(insights.get_segment_history(request), used_by(api, &form.file));
     // A segment that is not published has no history.
     let days = history.map(|history| history.into_inner().days).unwrap_or_default();
@@ -45,8 +43,8 @@ pub(super) async fn show(api: &Api, form: &Form<'_>) -> Result<Markup, Status> {
 }
 
 pub(super) async fn members(api: &Api, form: &Form<'_>) -> Result<Markup, Status> {
-    let (page, trait_names) =
-        (&form.editor.page, ["name", "first_name", "last_name", "email"].map(str::to_owned).to_vec());
+    let page = &form.editor.page;
+    let trait_names = ["name", "first_name", "last_name", "email"].map(str::to_owned).to_vec();
     let request = pb::ListMembersRequest {
         segment: form.id().to_owned(),
         page_token: page.owned("from"),

@@ -146,7 +146,8 @@ pub(crate) async fn create(visitor: &Visitor, form: &Address) -> Result<Address,
         Some(kind) => (format!("{kind}/{}", words.join("-").to_lowercase()), Vec::new(), 0),
         None => earlier(visitor, form).await?,
     };
-    let (mut draft, (kind, id)) = (Draft::named(visitor, &name, version).await?, split(&name));
+    let mut draft = Draft::named(visitor, &name, version).await?;
+    let (kind, id) = split(&name);
     draft.files = files;
     if new_kind.is_some() {
         // An archived journey keeps its statistics, and knows who has entered it.
@@ -181,7 +182,8 @@ pub(crate) async fn create(visitor: &Visitor, form: &Address) -> Result<Address,
 
 /// The draft name, documents and base version of the version, proposal or archived journey that a form names.
 async fn earlier(visitor: &Visitor, form: &Address) -> Result<(String, Vec<pb::DocumentFile>, u64), Problem> {
-    let (api, id) = (&visitor.api, form.get("journey"));
+    let api = &visitor.api;
+    let id = form.get("journey");
     let (files, version) = if let Some((kind, id)) = form.get("document").split_once('/') {
         let text = api.document(kind, id, form.number("version")).await?.text;
         (vec![pb::DocumentFile { name: form.owned("document"), text }], 0)
@@ -200,9 +202,11 @@ async fn earlier(visitor: &Visitor, form: &Address) -> Result<(String, Vec<pb::D
 
 /// Adds the documents of a starter to an empty draft.
 pub(super) fn fill(draft: &mut Draft, starter: &str) -> Result<(), NotEditable> {
-    let (main, documents) = (draft.main.clone(), yaml::cut(&Source::new("", starter)));
+    let main = draft.main.clone();
+    let documents = yaml::cut(&Source::new("", starter));
     let id = draft.add(split(&main).0, split(&main).1, &documents[0].text)?;
-    let (tree, mut values) = (draft.tree(&main).unwrap_or_default(), Vec::new());
+    let tree = draft.tree(&main).unwrap_or_default();
+    let mut values = Vec::new();
     if tree["category"] == "marketing" {
         values.extend([("topic".to_owned(), usual(draft, "Topic")), ("purpose".to_owned(), usual(draft, "Purpose"))]);
     }

@@ -84,10 +84,12 @@ pub(super) fn add(draft: &mut Draft, file: &str, edge: &str, kind: &str) -> Resu
 }
 
 pub(super) fn fields(form: &Form<'_>, index: usize) -> Markup {
-    let (steps, here) = (graph::steps(&form.tree), format!("steps[{index}]"));
+    let steps = graph::steps(&form.tree);
+    let here = format!("steps[{index}]");
     let targets: Vec<_> =
         [("", "The default")].into_iter().chain(steps.iter().map(|step| (graph::id(step), title(step)))).collect();
-    let (step, edges) = (&steps[index], graph::edges(&form.tree));
+    let step = &steps[index];
+    let edges = graph::edges(&form.tree);
     let own = html! {
         (form.text(Codec::Optional, &format!("{here}.name"), "Name"))
         (of_kind(form, &here, step))
@@ -107,7 +109,8 @@ pub(super) fn fields(form: &Form<'_>, index: usize) -> Markup {
 
 fn of_kind(form: &Form<'_>, here: &str, step: &Value) -> Markup {
     let kind = graph::kind(step);
-    let (body, whole) = (&step[kind], format!("{here}.{kind}"));
+    let body = &step[kind];
+    let whole = format!("{here}.{kind}");
     let at = |field: &str| format!("{whole}.{field}");
     html! { @match kind {
         "message" => (message(form, &whole)),

@@ -36,7 +36,9 @@ pub(super) struct Field {
 }
 
 pub(crate) async fn save(visitor: &Visitor, body: &[u8]) -> Result<Shown, Problem> {
-    let (api, form, fields) = (&visitor.api, Address::read("save", body), fields(body));
+    let api = &visitor.api;
+    let form = Address::read("save", body);
+    let fields = fields(body);
     let mut page = Address::named(form.get("back"));
     for (name, value) in form_urlencoded::parse(body) {
         if let Some(name) = name.strip_prefix("view.") {
@@ -95,7 +97,8 @@ pub(crate) async fn save(visitor: &Visitor, body: &[u8]) -> Result<Shown, Proble
 
 /// Says why a form was not saved, shows its text, and offers to send it again.
 pub(crate) fn unsaved(problem: &Problem, body: &[u8]) -> Response {
-    let (status, back) = (problem.status(), Address::named(Address::read("save", body).get("back")));
+    let status = problem.status();
+    let back = Address::named(Address::read("save", body).get("back"));
     let content = html! {
         div #notice { div.note.alarm.bad role="alert" {
             p { b { "Your last change is not saved: " } (problem.sentence()) "." }

@@ -27,8 +27,8 @@ pub(super) async fn show(api: &Api, form: &Form<'_>) -> Result<Markup, Status> {
 }
 
 pub(super) fn fields(form: &Form<'_>) -> Markup {
-    let (chosen, names) =
-        (language(form), |field| form.tree[field].as_object().into_iter().flat_map(serde_json::Map::keys));
+    let chosen = language(form);
+    let names = |field| form.tree[field].as_object().into_iter().flat_map(serde_json::Map::keys);
     let prefix = if chosen.is_empty() { String::new() } else { format!("languages.{chosen}.") };
     let at = |field: &str| format!("{prefix}{field}");
 

@@ -78,7 +78,8 @@ fn submitted(page: &str) -> String {
         let text = codec::unix_lines(text).replace('\0', "\u{fffd}");
         text.replace("&quot;", "\"").replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
     };
-    let (mut values, mut is_first_option) = (Vec::<(String, String)>::new(), false);
+    let mut values = Vec::<(String, String)>::new();
+    let mut is_first_option = false;
     for (tag, content) in page.split('<').filter_map(|element| element.split_once('>')) {
         let attribute = |name: &str| {
             unescaped(tag.split_once(&format!(" {name}=\"")).map_or("", |(_, rest)| rest.split('"').next().unwrap()))

@@ -17,8 +17,12 @@ use crate::problem::Problem;
 const QUESTIONS: i32 = 25;
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let (api, page, mut approvals) = (&forms.visitor.api, forms.page, forms.visitor.api.approvals());
-    let (who, journey, page_token) = (page.owned("who"), page.owned("journey"), page.owned("from"));
+    let api = &forms.visitor.api;
+    let page = forms.page;
+    let mut approvals = forms.visitor.api.approvals();
+    let who = page.owned("who");
+    let journey = page.owned("journey");
+    let page_token = page.owned("from");
     let is_narrowed = [&who, &journey, &page_token].iter().any(|text| !text.is_empty());
     let request = pb::ListApprovalsRequest { workspace: 0, who, journey, page_size: QUESTIONS, page_token };
     let (listed, journeys) = futures::try_join!(approvals.list(request), api.ids("Journey"))?;

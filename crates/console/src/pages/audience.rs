@@ -15,7 +15,8 @@ use crate::parts::text::{counted, number, percent};
 use crate::problem::Problem;
 
 pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
-    let (journey, step) = (page.get("journey"), page.get("step"));
+    let journey = page.get("journey");
+    let step = page.get("step");
     let request = pb::GetAudienceRequest { journey: journey.to_owned(), step: step.to_owned(), ..Default::default() };
     let audience = count(&visitor.api, page, request).await?;
     let body = html! { div.scan data-rows="Infinity" { div #progress { (found(page, &audience)) } } };

@@ -30,11 +30,10 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         Health::of(forms.visitor),
         client.list_operations(within(PATIENCE, admin::ListOperationsRequest {}))
     );
-    let (health, listed) = (health?, listed.map(|listed| listed.into_inner().operations));
-    let (cluster, moving) = (
-        &health.cluster,
-        listed.iter().flatten().filter(|operation| !operations::is_over(operation)).collect::<Vec<_>>(),
-    );
+    let health = health?;
+    let listed = listed.map(|listed| listed.into_inner().operations);
+    let cluster = &health.cluster;
+    let moving = listed.iter().flatten().filter(|operation| !operations::is_over(operation)).collect::<Vec<_>>();
     let all = |of: fn(&admin::Shard) -> u64| cluster.shards.iter().map(of).sum();
     let more = [
         (number(all(|shard| shard.outbox)), "messages waiting for providers"),

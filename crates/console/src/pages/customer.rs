@@ -26,9 +26,13 @@ const INPUTS: i32 = 150;
 const MESSAGES: i32 = 200;
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let (api, page, id) = (&forms.visitor.api, forms.page, forms.page.get("id"));
-    let (mut customers, mut sends) = (api.customers(), api.messages());
-    let (customer_id, page_token) = (id.to_owned(), page.owned("before"));
+    let api = &forms.visitor.api;
+    let page = forms.page;
+    let id = forms.page.get("id");
+    let mut customers = api.customers();
+    let mut sends = api.messages();
+    let customer_id = id.to_owned();
+    let page_token = page.owned("before");
     let (customer, timeline, messages, journeys, segments) = futures::try_join!(
         api.customer(id),
         customers.timeline(pb::TimelineRequest { customer_id, page_size: INPUTS, page_token, ..Default::default() }),
@@ -36,8 +40,10 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         api.ids("Journey"),
         api.ids("Segment"),
     )?;
-    let (timeline, clock) = (timeline.into_inner(), Clock::of(&customer));
-    let (here, shows_all) = (page.clone().with("done", ""), !page.get("all").is_empty());
+    let timeline = timeline.into_inner();
+    let clock = Clock::of(&customer);
+    let here = page.clone().with("done", "");
+    let shows_all = !page.get("all").is_empty();
     let life = life::Life { customer: id, messages: &messages.get_ref().messages, clock: &clock, shows_all };
     let body = html! {
         div #holds data-region {
@@ -67,7 +73,9 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 
 /// One of a customer's tabs.
 fn framed(page: &Address, customer: &pb::Customer, body: Markup) -> Page {
-    let (id, clock, is_contact) = (page.get("id"), Clock::of(customer), page.page == "contact");
+    let id = page.get("id");
+    let clock = Clock::of(customer);
+    let is_contact = page.page == "contact";
     let tabs = frame::tabs([
         ("Timeline", Address::customer(id), !is_contact),
         ("Contact and privacy", Address::contact(id), is_contact),

@@ -20,7 +20,8 @@ const PHONE_DIGITS_MIN: usize = 6;
 const DOCUMENTS_MAX: usize = 10;
 
 pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Shown, Problem> {
-    let (api, query) = (&visitor.api, page.get("q").trim());
+    let api = &visitor.api;
+    let query = page.get("q").trim();
     let (known, documents) = if page.get("from").is_empty() && !query.is_empty() {
         futures::try_join!(at_once(api, query), documents(api, query))?
     } else {
@@ -90,7 +91,8 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Shown, Pr
 
 /// The first journeys, templates and other documents that have it in their ids.
 async fn documents(api: &Api, query: &str) -> Result<Vec<pb::Definition>, Status> {
-    let (mut all, query) = (api.documents("").await?, query.to_lowercase());
+    let mut all = api.documents("").await?;
+    let query = query.to_lowercase();
     all.retain(|document| document.id.to_lowercase().contains(&query));
     all.sort_by_key(|document| (document.kind != "Journey", document.id.len()));
     all.truncate(DOCUMENTS_MAX);

@@ -55,11 +55,15 @@ pub(crate) fn request(page: &Address) -> pb::GetInsightsRequest {
 
 pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
     let documents = visitor.api.documents("Journey").await?;
-    let (api, request) = (&visitor.api, request(page));
-    let (mut client, days) = (api.insights(), request.days);
+    let api = &visitor.api;
+    let request = request(page);
+    let mut client = api.insights();
+    let days = request.days;
     let (insights, segments, proposals) =
         futures::join!(client.get_insights(request), api.ids("Segment"), api.open_proposals(PROPOSALS_WAIT));
-    let (insights, segments, proposals) = (insights?.into_inner(), segments?, proposals.unwrap_or_default());
+    let insights = insights?.into_inner();
+    let segments = segments?;
+    let proposals = proposals.unwrap_or_default();
     let select = |name: &str, label: &str, options: &[(&str, &str)]| {
         html! { label { (label) select name=(name) { @for (value, text) in options { option value=(value) selected[*value == page.get(name)] { (text) } } } } }
     };
@@ -140,7 +144,8 @@ fn totals(pb::Insights { journeys, shared_holdouts, currency, .. }: &pb::Insight
 
 /// With where it ends if spending continues at the same rate.
 fn budget(budget: &pb::BudgetUse, insights: &pb::Insights) -> Markup {
-    let (now, start) = (insights.time.unwrap_or_default().seconds, budget.start_time.unwrap_or_default());
+    let now = insights.time.unwrap_or_default().seconds;
+    let start = budget.start_time.unwrap_or_default();
     let elapsed = real((now - start.seconds).unsigned_abs().max(1));
     let projected =
         budget.end_time.map(|end| budget.used * real((end.seconds - start.seconds).unsigned_abs()) / elapsed);
@@ -186,7 +191,8 @@ fn months(page: &Address, insights: &pb::Insights) -> Markup {
 /// Weeks of seven days, of which the last ends now.
 fn weeks(insights: &pb::Insights, days: u32) -> Markup {
     let count = i64::from(if days == 0 { WEEKS_MAX } else { days.div_ceil(7).min(WEEKS_MAX) });
-    let (now, clock) = (insights.time.unwrap_or_default(), Clock::in_zone(&insights.zone));
+    let now = insights.time.unwrap_or_default();
+    let clock = Clock::in_zone(&insights.zone);
     let week = |back: i64| {
         let days = insights
             .days

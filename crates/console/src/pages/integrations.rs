@@ -19,7 +19,8 @@ pub(super) async fn show(Forms { visitor, .. }: Forms<'_>) -> Result<Page, Probl
         let request = pb::ListSourcesRequest { workspace: 0, source: source.to_owned() };
         visitor.api.sources().list(request).await.map(tonic::Response::into_inner)
     };
-    let (mut messages, mut syncs) = (visitor.api.messages(), visitor.api.syncs());
+    let mut messages = visitor.api.messages();
+    let mut syncs = visitor.api.syncs();
     let (providers, sources, syncs) = futures::join!(
         messages.list_providers(pb::ListProvidersRequest::default()),
         list(""),

@@ -80,7 +80,8 @@ impl Counted<'_> {
 }
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let (api, page) = (&forms.visitor.api, forms.page);
+    let api = &forms.visitor.api;
+    let page = forms.page;
     let journey = api.journey(page.get("id"), page.number("version")).await?;
     let (split, variant) = variants(&journey)
         .find(|(name, ..)| name == page.get("variant"))
@@ -98,7 +99,9 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let days = if by_step.days == 0 { CHART_DAYS } else { by_step.days.min(CHART_DAYS_MAX) };
     let by_day = pb::StatsRequest { days, by: vec![pb::Dimension::Day.into()], ..by_step.clone() };
     let (stats, by_day) = futures::join!(api.stats(by_step), api.stats(by_day));
-    let (warning, stats, by_day) = (caveat(&stats), stats.unwrap_or_default(), by_day.unwrap_or_default());
+    let warning = caveat(&stats);
+    let stats = stats.unwrap_or_default();
+    let by_day = by_day.unwrap_or_default();
     let counted = Counted {
         journey: &journey,
         rows: &stats.rows,
@@ -151,7 +154,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 
 /// Archives a journey, or rolls out one of its variants.
 pub(crate) async fn act(visitor: &Visitor, form: &Address, act: Act) -> Result<(), Problem> {
-    let (mut definitions, by) = (visitor.api.definitions(), visitor.name.clone());
+    let mut definitions = visitor.api.definitions();
+    let by = visitor.name.clone();
     let [journey, experiment, variant] = ["id", "experiment", "variant"].map(|name| form.owned(name));
     if act == Act::RollOut {
         let request = pb::RollOutRequest {
@@ -265,7 +269,8 @@ fn filters(page: &Address, journey: &pb::Journey) -> Markup {
 }
 
 fn figures(counted: &Counted<'_>, experiments: &[pb::Experiment]) -> Markup {
-    let (all, stuck) = (counted.at(""), counted.all(|row| row.stuck));
+    let all = counted.at("");
+    let stuck = counted.all(|row| row.stuck);
     let unknown = counted.all(|row| row.unknown);
     let reached = format!(
         "reached the goal{}",
@@ -286,7 +291,8 @@ fn figures(counted: &Counted<'_>, experiments: &[pb::Experiment]) -> Markup {
 
 /// What is shown while no step is open.
 fn whole(counted: &Counted<'_>, by_day: &pb::StatsResponse, days: u32) -> Markup {
-    let (id, axis) = (&counted.journey.id, Axis::days(by_day, days));
+    let id = &counted.journey.id;
+    let axis = Axis::days(by_day, days);
     let all = |of: fn(&pb::Figures) -> &Vec<pb::Count>| sum(counted.rows.iter().flat_map(of));
     html! {
         @if counted.rows.is_empty() {

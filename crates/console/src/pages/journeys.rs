@@ -29,7 +29,8 @@ const DESCRIBED_MAX: usize = 30;
 const PROPOSALS_WAIT_MAX: Duration = Duration::from_secs(1);
 
 pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
-    let (api, mut journeys) = (&visitor.api, visitor.api.journeys());
+    let api = &visitor.api;
+    let mut journeys = visitor.api.journeys();
     let by_day = pb::StatsRequest { days: DAYS, by: vec![pb::Dimension::Day.into()], ..Default::default() };
     let kind = if page.page == "broadcasts" { "Broadcast" } else { "Journey" };
     let section = Section::of_kind(kind);
@@ -39,7 +40,9 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
         api.stats(pb::StatsRequest::default()),
         api.stats(by_day)
     );
-    let (mut listed, days, nothing) = (listed?.into_inner().journeys, days.unwrap_or_default(), pb::Figures::default());
+    let mut listed = listed?.into_inner().journeys;
+    let days = days.unwrap_or_default();
+    let nothing = pb::Figures::default();
     let by_id: BTreeMap<_, _> = totals.iter().flat_map(|totals| &totals.rows).map(|row| (&row.journey, row)).collect();
     let archived: Vec<_> = by_id.keys().filter(|id| listed.iter().all(|journey| journey.id != ***id)).collect();
     listed.retain(|journey| journey.is_broadcast == (section == Section::Broadcasts));

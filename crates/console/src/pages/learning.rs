@@ -36,7 +36,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 
 /// Fits a model, or restores a fit.
 pub(crate) async fn act(visitor: &Visitor, form: &Address, act: Act) -> Result<(), Problem> {
-    let (mut models, id) = (visitor.api.models(), form.owned("id"));
+    let mut models = visitor.api.models();
+    let id = form.owned("id");
     let response = if act == Act::Fit {
         models.fit(within(PUBLISH_MAX, pb::FitModelRequest { workspace: 0, id })).await?
     } else {

@@ -16,7 +16,8 @@ use crate::problem::Problem;
 use crate::visitor::Visitor;
 
 pub(super) async fn show(Forms { visitor, page: address }: Forms<'_>) -> Result<Page, Problem> {
-    let (api, mut sizes) = (&visitor.api, Vec::new());
+    let api = &visitor.api;
+    let mut sizes = Vec::new();
     let (kind, column) = match address.page.as_str() {
         "templates" => ("Template", "Version"),
         "segments" => ("Segment", "Size"),

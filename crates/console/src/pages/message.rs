@@ -17,8 +17,12 @@ use crate::parts::text::{fields, object, prose, spaced};
 use crate::problem::Problem;
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let (api, customer_id, id) = (&forms.visitor.api, forms.page.owned("customer"), forms.page.owned("id"));
-    let (mut customers, mut texts, mut sends) = (api.customers(), api.messages(), api.messages());
+    let api = &forms.visitor.api;
+    let customer_id = forms.page.owned("customer");
+    let id = forms.page.owned("id");
+    let mut customers = api.customers();
+    let mut texts = api.messages();
+    let mut sends = api.messages();
     let subject = Some(Subject::Message(id.clone()));
     let (customer, explained, content, others) = futures::join!(
         api.customer(&customer_id),
@@ -30,8 +34,11 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         }),
         sends.list(pb::ListMessagesRequest { customer_id: customer_id.clone(), ..Default::default() }),
     );
-    let (customer, explained, others) = (customer?, explained?.into_inner(), others?.into_inner().messages);
-    let (clock, message) = (Clock::of(&customer), explained.message.as_ref());
+    let customer = customer?;
+    let explained = explained?.into_inner();
+    let others = others?.into_inner().messages;
+    let clock = Clock::of(&customer);
+    let message = explained.message.as_ref();
     let body = html! {
         div #fate data-region {
             p.lead { (prose(&explained.sentence)) }
@@ -117,7 +124,8 @@ fn facts(message: &pb::Message, others: &[pb::Message], clock: &Clock) -> Markup
         ("unsubscribed", message.unsubscribe_time),
         ("complained", message.complaint_time),
     ];
-    let (customer, why) = (message.customer_id.as_str(), Address::of("why").with("customer", &message.customer_id));
+    let customer = message.customer_id.as_str();
+    let why = Address::of("why").with("customer", &message.customer_id);
     let first = others.iter().find(|other| other.id == message.id).map_or("", |listed| &listed.resend_of);
     html! {
         section.sheet {

@@ -21,7 +21,9 @@ use crate::problem::Problem;
 const HEADING: [&str; 5] = ["Message", "Customer", "Journey", "State", "Decided"];
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let (api, page, customer) = (&forms.visitor.api, forms.page, forms.page.get("customer"));
+    let api = &forms.visitor.api;
+    let page = forms.page;
+    let customer = forms.page.get("customer");
     let failure = match page.page.as_str() {
         "dead" => Some("dead"),
         "unrendered" => Some("render_error"),
@@ -29,7 +31,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     };
     let is_failure = failure.is_some();
     let state = failure.unwrap_or(page.get("state")).to_owned();
-    let (journey, channel) = (page.owned("journey"), page.owned("channel"));
+    let journey = page.owned("journey");
+    let channel = page.owned("channel");
     let nothing = if failure == Some("render_error") {
         html! { h2 { "No render errors" } p { "A message appears here if its template lacks a value for the customer." } }
     } else if is_failure {
@@ -51,7 +54,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         )
         .await?
     } else {
-        let (customer_id, page_token) = (customer.to_owned(), page.owned("from"));
+        let customer_id = customer.to_owned();
+        let page_token = page.owned("from");
         let request =
             pb::ListMessagesRequest { customer_id, journey, channel, state, page_token, ..Default::default() };
         let pb::ListMessagesResponse { messages, next_page_token } = api.messages().list(request).await?.into_inner();
@@ -92,7 +96,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 
 /// There is no index by time. So each page has the newest messages of the customers that it examined, and the script merges the pages.
 async fn of_all(forms: Forms<'_>, search: pb::MessageSearch, nothing: &Markup) -> Result<Markup, Problem> {
-    let (page, is_sorted) = (forms.page, search.newest);
+    let page = forms.page;
+    let is_sorted = search.newest;
     let before =
         Some(page.get("before")).filter(|text| !text.is_empty()).map(|text| Offset::UTC.to_timestamp(text.parse()?));
     let before =

@@ -59,7 +59,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 }
 
 fn charts(stats: &pb::StatsResponse, is_today: bool) -> Markup {
-    let (axis, days) = (if is_today { Axis::hours(stats) } else { Axis::days(stats, DAYS) }, format!("{DAYS} days"));
+    let axis = if is_today { Axis::hours(stats) } else { Axis::days(stats, DAYS) };
+    let days = format!("{DAYS} days");
     let (shown, other) = if is_today { ("Today", days.as_str()) } else { (days.as_str(), "Today") };
     let unknown: u64 = stats.rows.iter().map(|row| row.unknown).sum();
     html! { section.sheet {
@@ -96,8 +97,8 @@ fn for_somebody(now: &pb::StatsResponse, proposals: &[pb::Proposal]) -> Markup {
 }
 
 fn held(rows: &[pb::Figures]) -> Markup {
-    let (reasons, underway) =
-        (sum(rows.iter().flat_map(|row| &row.held_now)), rows.iter().map(|row| row.underway).sum());
+    let reasons = sum(rows.iter().flat_map(|row| &row.held_now));
+    let underway = rows.iter().map(|row| row.underway).sum();
     html! { section.sheet {
         h2 { "Deferred messages, by reason" }
         @if reasons.is_empty() { p.soft { "None." } }

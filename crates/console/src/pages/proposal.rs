@@ -134,7 +134,8 @@ fn lift(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> Markup {
         None => arm.lift.zip(arm.margin),
     };
     let Some((lift, margin)) = lift.filter(|(_, margin)| *margin > 0.0) else { return html! {} };
-    let (least, most) = ((lift - margin).min(0.0), (lift + margin).max(0.0));
+    let least = (lift - margin).min(0.0);
+    let most = (lift + margin).max(0.0);
     let x = |amount: f64| format!("{}%", decimal(15.0 + 70.0 * (amount - least) / (most - least), 1));
     let tone = match baton_wire::summary::verdict_name(arm) {
         "better" => "lift good",
@@ -153,7 +154,8 @@ fn lift(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> Markup {
 }
 
 fn review(forms: Forms<'_>, proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
-    let (id, is_open) = (proposal.number.to_string(), proposal.state == OPEN);
+    let id = proposal.number.to_string();
+    let is_open = proposal.state == OPEN;
     let can_approve = is_open && !proposal.is_note && details.errors.is_empty();
     let inputs = html! { div.stacked {
         label { "Comment" textarea name="comment" rows="3" maxlength="1000" placeholder=[(!proposal.is_note).then_some("Needed if you reject")] {} }

@@ -25,9 +25,12 @@ use draft::Draft;
 pub(crate) const PUBLISH_MAX: Duration = Duration::from_secs(30);
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let (api, kind, id) = (&forms.visitor.api, forms.page.get("kind"), forms.page.get("id"));
+    let api = &forms.visitor.api;
+    let kind = forms.page.get("kind");
+    let id = forms.page.get("id");
     // Before the document: what is published in between then counts as somebody else's change.
-    let (edited, all) = (api.version().await?, api.documents("").await?);
+    let edited = api.version().await?;
+    let all = api.documents("").await?;
     let document = if id.is_empty() { None } else { Some(api.document(kind, id, 0).await?) };
     let file = |document: &pb::Definition| pb::DocumentFile {
         name: format!("{id}.{}.yaml", kind.to_lowercase()),
@@ -62,7 +65,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 
 /// Checks a draft, or publishes it if it is the one that was checked.
 pub(crate) async fn submit(forms: Forms<'_>, form: &Address) -> Result<Shown, Problem> {
-    let (mut draft, api) = (Draft::of(form), &forms.visitor.api);
+    let mut draft = Draft::of(form);
+    let api = &forms.visitor.api;
     let mut note = html! {};
     if !form.get("publish").is_empty() && form.get("publish") != draft.digest() {
         note = html! { p.note.wait role="alert" {

@@ -27,7 +27,8 @@ const HEADING: [&str; 9] =
 
 pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let Forms { visitor, page } = forms;
-    let (api, id) = (&visitor.api, page.get("id"));
+    let api = &visitor.api;
+    let id = page.get("id");
     let kind = page.get("kind");
     if !["", "Journey"].contains(&kind) {
         let body = history(forms, kind, id, BTreeSet::new()).await?;
@@ -36,7 +37,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let by_version =
         pb::StatsRequest { journey: id.to_owned(), by: vec![pb::Dimension::Version.into()], ..Default::default() };
     let (journey, stats) = futures::join!(api.journey(id, 0), api.stats(by_version));
-    let (journey, nothing) = (journey?, pb::Figures::default());
+    let journey = journey?;
+    let nothing = pb::Figures::default();
     let chosen = |name, place: usize| {
         Some(page.number(name)).filter(|version| *version > 0).or(journey.versions.get(place).map(|one| one.version))
     };

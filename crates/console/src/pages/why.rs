@@ -18,7 +18,8 @@ use crate::problem::Problem;
 const RECORDS_MAX: usize = 100;
 
 pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
-    let (id, mut customers) = (page.get("customer"), visitor.api.customers());
+    let id = page.get("customer");
+    let mut customers = visitor.api.customers();
     let (kind, name, subject) = match (page.get("journey"), page.get("segment")) {
         ("", segment) => ("Segment", segment, Subject::Segment(segment.to_owned())),
         (journey, _) => ("Journey", journey, Subject::Journey(journey.to_owned())),

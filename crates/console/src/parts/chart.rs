@@ -50,7 +50,8 @@ impl Axis {
             *sums.entry(row.start_time.unwrap_or_default().seconds).or_default() += of(row);
         }
         let bars: Vec<_> = self.0.iter().map(|(start, name)| (name, sums.get(start).copied().unwrap_or(0))).collect();
-        let (all, most) = (bars.iter().map(|(_, count)| count).sum(), bars.iter().max_by_key(|(_, count)| *count));
+        let all = bars.iter().map(|(_, count)| count).sum();
+        let most = bars.iter().max_by_key(|(_, count)| *count);
         let label = match most {
             Some((name, most)) if all > 0 => format!("{} {what}, peaking at {} ({name})", number(all), number(*most)),
             _ => format!("0 {what}"),

@@ -74,7 +74,8 @@ pub(crate) fn choice<'a>(
     label: &str,
     options: impl IntoIterator<Item = (&'a str, &'a str)>,
 ) -> Markup {
-    let (chosen, mut options) = (page.get(name), options.into_iter().collect::<Vec<_>>());
+    let chosen = page.get(name);
+    let mut options = options.into_iter().collect::<Vec<_>>();
     if !chosen.is_empty() && options.iter().all(|(value, _)| *value != chosen) {
         options.push((chosen, chosen));
     }

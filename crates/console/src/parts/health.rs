@@ -35,8 +35,10 @@ pub(crate) struct Health {
 
 impl Health {
     pub(crate) async fn of(visitor: &Visitor) -> Result<Self, Status> {
-        let (api, now) = (&visitor.api, visitor.api.node.wall_now());
-        let (mut cluster, mut sources) = (api.cluster(), SourceServiceClient::new(api.clone()));
+        let api = &visitor.api;
+        let now = visitor.api.node.wall_now();
+        let mut cluster = api.cluster();
+        let mut sources = SourceServiceClient::new(api.clone());
         let audit = async {
             if !visitor.may(AUDIT) {
                 return Err(Status::permission_denied("You need the operator role to view the audit log."));

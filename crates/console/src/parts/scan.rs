@@ -27,7 +27,9 @@ pub(crate) struct Scan {
 impl Scan {
     /// From where the page says.
     pub(crate) async fn of(api: &Api, page: &Address, mut request: pb::SearchCustomersRequest) -> Result<Self, Status> {
-        let (began, mut found, mut rows) = (Instant::now(), Vec::new(), 0);
+        let began = Instant::now();
+        let mut found = Vec::new();
+        let mut rows = 0;
         request.page_token = page.owned("from");
         let is_indexed = request.parked || request.messages.as_ref().is_some_and(|messages| messages.state == "dead");
         loop {

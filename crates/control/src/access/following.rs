@@ -55,7 +55,8 @@ impl Guard {
         self.is_closed.store(true, Ordering::Relaxed);
         self.metrics.access.closed.set(1);
         while !identity.closed {
-            let (mut closed, folder) = (identity.clone(), folder.clone());
+            let mut closed = identity.clone();
+            let folder = folder.clone();
             closed.closed = true;
             match spawn_blocking(move || closed.write(&folder)).await {
                 Ok(Ok(())) => identity.closed = true,

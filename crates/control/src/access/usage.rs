@@ -90,7 +90,8 @@ impl Usage {
     /// Counts an unknown key from there.
     pub(super) fn fails_often(&mut self, from: IpAddr, now: Instant) -> bool {
         if self.failures_since.is_none_or(|since| now >= since + FAILURES_WINDOW) {
-            (self.failures, self.failures_since) = (BTreeMap::new(), Some(now));
+            self.failures = BTreeMap::new();
+            self.failures_since = Some(now);
         }
         if self.failures.len() >= FAILING_MAX {
             return true;
@@ -107,7 +108,9 @@ mod tests {
 
     #[test]
     fn a_rate_allows_a_second_of_it_at_once_and_saves_up_no_more() {
-        let (mut usage, key, start) = (Usage::default(), KeyName::new("shop").unwrap(), Instant::now());
+        let mut usage = Usage::default();
+        let key = KeyName::new("shop").unwrap();
+        let start = Instant::now();
         let taken = [0, 100, 150, 60_000]
             .map(|ms| (0..50).filter(|_| usage.pace(&key, 10, start + Duration::from_millis(ms)).is_ok()).count());
         assert_eq!(taken, [10, 1, 0, 10]);
@@ -115,8 +118,9 @@ mod tests {
 
     #[test]
     fn failures_count_for_one_address_and_one_minute() {
-        let (mut usage, start, [one, other]) =
-            (Usage::default(), Instant::now(), [1, 2].map(|last| IpAddr::from([127, 0, 0, last])));
+        let mut usage = Usage::default();
+        let start = Instant::now();
+        let [one, other] = [1, 2].map(|last| IpAddr::from([127, 0, 0, last]));
         assert_eq!((0..25).filter(|_| usage.fails_often(one, start)).count(), 5);
         assert!(!usage.fails_often(other, start) && !usage.fails_often(one, start + FAILURES_WINDOW));
     }

@@ -33,7 +33,8 @@ impl Exchange {
             return None;
         }
         clocks.sort_unstable();
-        let (low, high) = (clocks[(clocks.len() - 1) / 2], clocks[clocks.len() / 2]);
+        let low = clocks[(clocks.len() - 1) / 2];
+        let high = clocks[clocks.len() / 2];
         let middle = low.as_millisecond().midpoint(high.as_millisecond());
         Some(Self { began, median: from_millis(middle) })
     }

@@ -36,7 +36,8 @@ impl Default for WallClock {
 impl WallClock {
     /// Starts at the current time of `wall`.
     pub fn new(wall: Wall, witness: Witness) -> Self {
-        let (started, course) = (Instant::now(), Course::new(wall.now(), witness));
+        let started = Instant::now();
+        let course = Course::new(wall.now(), witness);
         Self { started, wall, course: Mutex::new(course) }
     }
 

@@ -77,7 +77,8 @@ impl Arriving {
     }
 
     fn transfer(&self) -> Transfer {
-        let ((sent, since), (sending, at)) = (self.first, self.last);
+        let (sent, since) = self.first;
+        let (sending, at) = self.last;
         let millis = u64::try_from(at.duration_since(since).as_millis()).unwrap_or(u64::MAX);
         let arrived = sending.sent.saturating_sub(sent);
         Transfer { sending, bytes_per_second: arrived.saturating_mul(1_000).checked_div(millis).unwrap_or(0) }
@@ -250,8 +251,11 @@ impl Controller {
 /// The operations to look after: of each shard the first whose group may change, as many as may at a time, in the cluster and on each
 /// node; and all that only wait for old data to go, or for something that may never come.
 fn due(topology: &Topology, is_stuck: impl Fn(&Operation) -> bool) -> Vec<Operation> {
-    let (busy_max, busy_on_node_max) = (topology.balancer.moves_at_once, topology.balancer.moves_per_node);
-    let (mut shards, mut busy, mut busy_on) = (BTreeSet::new(), 0, BTreeMap::<NodeId, u32>::new());
+    let busy_max = topology.balancer.moves_at_once;
+    let busy_on_node_max = topology.balancer.moves_per_node;
+    let mut shards = BTreeSet::new();
+    let mut busy = 0;
+    let mut busy_on = BTreeMap::<NodeId, u32>::new();
     let mut open: Vec<_> = topology.operations.values().filter(|operation| !operation.state.is_over()).collect();
     // What has begun continues, whatever else has room.
     open.sort_by_key(|operation| operation.state == State::Pending);
@@ -336,7 +340,8 @@ mod tests {
 
     #[test]
     fn a_rate_counts_from_the_first_look_at_a_transfer() {
-        let (began, sending) = (Instant::now(), |sent| Sending { sent, total: 100 });
+        let began = Instant::now();
+        let sending = |sent| Sending { sent, total: 100 };
         let at = |seconds| began + Duration::from_secs(seconds);
         let first = Arriving::look(None, sending(40), at(0));
         assert_eq!(first.transfer().bytes_per_second, 0);

@@ -47,7 +47,8 @@ pub async fn schedule(
     let mut blocked_since = BTreeMap::<NodeId, Instant>::new();
     loop {
         sleep(POLL_EVERY).await;
-        let (topology, now) = (system.topology(), clock.now());
+        let topology = system.topology();
+        let now = clock.now();
         let is_recent = complete_at.is_some_and(|at| now.duration_since(at).abs() < POLL_IDLE_EVERY);
         if system.format() < Format::ERASURES || (is_recent && topology.scrubs.running().is_none()) {
             continue;
@@ -110,9 +111,11 @@ async fn record(system: &SystemGroup, reports: &Reports, now: Timestamp) -> Resu
 
 /// What follows from the reports.
 fn advance(topology: &Topology, reports: &Reports, now: Timestamp, wall_now: Timestamp) -> Scrubs {
-    let (mut scrubs, shards) = (topology.scrubs.clone(), shard_reports(topology, reports));
+    let mut scrubs = topology.scrubs.clone();
+    let shards = shard_reports(topology, reports);
     let oldest = |of: fn(&ShardReport) -> Option<Timestamp>| shards.values().flatten().filter_map(|it| of(it)).min();
-    let (waiting, covered) = (oldest(|shard| shard.waiting), oldest(|shard| shard.covered));
+    let waiting = oldest(|shard| shard.waiting);
+    let covered = oldest(|shard| shard.covered);
     let unreported = scrubs.oldest_erasure.filter(|_| shards.values().any(Option::is_none));
     scrubs.oldest_erasure = [waiting, covered, unreported].into_iter().flatten().min();
     let is_due = |erased_at: Option<Timestamp>| erased_at.is_some_and(|at| topology.scrubs.due(at) <= now);

@@ -112,7 +112,9 @@ impl fmt::Debug for StoredVersions {
 }
 
 fn derive(records: &dyn Records, version: DefinitionsVersion, base: &Version) -> Result<Version, Unusable> {
-    let (mut removed, mut rows, mut deletions) = (Vec::new(), Vec::new(), Arc::clone(&base.definitions.deletions));
+    let mut removed = Vec::new();
+    let mut rows = Vec::new();
+    let mut deletions = Arc::clone(&base.definitions.deletions);
     let mut others = Vec::new();
     for (kind, id) in differing(records, version, base.definitions.version)? {
         let row = revision_at(records, &kind, &id, version)?;
@@ -132,7 +134,8 @@ fn derive(records: &dyn Records, version: DefinitionsVersion, base: &Version) ->
             .ok_or_else(|| Unusable::Fault(format!("{kind}/{id} is malformed")))?;
     }
     definitions.set_rebuilds(definitions.rebuilds.clone());
-    let (mut since, mut scheduled_since) = (BTreeMap::new(), BTreeMap::new());
+    let mut since = BTreeMap::new();
+    let mut scheduled_since = BTreeMap::new();
     for (id, journey) in &definitions.journeys {
         let is_shared = base.definitions.journeys.get(id).is_some_and(|known| Arc::ptr_eq(known, journey));
         let (changed, at) = match base.since.get(id) {
@@ -157,7 +160,8 @@ fn differing(
     other: DefinitionsVersion,
 ) -> Result<Vec<(String, String)>, ReadError> {
     let between = DefinitionsVersion(one.min(other).0 + 1)..=one.max(other);
-    let (mut changed, mut with_rules) = (Vec::new(), Vec::new());
+    let mut changed = Vec::new();
+    let mut with_rules = Vec::new();
     let mut templates = Vec::new();
     for (kind, id) in document_names(records)? {
         if revisions(records, &kind, &id, between.clone()).next().transpose()?.is_some() {
@@ -208,7 +212,8 @@ fn journey_versions(
     newest: DefinitionsVersion,
     limit: usize,
 ) -> Result<Vec<(DefinitionsVersion, Timestamp)>, Unusable> {
-    let (mut versions, mut later) = (Vec::new(), None);
+    let mut versions = Vec::new();
+    let mut later = None;
     for row in revisions(records, Kind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
         let row = row?;
         let digest = if row.is_deletion() { None } else { Some(Digest::of(&parsed(std::slice::from_ref(&row))?)) };
@@ -244,7 +249,8 @@ fn immediate_since(
 fn parsed(rows: &[PublishedDocument]) -> Result<Vec<Document>, Unusable> {
     let mut documents = Vec::new();
     for row in rows.iter().filter(|row| row.is_document()) {
-        let (name, text) = (row.file.as_str().into(), row.text.as_str().into());
+        let name = row.file.as_str().into();
+        let text = row.text.as_str().into();
         documents.extend(parse(&Source { name, first_line: row.first_line, text })?);
     }
     Ok(documents)

@@ -51,7 +51,8 @@ impl DefinitionStore {
 
     /// The rows of a publish. Documents that stay as they are have none.
     pub(super) fn rows(&self, checked: &Checked) -> Vec<RowWrite> {
-        let (published_at, nothing) = (self.clock.now(), Source::new("", ""));
+        let published_at = self.clock.now();
+        let nothing = Source::new("", "");
         let row = |kind: &str, id: &str, source: &Source| {
             document_write(&PublishedDocument {
                 kind: kind.to_owned(),

@@ -51,7 +51,9 @@ impl DefinitionStore {
             Deleting::Named(named) => named,
         };
         self.check_deletable().await?;
-        let (existing, version, mut deleted) = (names(base), before.version, BTreeSet::new());
+        let existing = names(base);
+        let version = before.version;
+        let mut deleted = BTreeSet::new();
         for (kind, id) in named {
             let not_found = || DefinitionsError::NotFound { kind: kind.clone(), id: id.clone() };
             let name = (Kind::named(kind).ok_or_else(not_found)?, id.clone());

@@ -70,7 +70,8 @@ impl DefinitionStore {
     pub async fn sweep_tables(&self) -> Result<(), DefinitionsError> {
         let _alone = self.hold_tables().await;
         // As the writer, this node has all fits, and nobody can approve one meanwhile.
-        let (mut writer, mut needed) = (self.writer().await?, String::new());
+        let mut writer = self.writer().await?;
+        let mut needed = String::new();
         for open in self.proposals().await?.into_iter().filter(|it| it.state == OPEN && is_fit(it)) {
             let changes = self.proposal(open.number).await?.details.unwrap_or_default().changes;
             needed.extend(changes.into_iter().map(|change| change.text));

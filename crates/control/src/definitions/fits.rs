@@ -13,7 +13,8 @@ use super::{DefinitionStore, invalid, unavailable, view};
 impl DefinitionStore {
     /// At most `limit` fits of a model since it was last deleted, newest first, each as it was published and parsed.
     pub async fn fits(&self, id: &str, limit: usize) -> Result<Vec<(DocumentView, Document)>, DefinitionsError> {
-        let (id, versions) = (id.to_owned(), DefinitionsVersion(0)..=self.version());
+        let id = id.to_owned();
+        let versions = DefinitionsVersion(0)..=self.version();
         let rows = self.system.read(move |records| {
             let rows = revisions(records, Kind::Fit.name(), &id, versions).take(limit);
             rows.take_while(|row| !row.as_ref().is_ok_and(PublishedDocument::is_deletion))

@@ -56,7 +56,8 @@ impl DefinitionStore {
     /// Stores a proposal under the next number, unless its author has an open one with the same changes.
     pub async fn propose(&self, mut proposal: pb::Proposal) -> Result<pb::Proposal, DefinitionsError> {
         let mut writer = self.writer().await?;
-        let (all, details) = (self.proposals().await?, proposal.details.take().unwrap_or_default());
+        let all = self.proposals().await?;
+        let details = proposal.details.take().unwrap_or_default();
         let open = || all.iter().filter(|known| known.state == OPEN);
         let identity = |it: &pb::Proposal| {
             let finding = it.finding.as_ref().map(|finding| (finding.kind.clone(), finding.subject.clone()));
@@ -125,10 +126,8 @@ impl DefinitionStore {
             _ => {}
         }
         let entry = self.system.entry(Call::new(format!("proposal reject {number}"), by), Vec::new()).await;
-        let (mut rows, rejected) = (
-            vec![audit_write(&entry.map_err(|error| unavailable(&error))?)],
-            self.decided(proposal, REJECTED, by.to_string(), comment),
-        );
+        let mut rows = vec![audit_write(&entry.map_err(|error| unavailable(&error))?)];
+        let rejected = self.decided(proposal, REJECTED, by.to_string(), comment);
         rows.push(row(&rejected));
         writer.write(rows, writer.version()).await.map_err(|error| unavailable(&error))?;
         Ok(rejected)

@@ -24,7 +24,8 @@ const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// Answers probes until it is dropped.
 pub async fn answer(listener: TcpListener, nonce: &str, advertised: &str) -> Infallible {
-    let (proof, name) = (Sha256::digest(nonce), Sha256::digest(advertised));
+    let proof = Sha256::digest(nonce);
+    let name = Sha256::digest(advertised);
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
             sleep(ACCEPT_AGAIN_AFTER).await;
@@ -55,7 +56,8 @@ pub(crate) async fn is_new(address: &str, seed: &str) -> bool {
 
 async fn answers(address: &str, question: [u8; 8], expected: &str) -> bool {
     let probe = async {
-        let (mut stream, mut proof) = (TcpStream::connect(address).await?, [0; 32]);
+        let mut stream = TcpStream::connect(address).await?;
+        let mut proof = [0; 32];
         stream.write_all(&question).await?;
         stream.read_exact(&mut proof).await?;
         io::Result::Ok(proof)

@@ -129,7 +129,8 @@ pub fn advice(config: &ClusterConfig) -> &'static str {
 pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> Result<Identity, BootstrapError> {
     let Joining { cluster, token, seeds } = Joining::of(&config.cluster)?;
     let joining = &config.cluster;
-    let (folder, addresses) = (&config.storage.dir, Addresses::of(config));
+    let folder = &config.storage.dir;
+    let addresses = Addresses::of(config);
     let nonce = nonce(folder).map_err(|source| BootstrapError::Folder { folder: folder.clone(), source })?;
     let listener = TcpListener::bind(config.node.peer).await.map_err(|error| BootstrapError::Unfit {
         reason: format!("cannot listen on {} (node.peer): {error}", config.node.peer),

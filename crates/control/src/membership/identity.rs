@@ -95,7 +95,9 @@ impl Identity {
         shard_count: u32,
         founding: Option<Founding>,
     ) -> Self {
-        let (cluster, node, system_replica) = (cluster.to_string(), node.0, system_replica.0);
+        let cluster = cluster.to_string();
+        let node = node.0;
+        let system_replica = system_replica.0;
         Self { format: FORMAT, cluster, node, system_replica, shard_count, founding, closed: false }
     }
 
@@ -115,7 +117,8 @@ impl Identity {
 
     /// Writes the file, durably, before anything else comes to the folder.
     pub fn write(&self, folder: &Path) -> Result<(), IdentityError> {
-        let (path, temporary) = (folder.join(FILE), folder.join(UNFINISHED));
+        let path = folder.join(FILE);
+        let temporary = folder.join(UNFINISHED);
         let failed = |source| IdentityError::Io { path: path.clone(), source };
         let text = serde_json::to_vec_pretty(self).map_err(|error| failed(error.into()))?;
         fs::create_dir_all(folder).map_err(failed)?;

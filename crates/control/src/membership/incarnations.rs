@@ -144,7 +144,8 @@ impl Incarnations {
         });
         for (address, recalled) in join_all(asks).await {
             let Recalled { known, forgotten, .. } = recalled.unwrap_or_default();
-            let (folder, lacks) = (folder.clone(), known.filter(|known| !memory.own.holds(*known)));
+            let folder = folder.clone();
+            let lacks = known.filter(|known| !memory.own.holds(*known));
             let wrong = match lacks {
                 Some(_) => WrongDisk::PutBack { folder, node, witness: address },
                 None if forgotten => WrongDisk::Outlived { folder, node, other: address },
@@ -162,7 +163,9 @@ impl Incarnations {
         memory.address = Some(address);
         // Who is accepted stays.
         let stays_from = if is_accepted { MachineTime::default() } else { MachineTime(clock.machine_now().0 + lease) };
-        let (memory, forgotten, failed) = (Mutex::new(memory), Mutex::default(), watch::Sender::new(None));
+        let memory = Mutex::new(memory);
+        let forgotten = Mutex::default();
+        let failed = watch::Sender::new(None);
         let this = Self { folder, node, clock, metrics, memory, stays_from, is_accepted, forgotten, failed };
         let first = this.memory().clone();
         this.write(first).await?;
@@ -254,7 +257,9 @@ impl Incarnations {
         if self.stays() {
             return false;
         }
-        let (folder, node, witness) = (self.folder.clone(), self.node, witness.to_owned());
+        let folder = self.folder.clone();
+        let node = self.node;
+        let witness = witness.to_owned();
         self.failed.send_replace(Some(WrongDisk::PutBack { folder, node, witness }));
         true
     }
@@ -265,7 +270,8 @@ impl Incarnations {
 
     /// Remembers that, once it is on the disk.
     async fn write(&self, memory: Memory) -> io::Result<()> {
-        let (folder, written) = (self.folder.clone(), memory.clone());
+        let folder = self.folder.clone();
+        let written = memory.clone();
         blocking(move || written.write(&folder)).await?;
         *self.memory() = memory;
         Ok(())

@@ -40,8 +40,10 @@ impl Hasher {
         let national = destination::national_digits(&destination.address).map(|digits| self.national(*kind, &digits).0);
         let mut forms = Vec::new();
         for key in self.keys(records, destination)? {
-            let (record, is_canonical) = (rows::record(records, key)?, key == self.address(*kind, text));
-            let (is_listed, is_current) = (record.is_some(), is_current && is_canonical);
+            let record = rows::record(records, key)?;
+            let is_canonical = key == self.address(*kind, text);
+            let is_listed = record.is_some();
+            let is_current = is_current && is_canonical;
             let active = record.into_iter().flat_map(|record| record.entries).filter(|entry| entry.is_active);
             let opt_outs = active.map(|Entry { cause, scope, at, .. }| OptOut { cause, scope, at }).collect();
             let form = HashedAddress { key: key.0, national: national.filter(|_| is_canonical), is_current, opt_outs };

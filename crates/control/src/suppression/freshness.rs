@@ -120,7 +120,8 @@ impl SuppressionList {
                 (Some(_), Some(group)) => self.confirm_copy(&group, true).await,
                 (Some(_), None) => Standing::Behind,
             };
-            let (worst, mut next) = (of_system.min(of_list), *self.freshness.borrow());
+            let worst = of_system.min(of_list);
+            let mut next = *self.freshness.borrow();
             without_quorum_since = (worst == Standing::WithoutQuorum).then(|| without_quorum_since.unwrap_or(began));
             let confirmed = match worst {
                 Standing::Current(as_of) => {
@@ -134,7 +135,8 @@ impl SuppressionList {
             };
             if confirmed.is_some() {
                 next.last_known_as_of = confirmed;
-                (next.reads_list, next.reads_system) = (topology.list_group.is_some(), reads_system(&topology));
+                next.reads_list = topology.list_group.is_some();
+                next.reads_system = reads_system(&topology);
                 self.freshness.send_replace(next);
             }
             sleep(CONFIRM_EVERY).await;
@@ -143,7 +145,8 @@ impl SuppressionList {
 
     /// Returns when this node's copy of the list holds everything that was acknowledged before the call.
     pub async fn catch_up(&self) -> Result<(), ListError> {
-        let (end, group) = (Instant::now() + CATCH_UP_MAX, self.running().await?);
+        let end = Instant::now() + CATCH_UP_MAX;
+        let group = self.running().await?;
         while !matches!(self.confirm_copy(&group, true).await, Standing::Current(_)) {
             if Instant::now() >= end {
                 return Err(ListError::of("it has no quorum, or this node is behind"));

@@ -116,7 +116,8 @@ impl SuppressionList {
     }
 
     async fn reconcile(&self, group: &Group) -> Result<(), ChangeError> {
-        let (topology, members) = (self.system.topology(), group.members());
+        let topology = self.system.topology();
+        let members = group.members();
         for node in
             topology.nodes.values().filter(|node| members.all.get(&node.system_replica) != Some(&member_of(node)))
         {

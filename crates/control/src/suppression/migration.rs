@@ -134,7 +134,8 @@ impl SuppressionList {
         if is_copied(None).await? {
             return Ok(true);
         }
-        let (topology, mut are_all_copied) = (self.system.topology(), true);
+        let topology = self.system.topology();
+        let mut are_all_copied = true;
         for &shard in topology.shards.keys() {
             if !is_copied(Some(shard)).await? {
                 match led().remove(&shard) {

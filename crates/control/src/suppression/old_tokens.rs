@@ -27,7 +27,8 @@ const PASS_EVERY: SignedDuration = SignedDuration::from_hours(24);
 impl SuppressionList {
     /// Makes a pass after the node has started and then once a day, until the node stops.
     pub async fn release_old_tokens(self: Arc<Self>, led: impl Fn() -> LedReplicas) {
-        let (mut began, mut after) = (None::<Timestamp>, None);
+        let mut began = None::<Timestamp>;
+        let mut after = None;
         loop {
             sleep(PAGE_EVERY).await;
             let now = self.clock.now();

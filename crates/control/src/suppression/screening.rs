@@ -42,7 +42,8 @@ impl SuppressionList {
         let Screening { journey, destination, contact, profile } = screening;
         // Taken first and judged last: all that is read in between is at least as new.
         let freshness = *self.freshness.borrow();
-        let (topology, now) = (self.system.topology(), self.clock.now());
+        let topology = self.system.topology();
+        let now = self.clock.now();
         let holds = |KillSwitch { scope, hold }: &&KillSwitch| {
             let applies = match scope {
                 Scope::Everything => true,

@@ -64,7 +64,8 @@ impl SuppressionList {
         if changes.is_empty() {
             return Ok(Vec::new());
         }
-        let (end, group) = (Instant::now() + WRITE_MAX, self.running().await?);
+        let end = Instant::now() + WRITE_MAX;
+        let group = self.running().await?;
         loop {
             let tried = timeout_at(end.min(Instant::now() + TRY_MAX), self.try_write(&group, &changes)).await;
             match tried.unwrap_or_else(|_| Err(ListError::of("its leader is not responding"))) {
@@ -93,7 +94,9 @@ impl SuppressionList {
             "the suppression list",
         );
         while let Some(first) = waiting.recv().await {
-            let (mut changes, mut callers, mut next) = (Vec::new(), Vec::new(), Some(first));
+            let mut changes = Vec::new();
+            let mut callers = Vec::new();
+            let mut next = Some(first);
             while let Some(write) = next.take() {
                 // A caller that has given up repeats its write elsewhere, maybe after newer ones.
                 if !write.done.is_closed() {
@@ -132,7 +135,8 @@ impl SuppressionList {
     }
 
     async fn write_batch(&self, writer: &SoleWriter, changes: Vec<Change>) -> Result<Vec<Effect>, ListError> {
-        let (mut writer, now) = (writer.lock().await.map_err(ListError::of)?, self.clock.now());
+        let mut writer = writer.lock().await.map_err(ListError::of)?;
+        let now = self.clock.now();
         let format = self.system.format();
         let position = writer.feed_position();
         let wall_now = self.clock.wall_now();

@@ -91,7 +91,8 @@ impl SystemGroup {
 
 /// What differs between two states of the cluster, in words.
 pub(super) fn changes(before: &Topology, after: &Topology) -> Vec<Change> {
-    let (mut before, after) = (in_words(before), in_words(after));
+    let mut before = in_words(before);
+    let after = in_words(after);
     let mut changes: Vec<Change> = Vec::new();
     for (what, now) in after {
         let was = before.remove(&what).unwrap_or_default();

@@ -45,7 +45,9 @@ impl SystemGroup {
             );
             return Err(MembershipError::Invalid { field: "format", message });
         }
-        let (id, shard_count, is_closed) = (cluster.cluster, cluster.shard_count, topology.keyring.is_closed);
+        let id = cluster.cluster;
+        let shard_count = cluster.shard_count;
+        let is_closed = topology.keyring.is_closed;
         let joined = |node, system_replica| Joined { cluster: Some(id), node, system_replica, shard_count, is_closed };
         if let Some(known) = topology.nodes.values().find(|node| node.nonce == request.nonce) {
             return Ok(joined(known.node, known.system_replica));

@@ -107,13 +107,17 @@ impl SystemGroup {
 
     /// The next voters, if they are to change.
     fn next_voters(&self, topology: &Topology, voters: &BTreeSet<ReplicaId>) -> Option<BTreeSet<ReplicaId>> {
-        let (silence, away, layout) = (self.silence(topology), self.away(topology), topology.layout());
-        let (patience, replicas) = (Duration::from_millis(topology.balancer.patience_ms.into()), layout.replicas());
+        let silence = self.silence(topology);
+        let away = self.away(topology);
+        let layout = topology.layout();
+        let patience = Duration::from_millis(topology.balancer.patience_ms.into());
+        let replicas = layout.replicas();
         let candidates = topology.nodes.values().map(|node| {
             let replica = node.system_replica;
             let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= patience);
             let duty = topology.duties.get(&node.node).map(|record| record.duty);
-            let (leaves, is_away) = (duty == Some(Duty::Leaves), away.contains(&node.node));
+            let leaves = duty == Some(Duty::Leaves);
+            let is_away = away.contains(&node.node);
             let part = match voters.contains(&replica) {
                 true if node.node == self.node() => Part::Leader,
                 // A node in maintenance is expected back.
@@ -160,7 +164,8 @@ impl SystemGroup {
 /// How far the log of each member agrees with this leader's, of those that answer. The position of a dead one stays close for as long as
 /// little is written, and must not earn it a vote.
 pub fn answering(group: &Group) -> BTreeMap<ReplicaId, u64> {
-    let (silence, allowed) = (group.silence(), group.election_timeout());
+    let silence = group.silence();
+    let allowed = group.election_timeout();
     let answers = |replica: &ReplicaId| {
         *replica == group.replica_id()
             || silence.get(replica).copied().flatten().is_some_and(|silence| silence < allowed)

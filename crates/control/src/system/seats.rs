@@ -39,7 +39,8 @@ impl Topology {
     pub fn layout(&self) -> Layout {
         let nodes = self.nodes.values().map(|node| {
             let duty = self.duties.get(&node.node).map(|record| record.duty);
-            let (takes_replicas, may_lead) = (duty != Some(Duty::Leaves), duty.is_none());
+            let takes_replicas = duty != Some(Duty::Leaves);
+            let may_lead = duty.is_none();
 
             (node.node, Place { zone: node.zone.clone(), capacity: node.capacity, takes_replicas, may_lead })
         });

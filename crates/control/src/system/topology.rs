@@ -195,8 +195,11 @@ impl SystemGroup {
             let shards = shards(records)?.into_iter().map(|shard| (shard.shard, shard)).collect();
             let operations = operations(records)?.into_iter().map(|operation| (operation.id, operation)).collect();
             let duties = duties(records)?.into_iter().map(|duty| (duty.node, duty)).collect();
-            let (cluster, placement, balancer) = (cluster(records)?, placement(records)?, balancer(records)?);
-            let (kill_switches, link_key) = (kill_switches(records)?, link_key(records)?);
+            let cluster = cluster(records)?;
+            let placement = placement(records)?;
+            let balancer = balancer(records)?;
+            let kill_switches = kill_switches(records)?;
+            let link_key = link_key(records)?;
             Ok::<_, ReadError>(Topology {
                 cluster,
                 nodes,

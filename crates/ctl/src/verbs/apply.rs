@@ -37,7 +37,8 @@ pub struct Apply {
 impl Apply {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let files = self.sources.read()?;
-        let (note, running) = (documents::note(&files), self.running.unwrap_or_default());
+        let note = documents::note(&files);
+        let running = self.running.unwrap_or_default();
         let request = pb::ApplyRequest {
             files,
             running: self.running.map_or(0, i32::from),
@@ -91,7 +92,8 @@ pub(super) fn text(response: &pb::ApplyResponse, dry_run: bool, running: Running
         }
     });
     if !pending_shards.is_empty() {
-        let (shards, are) = (counted(pending_shards.len(), "shard"), agreeing(pending_shards.len(), "is", "are"));
+        let shards = counted(pending_shards.len(), "shard");
+        let are = agreeing(pending_shards.len(), "is", "are");
         lines.push(format!("{shards} {are} not using this version yet: {pending_shards:?}"));
     }
     lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));

@@ -101,7 +101,8 @@ impl BackupVerb {
 /// What a person and a program hear of a backup that was taken.
 pub(super) fn answer(place: &Place, taken: &Taken, deleted: &[String]) -> Answer {
     let Taken { manifest, unchanged } = taken;
-    let (bytes, address) = (HumanBytes(manifest.bytes()), place.address());
+    let bytes = HumanBytes(manifest.bytes());
+    let address = place.address();
     let count = manifest.parts.iter().filter(|part| part.shard.is_some()).count();
     let unconfirmed: Vec<u32> =
         manifest.parts.iter().filter(|part| !part.confirmed).filter_map(|part| part.shard).collect();

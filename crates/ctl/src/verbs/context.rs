@@ -64,12 +64,13 @@ impl ContextVerb {
 }
 
 fn answer(contexts: &Contexts) -> Answer {
-    let (mut values, mut rows) = (Vec::new(), Vec::new());
+    let mut values = Vec::new();
+    let mut rows = Vec::new();
     for (name, Context { endpoints, authority, key }) in &contexts.by_name {
         let authority = authority.as_ref().map(|file| file.display().to_string());
         values.push(json!({"name": name, "endpoints": endpoints, "authority": authority, "has_key": key.is_some()}));
-        let (mark, key) =
-            (if contexts.current.as_ref() == Some(name) { "*" } else { "" }, if key.is_some() { "yes" } else { "no" });
+        let mark = if contexts.current.as_ref() == Some(name) { "*" } else { "" };
+        let key = if key.is_some() { "yes" } else { "no" };
         rows.push([mark.to_owned(), name.clone(), endpoints.join(","), authority.unwrap_or_default(), key.to_owned()]);
     }
     let text = if rows.is_empty() {

@@ -37,12 +37,14 @@ pub struct Diff {
 
 impl Diff {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let (files, client) = (self.sources.read()?, connection.client());
+        let files = self.sources.read()?;
+        let client = connection.client();
         let checked = validate(connection, files.clone()).await?;
         if !checked.errors.is_empty() {
             return Ok(answer(&checked, String::new()));
         }
-        let (mut value, mut parts) = (json::from_pb(&checked), checked.changes.iter().map(unified).collect::<Vec<_>>());
+        let mut value = json::from_pb(&checked);
+        let mut parts = checked.changes.iter().map(unified).collect::<Vec<_>>();
         if self.prune {
             let request = pb::ApplyRequest { files: files.clone(), prune: true, dry_run: true, ..Default::default() };
             let applied = client.ask(request, async |node, request| node.definitions().apply(request).await).await;
@@ -112,7 +114,8 @@ fn unified(pb::DocumentChange { name, text, published, .. }: &pb::DocumentChange
         None => ("/dev/null".to_owned(), ""),
     };
     let lines = |text: &str| text.lines().flat_map(|line| [line, "\n"]).collect::<String>();
-    let (old, new) = (lines(old), lines(text));
+    let old = lines(old);
+    let new = lines(text);
     if old == new {
         return format!("{name} differs only in its line endings");
     }

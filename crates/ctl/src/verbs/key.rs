@@ -90,7 +90,8 @@ impl KeyVerb {
                 // On the wire 0 is for ever.
                 let lifetime_ms = lifetime.map_or(0, |lifetime| milliseconds(lifetime).max(1));
                 let roles = roles.iter().map(Role::to_string).collect();
-                let (origins, rate) = (origins.iter().map(WebOrigin::to_string).collect(), rate.unwrap_or(0));
+                let origins = origins.iter().map(WebOrigin::to_string).collect();
+                let rate = rate.unwrap_or(0);
                 let request = admin::CreateKeyRequest { by, name, roles, lifetime_ms, rate, browser, origins };
                 Ok(issued(
                     &client.tell(request, async |node: Node, request| node.access().create_key(request).await).await?,
@@ -122,7 +123,8 @@ fn issued(issued: &admin::IssuedKey) -> Answer {
         .previous_expire_time
         .map(|end| format!(" The old secret is valid until {}.", when(Some(end))))
         .unwrap_or_default();
-    let (name, secret) = (&key.name, &issued.secret);
+    let name = &key.name;
+    let secret = &issued.secret;
     let (said, text) = if key.browser {
         let said = format!(
             "Use the write key of `{name}` in web pages and apps, and keep the signing secret on your server. \
@@ -141,7 +143,8 @@ fn listed(keys: &admin::Keys) -> Answer {
     let or = |text: String, otherwise: &str| if text.is_empty() { otherwise.to_owned() } else { text };
     let row = |key: &admin::Key| {
         let rate = if key.rate == 0 { "-".to_owned() } else { format!("{}/s", key.rate) };
-        let (expires, used) = (or(when(key.expire_time), "never"), or(when(key.last_use_time), "never"));
+        let expires = or(when(key.expire_time), "never");
+        let used = or(when(key.last_use_time), "never");
         let roles =
             if key.browser { format!("browser {}", key.origins.join(",")) } else { or(key.roles.join(","), "-") };
         [key.name.clone(), roles, rate, expires, used, or(when(key.previous_expire_time), "-")]

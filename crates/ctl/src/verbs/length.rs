@@ -30,7 +30,8 @@ fn whole(text: &str, unit_hours: i64) -> Option<u32> {
     if let Ok(count) = text.trim().parse() {
         return Some(count);
     }
-    let (seconds, unit) = (length(text).ok()?.as_secs(), unit_hours * 60 * 60);
+    let seconds = length(text).ok()?.as_secs();
+    let unit = unit_hours * 60 * 60;
     (seconds % unit == 0).then(|| u32::try_from(seconds / unit).ok())?
 }
 

@@ -34,7 +34,8 @@ impl Measure {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let Self { id: measure, by_day, days, until, csv: as_csv } = self;
         let has_histogram = !measure.is_empty() && !by_day;
-        let (days, last_day) = (days.unwrap_or_default(), until.unwrap_or_default());
+        let days = days.unwrap_or_default();
+        let last_day = until.unwrap_or_default();
         let request = pb::GetMeasuresRequest { workspace: 0, measure, days, last_day, by_day };
         let found =
             connection.client().ask(request, async |node, request| node.insights().get_measures(request).await).await?;

@@ -141,11 +141,13 @@ impl Restore {
 fn answer(input: &Input, decide: bool, catch_up: Option<String>) -> Answer {
     let whole = &input.whole;
     let Manifest { id, shard_count, lost, .. } = &whole.manifest;
-    let (count, bytes) = (*shard_count as usize - lost.len(), whole.manifest.bytes());
+    let count = *shard_count as usize - lost.len();
+    let bytes = whole.manifest.bytes();
     let state =
         if decide { "all shards have a leader" } else { "some shards have no leader yet: see `baton cluster status`" };
     let address = whole.place.address();
-    let (shards, size) = (counted(count, "shard"), HumanBytes(bytes));
+    let shards = counted(count, "shard");
+    let size = HumanBytes(bytes);
     let restored = format!("restored {shards} and the documents ({size}) from {address}; {state}");
     let catching_up = catch_up.is_some();
     let missing = named(lost).map(|ids| format!("the customers of {ids} were lost before the backup was taken"));

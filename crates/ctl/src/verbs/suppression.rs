@@ -124,7 +124,8 @@ impl SuppressionVerb {
 
 impl EntryFilter {
     fn request(self) -> pb::ListSuppressionsRequest {
-        let (channel_type, cause) = (self.channel_type.unwrap_or_default(), self.cause.unwrap_or_default());
+        let channel_type = self.channel_type.unwrap_or_default();
+        let cause = self.cause.unwrap_or_default();
         pb::ListSuppressionsRequest {
             channel_type,
             cause,
@@ -136,9 +137,10 @@ impl EntryFilter {
 
 impl ListEntries {
     async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let (address, include_lifted) = (self.address.unwrap_or_default(), self.lifted);
-        let (mut request, mut entries) =
-            (pb::ListSuppressionsRequest { address, include_lifted, ..self.filter.request() }, Vec::new());
+        let address = self.address.unwrap_or_default();
+        let include_lifted = self.lifted;
+        let mut request = pb::ListSuppressionsRequest { address, include_lifted, ..self.filter.request() };
+        let mut entries = Vec::new();
         let is_cut = loop {
             let page = connection
                 .client()

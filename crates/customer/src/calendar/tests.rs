@@ -104,7 +104,8 @@ fn a_window_on_a_day_on_which_clocks_change() {
 
 #[test]
 fn a_random_length_stays_within_its_bounds_and_differs_by_enrolment() {
-    let (earliest, latest) = (instant("2024-03-01T09:00:00Z"), instant("2024-03-01T10:00:00Z"));
+    let earliest = instant("2024-03-01T09:00:00Z");
+    let latest = instant("2024-03-01T10:00:00Z");
     let step = StepId::new("wait").unwrap();
     let of = |enrolment: u128, visit: u32| between(earliest, latest, EnrolmentId(enrolment), &step, Visit(visit));
     let all: Vec<Timestamp> = (0..1000).map(|enrolment| of(enrolment, 1)).collect();

@@ -45,7 +45,8 @@ fn waits(turn: &Turn<'_>, id: EnrolmentId) -> bool {
 
 pub(super) fn answer(turn: &mut Turn<'_>, id: EnrolmentId, said: &Said) {
     let Some(enrolment) = turn.enrolment(id) else { return };
-    let (position, journey) = (enrolment.position.clone(), turn.journey_of(enrolment));
+    let position = enrolment.position.clone();
+    let journey = turn.journey_of(enrolment);
     let found = journey.as_ref().and_then(|journey| Some((journey, journey.find(&position.step)?.1)));
     let Some((journey, step)) = found else {
         return steps::park(turn, id, "the step does not exist in the enrolment's version");

@@ -43,7 +43,8 @@ pub(super) fn run(turn: &mut Turn<'_>, wish: &Wish) -> Result<Answer, GivenUp> {
 }
 
 fn ending(words: &str) -> Ending {
-    let (reason, name) = (Reason::new(ReasonCode::OnRequest, words), ReasonCode::OnRequest.as_str());
+    let reason = Reason::new(ReasonCode::OnRequest, words);
+    let name = ReasonCode::OnRequest.as_str();
     Ending { name: name.to_owned(), reason, goal: false, checks: vec![check(name, true, words)] }
 }
 

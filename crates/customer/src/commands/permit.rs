@@ -131,7 +131,8 @@ pub(crate) fn is_ruled_out(turn: &mut Turn<'_>, send: SendId) -> bool {
 }
 
 fn step_of<'t>(turn: &Turn<'t>, send: SendId) -> Option<(&'t Message, &'t Template)> {
-    let (kind, library) = (&turn.state.ledger.pending().find(|one| one.id == send)?.kind, turn.environment.library);
+    let kind = &turn.state.ledger.pending().find(|one| one.id == send)?.kind;
+    let library = turn.environment.library;
     library
         .message_step(kind.version, &kind.journey, &kind.step)
         .zip(library.version(kind.version)?.templates.get(&kind.template))
@@ -168,8 +169,10 @@ pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<Plan> {
     let send = turn.state.ledger.get(id).filter(|_| !turn.is_parked())?;
     let deadline = turn.govern(|_, world, _| baton_governance::permit_deadline(&send, world));
     let deadline = deadline.filter(|deadline| turn.at <= *deadline)?;
-    let (providers, device) = (providers(turn, &send), device(turn, &send));
-    let (category, channel) = (send.kind.category, send.kind.channel.clone());
+    let providers = providers(turn, &send);
+    let device = device(turn, &send);
+    let category = send.kind.category;
+    let channel = send.kind.channel.clone();
     let route =
         Route { category, channel, providers, platform: device.map(|(_, device)| device.kind), was_turned_away: false };
     Some(Plan { route, deadline, lacks_items: lacks_items(turn, &send) })
@@ -247,7 +250,8 @@ fn assemble(
         ));
     }
     let step = journey.as_ref().and_then(|journey| journey.find(&send.kind.step)).map(|(_, step)| &step.kind);
-    let (mut vars, mut other) = (defaults, None);
+    let mut vars = defaults;
+    let mut other = None;
     if let Some(StepKind::Message(message)) = step {
         let view = View {
             journey: journey.as_deref(),
@@ -269,7 +273,8 @@ fn assemble(
         }
         _ => None,
     };
-    let (providers, (token, device)) = (providers(turn, &send), device(turn, &send).unzip());
+    let providers = providers(turn, &send);
+    let (token, device) = device(turn, &send).unzip();
     let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
     let address = other
         .or(token)

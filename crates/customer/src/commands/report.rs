@@ -48,7 +48,8 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, said: &Said) -> Result<Answ
     if decides {
         fire::due(turn);
     }
-    let (status, at) = (said.status, said.at.min(turn.at));
+    let status = said.status;
+    let at = said.at.min(turn.at);
     let detail = said.detail.clone();
     turn.open_input(Cause::Outcome(send), |_| Input::Report { send, status, reported_at: at, detail });
     let source = if said.detail.is_empty() { "report" } else { &said.detail };
@@ -169,7 +170,8 @@ fn unreachable(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {
     }
     let is_concerned = |one: &&Channel| one.id == channel.id || (everywhere && one.kind == channel.kind);
     for channel in current.taxonomy.channels.values().filter(is_concerned) {
-        let (channel, stated) = (channel.id.clone(), stated.clone());
+        let channel = channel.id.clone();
+        let stated = stated.clone();
         if gone || has != Some(address) {
             bar(&mut profile, Barred { channel, address, stated });
         } else {

@@ -116,7 +116,8 @@ pub(super) fn readdressed(turn: &Turn<'_>, send: &Send, event: &Arc<StoredEvent>
 
 /// Why the message is not retried, if it is not. The customer must not get it twice, on whichever channel.
 fn check_retry(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
-    let (ledger, kind) = (&turn.state.ledger, &send.kind);
+    let ledger = &turn.state.ledger;
+    let kind = &send.kind;
     let may_arrive = |one: &Send| one.may_arrive() || ledger.unknown().contains_key(&one.id);
     // A retry that a check has refused can be retried too: its cause may have been fixed since.
     let is_retry = ledger.is_requested(send.id) && !ledger.is_resend(send.id);
@@ -132,7 +133,8 @@ fn check_retry(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
     }
     let message = turn.messages.message(turn.current.version, &kind.journey, &kind.step);
     let Some(message) = message.filter(|message| message.channels.contains(&kind.channel)) else {
-        let (step, channel) = (&kind.step, &kind.channel);
+        let step = &kind.step;
+        let channel = &kind.channel;
         return Err(format!("cannot retry the message: step `{step}` no longer sends on channel `{channel}`"));
     };
     if kind.channel.as_str() == CALL {
@@ -173,7 +175,8 @@ fn check_resend(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
 
 /// A document that the version of a message names, and that the current version lacks. Without it a guard or a policy would not hold.
 pub(super) fn deleted_document(turn: &Turn<'_>, send: &Send) -> Option<String> {
-    let (current, earlier) = (&turn.current, turn.environment.library.version(send.kind.version)?);
+    let current = &turn.current;
+    let earlier = turn.environment.library.version(send.kind.version)?;
     let journey = earlier.journeys.get(&send.kind.journey)?;
     let (index, step) = journey.find(&send.kind.step)?;
     let StepKind::Message(message) = &step.kind else { return None };

@@ -39,7 +39,8 @@ pub(super) fn run(turn: &mut Turn<'_>, failed: Command, dead_letter: &str) -> An
 fn park_due(turn: &mut Turn<'_>, dead_letter: &str) {
     let at = turn.at;
     // Who waits for these timers is asked with the next input, whatever that is.
-    (turn.due, turn.touched.all) = (at, true);
+    turn.due = at;
+    turn.touched.all = true;
     let due: Vec<TimerKey> =
         turn.state.timers.armed.iter().filter(|(_, due)| **due <= at).map(|(timer, _)| *timer).collect();
     for timer in due {

@@ -25,7 +25,8 @@ impl EmptySections {
                 state_rows: StateRows::None,
             };
         };
-        let (own, empty) = (&mut customer.state, &self.0);
+        let own = &mut customer.state;
+        let empty = &self.0;
         share(&mut own.segments, &empty.segments);
         share(&mut own.enrolments, &empty.enrolments);
         share(&mut own.ledger, &empty.ledger);

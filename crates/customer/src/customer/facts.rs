@@ -101,7 +101,8 @@ impl Customer {
     }
 
     fn change_gauges(&self, facts: &mut Facts<'_>, before: &Before, changed: SectionSet) {
-        let (state, assignments) = (&self.state, &self.state.enrolments.experiments.assignments);
+        let state = &self.state;
+        let assignments = &self.state.enrolments.experiments.assignments;
         let assigned_alike =
             !changed.contains(SectionSet::ENROLMENTS) || before.enrolments.experiments.assignments == *assignments;
         if changed.contains(SectionSet::ENROLMENTS) {
@@ -179,7 +180,8 @@ impl Turn<'_> {
     /// Adds to a statistic of a message's step and channel.
     pub(crate) fn count_message(&mut self, send: SendId, at: Timestamp, measure: Measure, amount: Amount) {
         let Some(send) = self.state.ledger.get(send) else { return };
-        let (library, enrolments) = (self.environment.library, &self.state.enrolments);
+        let library = self.environment.library;
+        let enrolments = &self.state.enrolments;
         let mut facts = Facts { customer: self.id, library, all: std::mem::take(&mut self.output.counted) };
         facts.add(
             messages::place(&send, &messages::variants(&send, enrolments), enrolments),
@@ -220,7 +222,8 @@ impl Facts<'_> {
     }
 
     fn of_customers(&mut self, version: DefinitionsVersion, measure: Measure, count: i64) {
-        let (subject, figure) = (Subject { scope: Scope::Customers, version }, Figure::of(measure));
+        let subject = Subject { scope: Scope::Customers, version };
+        let figure = Figure::of(measure);
         self.all.push(Fact { subject, at: None, figure, amount: Amount::of(count) });
     }
 }

@@ -212,7 +212,8 @@ impl Chunk {
 
     /// Adds an event, if there is room.
     fn push(&mut self, hash: u64, delta: &[u8]) -> bool {
-        let (len, start) = (usize::from(self.len), usize::from(self.deltas_len));
+        let len = usize::from(self.len);
+        let start = usize::from(self.deltas_len);
         let end = start + delta.len();
         let (Some(place), Some(room)) = (self.hashes.get_mut(len), self.deltas.get_mut(start..end)) else {
             return false;
@@ -225,14 +226,16 @@ impl Chunk {
     }
 
     fn iter(&self) -> impl Iterator<Item = EventAtRest> {
-        let (mut input, mut place) = (Input::new(&self.deltas), self.before);
+        let mut input = Input::new(&self.deltas);
+        let mut place = self.before;
         self.hashes().iter().map_while(move |hash| take_delta(*hash, &mut input, &mut place).ok())
     }
 }
 
 /// Writes how far an event is from the one at `before`, and what it weighs.
 fn put_delta(event: &EventAtRest, before: Place, out: &mut Vec<u8>) {
-    let (Place { number, received_at }, summary) = (Place::of(event), EventSummary::from(event));
+    let Place { number, received_at } = Place::of(event);
+    let summary = EventSummary::from(event);
     put_u64(number.wrapping_sub(before.number), out);
     put_i64(received_at.wrapping_sub(before.received_at), out);
     put_u64(u64::from(summary.fields_weight) << 1 | u64::from(summary.counts), out);

@@ -74,7 +74,8 @@ fn append(turn: &mut Turn<'_>, secondary: &CustomerId, event: &StoredEvent, trai
 }
 
 fn complete(turn: &mut Turn<'_>, claim: Claim, state: &Handover) {
-    let (secondary, is_live) = (claim.secondary.clone(), claim.cause == MergeCause::Event { is_live: true });
+    let secondary = claim.secondary.clone();
+    let is_live = claim.cause == MergeCause::Event { is_live: true };
     let identity = Arc::make_mut(&mut turn.state.identity);
     identity.claims.retain(|open| open.secondary != secondary);
     identity.aliases.extend(state.aliases.iter().cloned().chain([Claim { at: turn.at, ..claim }]));

@@ -42,7 +42,8 @@ pub(crate) fn named_by(event: &Event) -> Option<CustomerId> {
 /// The visitor of an event, and why they cannot be merged, if so. `None` if that merge was already made or refused.
 pub(crate) fn asked_by(turn: &Turn<'_>, event: &Event) -> Option<(CustomerId, Option<ReasonCode>)> {
     let visitor = (turn.environment.settings.merge.mode == MergeMode::On).then(|| named_by(event))??;
-    let (identity, at) = (&turn.state.identity, turn.at);
+    let identity = &turn.state.identity;
+    let at = turn.at;
     let is_recent = |then: Timestamp| at.duration_since(then) < DAY;
     let was_refused = identity.refused.iter().any(|refused| refused.secondary == visitor && is_recent(refused.at));
     if was_refused || visitor == *turn.id || is_claimed(identity, &visitor) {

@@ -91,9 +91,11 @@ fn replace(turn: &mut Turn<'_>, enrolments: Arc<Enrolments>) -> Arc<Enrolments> 
 /// Lets one side's exits, goals and waits see the events that were sent under the other id. No step runs in between, so an order
 /// ends a cart journey before any reminder is decided.
 fn show(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
-    let (order, untouched) = (in_order(turn), Touched::at_first(false, false));
+    let order = in_order(turn);
+    let untouched = Touched::at_first(false, false);
     for event in missed {
-        let (stimulus, at) = (Stimulus::Event(Arc::clone(event)), event.occurred_at);
+        let stimulus = Stimulus::Event(Arc::clone(event));
+        let at = event.occurred_at;
         let mut reached = Vec::new();
         for &id in &order {
             let began_earlier = |it: &&Enrolment| it.entered_at.min(it.event.occurred_at) <= at;
@@ -138,11 +140,13 @@ fn rival(enrolment: &Enrolment, others: &Enrolments) -> Option<EnrolmentId> {
 
 /// Why the journey would not have been entered, had the other side's entries been known.
 fn forbidden(turn: &Turn<'_>, enrolment: &Enrolment, other_runs: &RunCounts) -> Option<Reason> {
-    let (journey, other) = (turn.journey_of(enrolment)?, other_runs.get(&enrolment.journey, enrolment.key.as_ref())?);
+    let journey = turn.journey_of(enrolment)?;
+    let other = other_runs.get(&enrolment.journey, enrolment.key.as_ref())?;
     if journey.reentry.policy == ReentryPolicy::Never {
         return Some(Reason::new(ReasonCode::ReentryNever, ""));
     }
-    let (first, second) = (other.last_entry.min(enrolment.entered_at), other.last_entry.max(enrolment.entered_at));
+    let first = other.last_entry.min(enrolment.entered_at);
+    let second = other.last_entry.max(enrolment.entered_at);
     let allowed_from = journey.reentry.min_interval.as_ref()?.after(first, &turn.zone_for(&journey));
     (second < allowed_from).then(|| Reason::new(ReasonCode::MinInterval, ""))
 }

@@ -28,7 +28,8 @@ use crate::unsigned::{self, is_address, is_country, is_guarded, same_country};
 const REPLIES_EXPECTED_FOR: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
-    let (ours, current) = (Arc::clone(&turn.state.profile), Arc::clone(&turn.current));
+    let ours = Arc::clone(&turn.state.profile);
+    let current = Arc::clone(&turn.current);
     let mut united = Profile::clone(&ours);
     for statement in theirs.statements().filter_map(|statement| inherited(turn, statement, theirs, is_visitor)) {
         united.record(statement);
@@ -116,11 +117,14 @@ fn inherited(turn: &Turn<'_>, mut statement: Statement, theirs: &Profile, is_vis
 
 /// Returns how many traits did not fit.
 fn unite_traits(united: &mut Profile, theirs: &Profile, is_visitor: bool, taxonomy: &Taxonomy) -> usize {
-    let (ours, mut dropped) = (united.clone(), 0);
-    let (our_times, their_times) = (ours.trait_times.others.unpack(), theirs.trait_times.others.unpack());
+    let ours = united.clone();
+    let mut dropped = 0;
+    let our_times = ours.trait_times.others.unpack();
+    let their_times = theirs.trait_times.others.unpack();
     let removed = their_times.keys().filter(|name| !theirs.traits.contains_key(*name));
     for name in theirs.traits.keys().chain(removed) {
-        let (value, is_unsigned) = (theirs.traits.get(name), theirs.unsigned.traits.contains(name));
+        let value = theirs.traits.get(name);
+        let is_unsigned = theirs.unsigned.traits.contains(name);
         let at = their_times.get(name).copied().or(theirs.trait_times.most).unwrap_or(Timestamp::UNIX_EPOCH);
         let our_time =
             our_times.get(name).copied().or(ours.trait_times.most.filter(|_| ours.traits.contains_key(name)));

@@ -39,7 +39,8 @@ pub(super) fn run(turn: &mut Turn<'_>, into: CustomerId, claim: Claim, is_forced
         }
     }
     claim::note(turn, MergeStep::Seal { into: into.clone(), claim: claim.clone(), is_forced });
-    let (old, output) = (&turn.state, &mut turn.output);
+    let old = &turn.state;
+    let output = &mut turn.output;
     output.outbox.extend(old.ledger.pending().map(|send| OutboxChange::Withdraw(send.id)));
     let left = |segment: &SegmentId| Membership { segment: segment.clone(), entered: false };
     output.memberships.extend(old.segments.members.keys().map(left));
@@ -152,7 +153,8 @@ pub(crate) fn as_alias(turn: &mut Turn<'_>, command: &Command) -> Result<Answer,
         // The primary would not yet recognise a repeated event, or know the send that a report is about.
         _ if seal.confirmed_at.is_none() => Answer::Later,
         Command::Ingest(_) | Command::Screen(_) => {
-            let (reason, detail) = (ReasonCode::Merged, seal.into.to_string());
+            let reason = ReasonCode::Merged;
+            let detail = seal.into.to_string();
             Answer::Ingest(IngestAnswer::Rejected(Rejection { reason, field: String::new(), detail }))
         }
         _ => Answer::Moved(seal.into),

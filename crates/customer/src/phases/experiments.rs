@@ -42,7 +42,8 @@ pub(super) fn take_side(
     if journey.holdout.share <= 0.0 || turn.environment.settings.format < Format::FIGURES {
         return;
     }
-    let (known, id) = (&turn.state.enrolments.experiments.holdouts, (journey.id.clone(), journey.holdout.seed.clone()));
+    let known = &turn.state.enrolments.experiments.holdouts;
+    let id = (journey.id.clone(), journey.holdout.seed.clone());
     if known.contains_key(&id) || known.len() >= Experiments::HOLDOUTS_MAX {
         return;
     }
@@ -60,12 +61,14 @@ pub(super) fn take_side(
 pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId) {
     let current = Arc::clone(&turn.current);
     let Some(design) = current.policies.get(policy).and_then(|policy| policy.trial.as_ref()) else { return };
-    let (known, id) = (&turn.state.enrolments.experiments.policies, (policy.clone(), design.seed.clone()));
+    let known = &turn.state.enrolments.experiments.policies;
+    let id = (policy.clone(), design.seed.clone());
     if known.contains_key(&id) || known.len() >= Experiments::HOLDOUTS_MAX {
         return;
     }
     let zone = turn.state.zone.get().unwrap_or(&turn.environment.settings.fallback_zone);
-    let (held_out, until) = (design.waives(turn.id), Some(design.within.after(turn.at, zone)));
+    let held_out = design.waives(turn.id);
+    let until = Some(design.within.after(turn.at, zone));
     let weighting = Arc::new(Weighting::Trial { design: design.design(), waived: to_parts(design.share) });
     let stratum = Some(Stratum { version: DefinitionsVersion(0), weighting, until });
     let trial = Trial { stratum, ..Trial::new(current.version, Watch::Goal { until, key: None, context: None }) };
@@ -80,7 +83,8 @@ pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId) {
 
 /// Notes the variant of an enrolment, the first time that it passes the step. It is `counted` if its unit is new to the experiment.
 pub(crate) fn assign(turn: &mut Turn<'_>, id: EnrolmentId, variant: Variant, counted: Option<Assigned<'_>>) {
-    let (enrolments, format) = (Arc::clone(&turn.state.enrolments), turn.environment.settings.format);
+    let enrolments = Arc::clone(&turn.state.enrolments);
+    let format = turn.environment.settings.format;
     let Some(enrolment) = enrolments.live.get(&id).filter(|_| format >= Format::FIGURES) else { return };
     let known = &enrolments.experiments.assignments;
     if known.iter().any(|known| known.enrolment == id && known.variant.split == variant.split) {
@@ -217,7 +221,8 @@ fn watch_goal(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>, 
 
 /// Counts a conversion, and gives the trial after it. One that `stays_open` adds up the value of further conversions.
 fn convert(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial, value: f64, stays_open: bool) -> Trial {
-    let (total, held_out) = (trial.value + value, arm.held_out);
+    let total = trial.value + value;
+    let held_out = arm.held_out;
     let converted = Amount { value, ..Amount::of((!trial.converted).into()) };
     let squares = Amount { value: total * total - trial.value * trial.value, ..Amount::default() };
     count(turn, arm, trial, &Measure::Converted { held_out }, &converted);

@@ -232,7 +232,8 @@ pub(crate) fn keep_open(turn: &mut Turn<'_>, ended: &Enrolment, reached: bool) {
 
 /// Whether the signal reaches the goal of the watcher's journey.
 pub(super) fn converts(turn: &mut Turn<'_>, watcher: Watcher<'_>, signal: Signal<'_>) -> Option<Conversion> {
-    let (journey, mut view) = (watcher.view.journey?, watcher.view);
+    let journey = watcher.view.journey?;
+    let mut view = watcher.view;
     let goal = journey.goal.as_ref().filter(|goal| concerns(goal, signal))?;
     let is_reached = match (&goal.trigger, signal) {
         (GoalTrigger::Event(pattern), Signal::Event(event) | Signal::Refund(event, _)) => {

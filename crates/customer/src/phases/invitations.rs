@@ -69,7 +69,8 @@ impl Invitations {
         let known = &turn.state.enrolments;
         if self.due != known.invitations || self.served != known.served {
             let enrolments = Arc::make_mut(&mut turn.state.enrolments);
-            (enrolments.invitations, enrolments.served) = (self.due, self.served);
+            enrolments.invitations = self.due;
+            enrolments.served = self.served;
         }
     }
 }
@@ -157,7 +158,8 @@ pub(crate) fn follow_zone(turn: &mut Turn<'_>) {
     if turn.state.enrolments.invitations.is_empty() {
         return;
     }
-    let (current, known) = (Arc::clone(&turn.current), Arc::clone(&turn.state.enrolments));
+    let current = Arc::clone(&turn.current);
+    let known = Arc::clone(&turn.state.enrolments);
     let mut invitations = Invitations { due: BTreeMap::new(), served: known.served.clone() };
     for (id, noted) in &known.invitations {
         let Some(journey) = current.journeys.get(id) else { continue };
@@ -176,7 +178,9 @@ pub(crate) fn follow_zone(turn: &mut Turn<'_>) {
 
 /// Looks again at the schedules whose date may be another now, or whose candidate the customer may have become.
 pub(crate) fn follow_facts(turn: &mut Turn<'_>, touched: &Touched, stimulus: &Stimulus) {
-    let (current, known, due) = (Arc::clone(&turn.current), Arc::clone(&turn.state.enrolments), turn.due);
+    let current = Arc::clone(&turn.current);
+    let known = Arc::clone(&turn.state.enrolments);
+    let due = turn.due;
     let copy = || Invitations { due: known.invitations.clone(), served: known.served.clone() };
     let mut changed = None;
     // Other timers fire before the invitations of their instant, and events come after them.
@@ -255,7 +259,8 @@ pub(crate) fn accept(turn: &mut Turn<'_>) {
 /// The journeys whose time has come; the next time that the calendar names is noted in its place. Those that were missed while nobody
 /// decided are one.
 pub(crate) fn take_due(turn: &mut Turn<'_>) -> Vec<Arc<Journey>> {
-    let (current, known) = (Arc::clone(&turn.current), Arc::clone(&turn.state.enrolments));
+    let current = Arc::clone(&turn.current);
+    let known = Arc::clone(&turn.state.enrolments);
     let mut invitations = Invitations { due: BTreeMap::new(), served: known.served.clone() };
     let mut due: Vec<Arc<Journey>> = Vec::new();
     for (id, noted) in &known.invitations {

@@ -35,7 +35,8 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
         if key == Some(None) {
             continue;
         }
-        let (key, at) = ((measure.id.clone(), key.flatten()), event.occurred_at);
+        let key = (measure.id.clone(), key.flatten());
+        let at = event.occurred_at;
         let matches = |turn: &mut Turn<'_>, Events { name, filter }: &Events| {
             *name == event.name && filter.as_ref().is_none_or(|filter| turn.evaluate(filter, view).value)
         };

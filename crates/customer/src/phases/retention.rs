@@ -62,7 +62,9 @@ impl Removed {
 pub(crate) fn apply(turn: &mut Turn<'_>) -> Removed {
     let settings = turn.environment.settings;
     let is_visit = is_visit(turn);
-    let (marked, mut forgets, mut sends) = (mark(turn, is_visit), false, Vec::new());
+    let marked = mark(turn, is_visit);
+    let mut forgets = false;
+    let mut sends = Vec::new();
     let handed_over = seal::expire_state(turn);
     let history = newest_mark(turn, ago(turn.at, seal::history_retention(turn)));
     let records = newest_mark(turn, ago(turn.at, settings.records_retention));
@@ -112,8 +114,11 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> Removed {
 pub(super) fn next_visit(turn: &Turn<'_>, removed: &Removed) -> Option<Timestamp> {
     // Every decision computes this, and milliseconds are cheaper than timestamps.
     let millis = |duration: SignedDuration| duration.as_secs().saturating_mul(1_000);
-    let (marks, head, settings) = (&turn.state.marks.marks, &turn.state.head, turn.environment.settings);
-    let (is_closed, newest) = (turn.state.marks.are_closed(), marks.back()?.at.as_millisecond());
+    let marks = &turn.state.marks.marks;
+    let head = &turn.state.head;
+    let settings = turn.environment.settings;
+    let is_closed = turn.state.marks.are_closed();
+    let newest = marks.back()?.at.as_millisecond();
     let idle_since = if is_closed { newest } else { newest + millis(Marks::SPACING) };
     let from = if is_closed { turn.at.as_millisecond() } else { idle_since };
     // `place` is that of the first mark after the oldest row.
@@ -180,7 +185,8 @@ fn expire_sends(turn: &mut Turn<'_>, expired_until: Timestamp) -> Vec<SendId> {
     }
     let before = ago(turn.at, turn.environment.settings.history_retention);
     let needed_since = ago(turn.at, STATE_KEPT_MIN);
-    let (enrolments, touched) = (Arc::clone(&turn.state.enrolments), turn.touched.sends);
+    let enrolments = Arc::clone(&turn.state.enrolments);
+    let touched = turn.touched.sends;
     let is_needed = |send: &Send| {
         send.counted_at().unwrap_or(send.decided_at) >= needed_since || is_newest_visit(&enrolments, send)
     };

@@ -34,7 +34,8 @@ const WAS_DELETED: &str = "the journey was deleted";
 /// with the very next event, and their new deadlines may have passed long ago.
 /// `previous` is the version of the customer's last decision.
 pub(crate) fn follow(turn: &mut Turn<'_>, previous: DefinitionsVersion, withdrawn: &[EnrolmentId]) {
-    let (current, last) = (Arc::clone(&turn.current), turn.due);
+    let current = Arc::clone(&turn.current);
+    let last = turn.due;
     turn.due = turn.at;
     let mut moved = Vec::new();
     for id in in_order(turn) {
@@ -105,7 +106,9 @@ enum Continuation {
 fn go_on(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool {
     let Some(enrolment) = turn.enrolment(id) else { return false };
     let before = turn.journey_of(enrolment);
-    let (from, step, visit) = (enrolment.version, enrolment.position.step.clone(), enrolment.position.visit);
+    let from = enrolment.version;
+    let step = enrolment.position.step.clone();
+    let visit = enrolment.position.visit;
     let held = enrolment.held.as_ref().map(|departure| departure.to.is_some());
     if matches!(enrolment.position.waiting, Waiting::Finishing { .. }) || held == Some(false) {
         // It is over: only its messages are on their way, or a pause keeps it from ending.
@@ -203,7 +206,8 @@ fn take_version(turn: &mut Turn<'_>, id: EnrolmentId) {
 
 /// The new ways out are looked at, and the new limits hold.
 fn look_again(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) {
-    let (due, zone) = (turn.due, turn.zone_for(journey));
+    let due = turn.due;
+    let zone = turn.zone_for(journey);
     if let Some(enrolment) = turn.enrolment_mut(id) {
         enrolment.exit_flip = Some(due);
         enrolment.expires_at = journey.limits.max_age.map(|age| age.after(enrolment.entered_at, &zone));

@@ -29,7 +29,8 @@ fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, touched: &To
     if !concerns(turn, enrolment, stimulus, touched) {
         return;
     }
-    let (position, journey) = (enrolment.position.clone(), turn.journey_of(enrolment));
+    let position = enrolment.position.clone();
+    let journey = turn.journey_of(enrolment);
     let Some(journey) = journey else {
         return steps::park(turn, id, "the enrolment's version is no longer available");
     };
@@ -37,7 +38,8 @@ fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, touched: &To
         return steps::park(turn, id, "the step does not exist in the enrolment's version");
     };
     let visiting = Visiting { id, journey: &journey, step, position: &position };
-    let (due, clocks) = (stimulus.is_timer(TimerKey::Step(id)), touched.concerns_clocks());
+    let due = stimulus.is_timer(TimerKey::Step(id));
+    let clocks = touched.concerns_clocks();
     let outcome = match (&position.waiting, &step.kind) {
         // Another one may have taken the place that is free now.
         (Waiting::Until { .. }, StepKind::Throttle(throttle)) if due => Some(throttle::enter(turn, visiting, throttle)),

@@ -29,7 +29,8 @@ pub(super) fn follow(before: &Profile, after: &mut Profile, ledger: &mut Arc<Led
         if channel.address(before) == channel.address(after) {
             continue;
         }
-        let (old, new) = (address(channel, before), address(channel, after));
+        let old = address(channel, before);
+        let new = address(channel, after);
         if old == new {
             continue;
         }

@@ -17,7 +17,8 @@ impl Recorded {
         settings: &Settings,
         wanted: SendId,
     ) -> SendId {
-        let (ledger, lineage) = (customer.sections().ledger, settings.lineage.unwrap_or(cluster));
+        let ledger = customer.sections().ledger;
+        let lineage = settings.lineage.unwrap_or(cluster);
         let derived: BTreeMap<SendId, SendId> = ledger
             .sends()
             .iter()

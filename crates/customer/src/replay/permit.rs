@@ -58,7 +58,9 @@ pub fn permit_then(
 
 /// Where the sender asked who then got the message through, or else who tried last.
 pub(super) fn place_of_permit(inputs: &[HistoryRow], send: SendId) -> Option<usize> {
-    let (mut asked, mut attempted, mut accepted) = (None, None, None);
+    let mut asked = None;
+    let mut attempted = None;
+    let mut accepted = None;
     for (place, row) in inputs.iter().enumerate() {
         match &row.input {
             Input::Permit { send: about, .. } | Input::Overdue { send: about, drop: true } if *about == send => {

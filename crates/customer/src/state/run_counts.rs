@@ -155,7 +155,8 @@ mod tests {
     #[test]
     fn counts_are_those_of_a_map_by_journey_and_key() {
         let journeys = ["order", "cart"].map(|id| JourneyId::new(id).unwrap());
-        let (mut counts, mut map) = (RunCounts::default(), SmallMap::new());
+        let mut counts = RunCounts::default();
+        let mut map = SmallMap::new();
         // Each key comes again later, in another order, with more runs.
         for number in 0..600_u32 {
             let journey = &journeys[number as usize % 2];

@@ -72,7 +72,8 @@ fn hold(turn: &mut Turn<'_>, journey: &Journey, approval: &Approval, until: Opti
     if turn.state.profile.pause.is_some() {
         return;
     }
-    let (since, reason) = (turn.at, format!("{HELD_FOR}{}", approval.who));
+    let since = turn.at;
+    let reason = format!("{HELD_FOR}{}", approval.who);
     set_pause(turn, Some(Pause { by, reason, since, until }));
 }
 
@@ -100,7 +101,8 @@ pub(crate) fn let_go(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) {
 fn set_pause(turn: &mut Turn<'_>, pause: Option<Pause>) {
     let mut profile = Profile::clone(&turn.state.profile);
     let before = std::mem::replace(&mut profile.pause, pause);
-    let (held, of) = (profile.pause.is_some(), before.or_else(|| profile.pause.clone()));
+    let held = profile.pause.is_some();
+    let of = before.or_else(|| profile.pause.clone());
     let reason = of.map_or_else(String::new, |pause| format!("{}: {}", pause.by, pause.reason));
     let until = profile.pause.as_ref().and_then(|pause| pause.until);
     turn.state.set_profile(profile);

@@ -62,7 +62,8 @@ pub(crate) fn request(turn: &mut Turn<'_>, call: &Call, journey: &Journey, enrol
         }
     }
     let body = call.body.iter().filter_map(|(name, binding)| Some((name.clone(), turn.bound_value(binding, view)?)));
-    let (method, headers): (_, BTreeMap<String, String>) = (call.method.to_owned(), call.headers.clone());
+    let method = call.method.to_owned();
+    let headers: BTreeMap<String, String> = call.headers.clone();
     HttpCall { method, url, headers, body: body.collect() }
 }
 

@@ -15,7 +15,8 @@ pub(super) fn keep(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) {
     if !merge(turn, id, values)
         && let Some(enrolment) = turn.enrolment(id)
     {
-        let (journey, step) = (&enrolment.journey, &enrolment.position.step);
+        let journey = &enrolment.journey;
+        let step = &enrolment.position.step;
         let detail = format!("{journey} at {step}: not enough space to store `{}`", names.join("`, `"));
         turn.record_bound(Reason::new(ReasonCode::ContextTooLarge, detail));
     }
@@ -23,7 +24,8 @@ pub(super) fn keep(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) {
 
 /// The same without a record. Says whether there was room. The enrolment's ways out are looked at again.
 pub(super) fn merge(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) -> bool {
-    let (room, due) = (turn.state.room(), turn.due);
+    let room = turn.state.room();
+    let due = turn.due;
     let Some(enrolment) = turn.enrolment_mut(id) else {
         return false;
     };

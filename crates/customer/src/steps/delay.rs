@@ -91,7 +91,8 @@ fn deadline(turn: &mut Turn<'_>, visiting: Visiting<'_>, delay: &Delay, from: Ti
         Deadline::SinceEntry(span) => Some(span.after(turn.enrolment(visiting.id)?.entered_at, &zone)),
         Deadline::LocalTime { time, days } => Some(next_local_time(from, *time, *days, &zone)),
         Deadline::Random { min, max } => {
-            let (earliest, latest) = (min.after(base, &zone), max.after(base, &zone));
+            let earliest = min.after(base, &zone);
+            let latest = max.after(base, &zone);
             Some(between(earliest, latest, visiting.id, &visiting.step.id, visiting.position.visit))
         }
         Deadline::At(date) => {

@@ -54,7 +54,8 @@ fn advance(turn: &mut Turn<'_>, id: EnrolmentId) -> Option<()> {
         complete(turn, id, ending);
         return turn.enrolment(id).is_none().then_some(());
     }
-    let (position, journey) = (enrolment.position.clone(), turn.journey_of(enrolment)?);
+    let position = enrolment.position.clone();
+    let journey = turn.journey_of(enrolment)?;
     let (_, step) = journey.find(&position.step)?;
     if let StepKind::Call(call) = &step.kind {
         let visiting = Visiting { id, journey: &journey, step, position: &position };
@@ -81,7 +82,8 @@ fn advance(turn: &mut Turn<'_>, id: EnrolmentId) -> Option<()> {
 
 /// What the sends of a visit let its enrolment do; `None`: nothing yet.
 fn outcome(turn: &mut Turn<'_>, visiting: Visiting<'_>, message: &Message) -> Option<Outcome> {
-    let (step, visit) = (&visiting.step.id, visiting.position.visit);
+    let step = &visiting.step.id;
+    let visit = visiting.position.visit;
     match visit_status(&turn.state.ledger, visiting.id, step, visit) {
         VisitStatus::Waiting => {
             let ledger = &turn.state.ledger;
@@ -105,7 +107,8 @@ fn accepted(turn: &Turn<'_>, visiting: Visiting<'_>, message: &Message, at: Time
     let Advance::OnDelivered { timeout } = &message.advance else {
         return Some(on(turn, visiting, "accepted"));
     };
-    let (step, visit) = (&visiting.step.id, visiting.position.visit);
+    let step = &visiting.step.id;
+    let visit = visiting.position.visit;
     let mut sends = turn.state.ledger.visit(visiting.id, step, visit).filter(|send| send.counted_at().is_some());
     if sends.all(|send| send.engagement.get().delivered.is_some()) {
         return Some(on(turn, visiting, "delivered"));

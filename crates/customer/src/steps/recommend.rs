@@ -59,7 +59,8 @@ pub(crate) fn answered(turn: &mut Turn<'_>, visiting: Visiting<'_>, recommend: &
         let confidence = f64::from(choice.confidence) / 1_000.0;
         let chosen = [(CHOICE, Value::from(choice.value.as_str())), (CONFIDENCE, Value::from(confidence))];
         let shown = shown.to_fields().into_iter().chain(chosen.map(|(name, value)| (name.to_owned(), value)));
-        let (who, shown) = (who.clone(), shown.collect());
+        let who = who.clone();
+        let shown = shown.collect();
         return Outcome::Wait(Waiting::Approval { who, shown, deadline: *deadline }, *deadline);
     }
     let told = choice.map_or_else(

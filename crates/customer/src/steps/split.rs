@@ -34,7 +34,8 @@ pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, split: &Split) 
     let chosen = kept
         .filter(|kept| !choice.is_rolled_out && !choice.stopped.contains(&kept.id))
         .or_else(|| variant_named(choice.variant));
-    let (variant, is_new) = (chosen.unwrap_or(&split.variants[split.control]), kept.is_none() && choice.is_exposed);
+    let variant = chosen.unwrap_or(&split.variants[split.control]);
+    let is_new = kept.is_none() && choice.is_exposed;
     let way = Transition::to(variant.then, format!("variant {}", variant.id), visiting.position.base);
     let noted = Variant { split: visiting.step.id.clone(), id: variant.id.clone() };
     experiments::assign(turn, visiting.id, noted, choice.counted.filter(|_| is_new));

@@ -58,7 +58,8 @@ pub(crate) fn react(
     };
     let due = flip.is_some_and(|flip| flip <= turn.due) || stimulus.is_timer(TimerKey::WaitFlip(visiting.id));
     let late = deadline.is_some_and(|deadline| deadline < turn.due);
-    let (mut looked, mut repeated) = (Looked::after(edges.clone()), false);
+    let mut looked = Looked::after(edges.clone());
+    let mut repeated = false;
     for (place, branch) in wait.branches.iter().enumerate() {
         let event = stimulus
             .event()

@@ -8,7 +8,8 @@ use baton_model::value::{Fields, Packer};
 use super::*;
 
 fn taxonomy() -> Taxonomy {
-    let (topic, purpose) = (TopicId::new("offers").unwrap(), PurposeId::new("marketing").unwrap());
+    let topic = TopicId::new("offers").unwrap();
+    let purpose = PurposeId::new("marketing").unwrap();
     Taxonomy {
         topics: [(topic.clone(), Topic { id: topic, default: Subscription::Subscribed, channels: Vec::new() })].into(),
         purposes: [(purpose.clone(), Purpose { id: purpose, legal_basis: "consent".to_owned() })].into(),

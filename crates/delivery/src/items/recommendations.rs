@@ -105,9 +105,10 @@ impl CatalogItems {
         let picks = picks
             .iter()
             .map(|pick| (pick.id, pick.because, if pick.because.is_some() { "similar" } else { "popular" }));
-        let (picks, fallback): (Vec<_>, Vec<_>) =
-            (picks.collect(), fallback.map(|id| (id, None, "fallback")).collect());
-        let (began, mut chosen) = (Instant::now(), Vec::<Recommended>::new());
+        let picks: Vec<_> = picks.collect();
+        let fallback: Vec<_> = fallback.map(|id| (id, None, "fallback")).collect();
+        let began = Instant::now();
+        let mut chosen = Vec::<Recommended>::new();
         let is_in_time = || began.elapsed() < LOOKUPS_WITHIN;
         let mut groups = picks.chunks(count.max(1));
         let mut fallback = Some(fallback.as_slice());

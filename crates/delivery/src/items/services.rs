@@ -72,7 +72,8 @@ impl Services {
             return Ok(None);
         }
         let url = service.url.replace(Service::ID, &utf8_percent_encode(id.as_str(), ESCAPED).to_string());
-        let (question, now) = ((service.providers.clone(), url), self.clock.machine_now());
+        let question = (service.providers.clone(), url);
+        let now = self.clock.machine_now();
         let is_old =
             |cached: &Arc<Cached>| now.since(cached.at) >= if cached.has_failed { REST } else { service.cache };
         let old = self.cache.remove_if(&question, is_old).and_then(|(_, cached)| cached.answer.clone().ok());

@@ -35,7 +35,8 @@ impl RecipeAccount {
         let given = config.keys.iter().map(|(key, value)| (key.as_str(), value.expose())).collect();
         let account = Arc::new(Account::new(recipe, &given).map_err(wrong_key)?);
         let RecipeConfig { endpoint, hosts, platforms, .. } = config.clone();
-        let (name, connect_timeout) = (name.to_owned(), CONNECT_TIMEOUT);
+        let name = name.to_owned();
+        let connect_timeout = CONNECT_TIMEOUT;
         let provider = HttpProvider::new(HttpConfig {
             name,
             account: Arc::clone(&account),

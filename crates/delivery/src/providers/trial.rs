@@ -74,7 +74,8 @@ impl Trial {
 
     /// Makes one attempt. No other provider of the configuration is looked at.
     pub async fn run(self, config: &Config) -> Result<Tried, ProviderError> {
-        let (public_url, config) = (config.public.url.clone(), &config.delivery);
+        let public_url = config.public.url.clone();
+        let config = &config.delivery;
         let Some(configured) = config.providers.get(&self.provider) else {
             let known: Vec<&str> = config.providers.keys().map(String::as_str).collect();
             let advice = if known.is_empty() {

@@ -71,7 +71,8 @@ impl Day {
         if let Some(month) = month(&second.to_lowercase()) {
             return Date::new(year, month, number(first)?).ok().map(Self::Certain);
         }
-        let (first_number, second_number) = (number(first)?, number(second)?);
+        let first_number = number(first)?;
+        let second_number = number(second)?;
         if mark == '.' {
             return Date::new(year, second_number, first_number).ok().map(Self::Certain);
         }

@@ -94,7 +94,8 @@ fn without_signs(text: &str) -> Option<(bool, &str)> {
             if is_negative {
                 return None;
             }
-            (is_negative, rest) = (true, positive);
+            is_negative = true;
+            rest = positive;
         }
         rest = rest.strip_prefix('+').unwrap_or(rest);
         if rest.len() == before.len() {

@@ -31,7 +31,8 @@ fn offset(text: &str) -> Option<TimeZone> {
         None => (digits, "0"),
     };
     let number = |text: &str| (1..=2).contains(&text.len()).then(|| text.parse::<u8>().ok()).flatten().map(i32::from);
-    let (hours, minutes) = (number(hours)?, number(minutes)?);
+    let hours = number(hours)?;
+    let minutes = number(minutes)?;
     let seconds = hours * 3600 + minutes * 60;
     // The farthest are at -12 and +14.
     let is_real = minutes < 60 && seconds <= 14 * 3600;

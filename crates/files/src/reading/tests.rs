@@ -14,7 +14,8 @@ fn read(reading: Reading, cell: &Value, among: &[&str], has_plain_points: bool) 
 }
 
 fn check(reading: Reading, cell: impl Into<Value>, expected: impl Into<Value>) {
-    let (cell, expected) = (cell.into(), expected.into());
+    let cell = cell.into();
+    let expected = expected.into();
     let expected = Some(expected).filter(|value| !value.is_null());
     assert_eq!(read(reading, &cell, &[], true), Ok(expected), "{cell} as {reading:?}");
 }

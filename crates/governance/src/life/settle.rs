@@ -93,7 +93,8 @@ fn ended(send: &Send, attempts: Attempts, outcome: AttemptOutcome, world: &World
             final_unless_in_doubt(&attempts.with_failure(), SendState::RenderError { at, reason })
         }
         AttemptOutcome::NotAsked(reason) if reason.code == ReasonCode::Budget => {
-            let (attempts, hold) = (attempts.with_permit_returned(), budget::hold(send, reason, world));
+            let attempts = attempts.with_permit_returned();
+            let hold = budget::hold(send, reason, world);
             // Without an earlier attempt, it gives up its place under the caps while it waits.
             if attempts.permitted == 0 {
                 SendState::Deferred { wake: hold.wake, reason: hold.reason }

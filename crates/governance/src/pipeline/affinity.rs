@@ -15,7 +15,8 @@ use crate::world::World;
 /// The chance on a channel. Without a fit, one interaction in two messages is added to the customer's own, so that a single message
 /// does not decide.
 pub(super) fn chances<'w>(ledger: &Ledger, world: &World<'w>) -> impl Fn(&ChannelId) -> f64 + use<'w> {
-    let (own, fit) = (interactions::messages(ledger, Timestamp::MAX), world.engagement);
+    let own = interactions::messages(ledger, Timestamp::MAX);
+    let fit = world.engagement;
     move |channel| {
         let (hits, sent) = hits_on(channel, &own);
         fit.map_or_else(|| real(hits + 1) / real(sent + 2), |(_, fit)| to_share(fit.chance_on(channel, &own)))

@@ -105,7 +105,8 @@ pub(crate) fn reserve(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Place {
 
 /// The caps under which a customer's messages take places now: what one more message of each of their kinds would meet.
 pub fn cap_uses(ledger: &Ledger, world: &World<'_>) -> Vec<CapUse> {
-    let (mut kinds, mut uses) = (Vec::new(), BTreeSet::new());
+    let mut kinds = Vec::new();
+    let mut uses = BTreeSet::new();
     for known in ledger.sends().iter().filter(|send| send.kind.category == Category::Marketing) {
         let Some(message) = world.message(&known).filter(|_| !kinds.contains(&known.kind)) else { continue };
         kinds.push(Arc::clone(&known.kind));

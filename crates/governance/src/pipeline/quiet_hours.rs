@@ -45,7 +45,8 @@ impl<'s> Applicable<'s> {
 
 /// Refuses in a quiet hour; the row can pass when none of the policies holds in any of the zones.
 pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
-    let (Applicable { policies, zones }, world) = (Applicable::to(subject), subject.world);
+    let Applicable { policies, zones } = Applicable::to(subject);
+    let world = subject.world;
     let zone = zones[0];
     let seen = match zones.len() - 1 {
         _ if !world.zone_assumed => format!("time zone {}", zone_name(zone)),

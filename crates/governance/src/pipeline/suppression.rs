@@ -55,7 +55,8 @@ fn ask(
     let failures = budget.failures();
     let explain = budget.explain(document(id), &policy.when, &world.facts(subject.ledger), &Scope::at(world.at));
     // A rule without a value withholds the message.
-    let (holds, next_flip) = (explain.value || budget.failures() > failures, explain.next_flip);
+    let holds = explain.value || budget.failures() > failures;
+    let next_flip = explain.next_flip;
     let cooled = |instant| policy.resume.map_or(instant, |resume| resume.after(instant, world.zone));
     let cools_until = match subject.ledger.cooldowns().get(id) {
         Some(Cooldown::Since(since)) => Some(cooled(*since)).filter(|until| world.at < *until),

@@ -90,7 +90,8 @@ impl Window {
             Self::Calendar(unit) => unit,
         };
         let first = unit.first_day(zone.to_datetime(at).date());
-        let (day, month) = (first.day(), month_name(first));
+        let day = first.day();
+        let month = month_name(first);
         match unit {
             Unit::Day => format!("on {day} {month}"),
             Unit::Week => format!("in the week of {day} {month}"),

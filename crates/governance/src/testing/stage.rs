@@ -318,7 +318,8 @@ impl Stage {
             since: self.at,
             until: until.first().map(|until| instant(until)),
         };
-        let (ticket, device) = (TicketId::new("T1").unwrap(), Device { kind: "ios".to_owned(), seen_at: self.at });
+        let ticket = TicketId::new("T1").unwrap();
+        let device = Device { kind: "ios".to_owned(), seen_at: self.at };
         match (fact, words) {
             ("trait", [name, value]) => drop(self.profile.traits.insert((*name).into(), Value::from(*value))),
             ("event", [name]) => {

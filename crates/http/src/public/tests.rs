@@ -143,7 +143,9 @@ impl Callbacks for Told {
 
 fn start() -> (SocketAddr, Arc<Told>) {
     let told = Arc::new(Told::default());
-    let (preferences, intake, webhooks) = (Arc::clone(&told) as _, Arc::clone(&told) as _, Arc::clone(&told) as _);
+    let preferences = Arc::clone(&told) as _;
+    let intake = Arc::clone(&told) as _;
+    let webhooks = Arc::clone(&told) as _;
     let public = Public {
         url: None,
         path: "/mail".to_owned(),

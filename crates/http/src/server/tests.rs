@@ -35,7 +35,8 @@ fn start() -> Running {
 }
 
 fn start_with(drain_max: Duration) -> Running {
-    let (told, metrics) = (Arc::new(Told::default()), Arc::new(Metrics::new()));
+    let told = Arc::new(Told::default());
+    let metrics = Arc::new(Metrics::new());
     let readiness = Arc::clone(&told);
     let mut server = HttpServer::bind(LOOPBACK, open(), readiness, Arc::clone(&metrics), &Console::default()).unwrap();
     server.drain_max = drain_max;

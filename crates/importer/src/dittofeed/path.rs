@@ -39,7 +39,8 @@ fn unsupported(path: &str) -> String {
 fn parts(path: &str) -> Option<Vec<Part>> {
     let below_root = path.strip_prefix('$').filter(|rest| rest.starts_with(['.', '[']));
     let path = below_root.map_or_else(|| format!(".{path}"), str::to_owned);
-    let (mut parts, mut rest) = (Vec::new(), path.as_str());
+    let mut parts = Vec::new();
+    let mut rest = path.as_str();
     while !rest.is_empty() {
         let (part, after) = match rest.strip_prefix('[').or_else(|| rest.strip_prefix(".[")) {
             Some(inner) => subscript(inner.trim_start())?,
@@ -73,7 +74,8 @@ fn subscript(text: &str) -> Option<(Part, &str)> {
 /// The name in the quotes that `text` begins with, and the rest.
 fn quoted(text: &str) -> Option<(Part, &str)> {
     let mut chars = text.chars();
-    let (quote, mut name) = (chars.next()?, String::new());
+    let quote = chars.next()?;
+    let mut name = String::new();
     loop {
         match chars.next()? {
             '\\' => name.push(chars.next().filter(|escaped| "\"'\\/".contains(*escaped))?),

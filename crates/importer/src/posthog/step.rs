@@ -25,7 +25,8 @@ pub(super) struct Step<'a, 'b> {
 impl<'a> Step<'a, '_> {
     pub(super) fn draw(&self, report: &mut Report) -> Drawn<'a> {
         let action = self.flow.action(self.key);
-        let (kind, config) = (action["type"].as_str().unwrap_or_default(), &action["config"]);
+        let kind = action["type"].as_str().unwrap_or_default();
+        let config = &action["config"];
         let note = |report: &mut Report, text: String| report.note(&self.place(), text);
         if !action["output_variable"].is_null() {
             note(report, "its output variables were not converted".to_owned());
@@ -180,7 +181,8 @@ impl<'a> Step<'a, '_> {
 
     /// Whether a message goes to the customer. Whom else it goes to is noted.
     fn is_to_customer(&self, config: &Value, report: &mut Report) -> bool {
-        let (email, inputs) = (&config["inputs"]["email"]["value"], &config["inputs"]);
+        let email = &config["inputs"]["email"]["value"];
+        let inputs = &config["inputs"];
         let written = |recipient: &Value| {
             let text = recipient.as_str().unwrap_or_default();
             text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '{' | '}')).to_owned()
@@ -218,7 +220,8 @@ impl<'a> Step<'a, '_> {
             return None;
         }
         report.channel(channel);
-        let (mut variables, mut left) = (Variables::default(), Vec::new());
+        let mut variables = Variables::default();
+        let mut left = Vec::new();
         let mut read = |text: &Value| {
             let text = text.as_str().filter(|text| !text.is_empty())?;
             let is_liquid = text.contains("{{") || text.contains("{%") || input("email")["templating"] == "liquid";
@@ -228,7 +231,8 @@ impl<'a> Step<'a, '_> {
                 variables.hog(text, |id| format!("{{{{ vars.{id} }}}}"), &mut left)
             })
         };
-        let (subject, html) = (read(subject), read(html));
+        let subject = read(subject);
+        let html = read(html);
         let text = read(text).or_else(|| html.as_deref().map(plain));
         for markup in left {
             report.note(&self.place(), format!("the content uses `{markup}`, which has no equivalent: replace it"));
@@ -268,7 +272,8 @@ impl<'a> Step<'a, '_> {
 
     fn call(&self, config: &Value, report: &mut Report) -> Value {
         let input = |name: &str| &config["inputs"][name]["value"];
-        let (mut variables, mut left) = (Variables::default(), Vec::new());
+        let mut variables = Variables::default();
+        let mut left = Vec::new();
         let url = variables.hog(input("url").as_str().unwrap_or_default(), |id| format!("{{{id}}}"), &mut left);
         let mut body = Map::new();
         for (name, value) in input("body").as_object().into_iter().flatten() {

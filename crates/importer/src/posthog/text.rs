@@ -33,7 +33,8 @@ impl Variables {
     /// The names in a piece of Liquid, replaced by variables.
     fn markup(&mut self, markup: &str) -> String {
         let is_path = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '$');
-        let (mut text, mut rest) = (String::new(), markup);
+        let mut text = String::new();
+        let mut rest = markup;
         while let Some(start) = rest.find(is_path) {
             let (before, from) = rest.split_at(start);
             let (path, after) = from.split_at(from.find(|c| !is_path(c)).unwrap_or(from.len()));
@@ -46,7 +47,8 @@ impl Variables {
 
     /// A text in Liquid.
     pub(super) fn liquid(&mut self, source: &str, left: &mut Vec<Leftover>) -> String {
-        let (mut text, mut rest) = (String::new(), source);
+        let mut text = String::new();
+        let mut rest = source;
         while let Some(start) = [rest.find("{{"), rest.find("{%")].into_iter().flatten().min() {
             let close = if rest[start..].starts_with("{{") { "}}" } else { "%}" };
             let end = rest[start..].find(close).map_or(rest.len(), |end| start + end + close.len());
@@ -63,7 +65,8 @@ impl Variables {
 
     /// A text in Hog, where single braces hold expressions. Each becomes what `written` makes of a variable.
     pub(super) fn hog(&mut self, source: &str, written: fn(&str) -> String, left: &mut Vec<Leftover>) -> String {
-        let (mut text, mut rest) = (String::new(), source);
+        let mut text = String::new();
+        let mut rest = source;
         while let Some((start, end)) = rest.find('{').and_then(|start| Some((start, start + rest[start..].find('}')?)))
         {
             text.push_str(&rest[..start]);

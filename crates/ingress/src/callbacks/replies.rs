@@ -162,7 +162,8 @@ impl ProviderCallbacks {
             held: None,
         };
         let delivery = standalone_delivery(Rendered::Note(note), &*self.providers.clock);
-        let (courier, names) = (Arc::clone(&self.providers.courier), [provider.to_owned()]);
+        let courier = Arc::clone(&self.providers.courier);
+        let names = [provider.to_owned()];
         tokio::spawn(async move {
             let outcome = courier.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
             if !matches!(outcome, Outcome::Accepted { .. }) {

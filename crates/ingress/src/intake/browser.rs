@@ -55,8 +55,8 @@ mod tests {
     #[test]
     fn a_signature_is_that_of_rfc_4231() {
         const TAG: &str = "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
-        let (secret, data) =
-            (SigningSecret("Jefe".to_owned()), CustomerId::new("what do ya want for nothing?").unwrap());
+        let secret = SigningSecret("Jefe".to_owned());
+        let data = CustomerId::new("what do ya want for nothing?").unwrap();
         assert!(signs(&secret, &data, TAG) && signs(&secret, &data, &TAG.to_uppercase()));
         assert!(!signs(&secret, &CustomerId::new("ada").unwrap(), TAG));
         for wrong in ["", &TAG[..62], &TAG[..63], &format!("{TAG}00"), "äö"] {

@@ -22,7 +22,8 @@ pub(super) fn choices(of_link: &TopicId, stated: &Statements, definitions: &Defi
 
 pub(super) fn choice(topic: &TopicId, stated: &Statements, definitions: &Definitions) -> TopicChoice {
     let taxonomy = &definitions.taxonomy;
-    let (texts, known) = (definitions.topic_texts.get(topic).cloned().unwrap_or_default(), taxonomy.topics.get(topic));
+    let texts = definitions.topic_texts.get(topic).cloned().unwrap_or_default();
+    let known = taxonomy.topics.get(topic);
     let channels = known.into_iter().flat_map(|known| &known.channels).filter_map(|id| taxonomy.channels.get(id));
     let kinds: BTreeSet<_> = channels.map(|channel| channel.kind).collect();
     let all_kinds: BTreeSet<_> = taxonomy.channels.values().map(|channel| channel.kind).collect();

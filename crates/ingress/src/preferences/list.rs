@@ -66,7 +66,8 @@ impl CustomerPreferences {
             }
         }
         for address in self.addresses(named, known) {
-            let (kind, record) = (address.kind, self.list.record(address).await.map_err(unavailable)?);
+            let kind = address.kind;
+            let record = self.list.record(address).await.map_err(unavailable)?;
             for id in channel_topics(taxonomy, kind) {
                 statements.extend(record.unsubscribed_from(id.clone()).map(|entry| (id, unsubscribed(entry))));
             }

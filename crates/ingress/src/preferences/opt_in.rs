@@ -91,7 +91,8 @@ impl CustomerPreferences {
 
     async fn grant(&self, pending: Pending, statement: String) -> Result<Answered, PreferencesError> {
         let Pending { customer, subscriptions, address, message, asked, .. } = pending;
-        let (id, sent_at) = (message.id.to_string(), message.at.to_string());
+        let id = message.id.to_string();
+        let sent_at = message.at.to_string();
         // The profile keeps the source after the event has expired.
         let source = format!("double opt-in by {}, message {id} sent {sent_at}", address.kind.name());
         let on_channel = asked

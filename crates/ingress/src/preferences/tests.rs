@@ -28,7 +28,8 @@ fn topic(id: &str) -> TopicId {
 /// What was stated, a second after 1970 each: `offers+` for yes, `offers-` for no.
 fn stated(words: &str) -> Statements {
     let statement = |word: &str| {
-        let (id, is_no) = (word.trim_end_matches(['+', '-']), word.ends_with('-'));
+        let id = word.trim_end_matches(['+', '-']);
+        let is_no = word.ends_with('-');
         let value = if is_no { Subscription::Unsubscribed } else { Subscription::Subscribed };
         (topic(id), Stated::new(value, Timestamp::from_second(1).unwrap(), String::new()))
     };

@@ -69,13 +69,15 @@ impl Reader {
     }
 
     async fn read(&self) -> Result<Infallible, String> {
-        let (mut open, opened) = (self.open().await?, Instant::now());
+        let mut open = self.open().await?;
+        let opened = Instant::now();
         loop {
             let fetched = open.partition.fetch().await.map_err(|error| error.0)?;
             if fetched.has_reconnected && self.is_recreated(&open.rows.progress, &self.extent().await?).await? {
                 return Err("the topic was recreated".to_owned());
             }
-            let (is_idle, mut waiting) = (fetched.records.is_empty(), VecDeque::from(fetched.records));
+            let is_idle = fetched.records.is_empty();
+            let mut waiting = VecDeque::from(fetched.records);
             while !waiting.is_empty() {
                 waiting = self.take_some(&mut open, waiting).await?;
             }
@@ -91,7 +93,8 @@ impl Reader {
     }
 
     async fn open(&self) -> Result<Open, String> {
-        let (TopicReading { broker, topic, .. }, id) = (&self.reading, self.id.clone());
+        let TopicReading { broker, topic, .. } = &self.reading;
+        let id = self.id.clone();
         let last_sweep = self.last_sweep();
         let read = move |rows: &dyn Records| {
             Ok((records::progress(rows, &id)?, records::leftovers(rows, &id)?, records::restored(rows)?.is_some()))
@@ -131,7 +134,8 @@ impl Reader {
 
     /// Where to go on in a partition that has these offsets.
     async fn within(&self, known: Option<Progress>, extent: &Range<u64>) -> Result<Progress, String> {
-        let (source, partition) = (&self.id.source, self.id.number);
+        let source = &self.id.source;
+        let partition = self.id.number;
         let mut progress = known.unwrap_or_else(|| Progress {
             partition: self.id.clone(),
             next: if self.start == Start::Earliest { extent.start } else { extent.end },
@@ -147,7 +151,8 @@ impl Reader {
         } else if progress.next < extent.start {
             let records = extent.start - progress.next;
             tracing::error!(%source, partition, records, "the broker removed records before they were read");
-            (progress.next, progress.loss) = (extent.start, loss(records));
+            progress.next = extent.start;
+            progress.loss = loss(records);
         } else if progress.mark.is_none() && progress.next > extent.start && self.writes_marks() {
             progress.mark = self.sample(progress.next - 1).await?.map(|record| Mark::after(None, record));
         }
@@ -176,8 +181,8 @@ impl Reader {
         open.rows.move_to(waiting.front().map_or(0, |first| first.offset));
         let pin = open.rows.progress.pin.take();
         let (version, source) = self.source(pin.as_ref().map(|pin| pin.version))?;
-        let (until, format) =
-            (pin.as_ref().map_or(u64::MAX, |pin| pin.until), self.sources().customers.system.format());
+        let until = pin.as_ref().map_or(u64::MAX, |pin| pin.until);
+        let format = self.sources().customers.system.format();
         let (mut batch, waiting) =
             sources.aside(move || (Batch::map(&source, &mut waiting, until, format), waiting)).await?;
         let mut pin = pin.unwrap_or(Pin { until: batch.end(), version, found: Found::new() });

@@ -107,7 +107,8 @@ impl Sources {
     }
 
     fn measure(&self, source: &Source) {
-        let (now, lacks) = (self.customers.clock.wall_now(), self.credentials.lacks(source));
+        let now = self.customers.clock.wall_now();
+        let lacks = self.credentials.lacks(source);
         let state = self.activity.with(&source.id, |seen| {
             let partitions = || seen.partitions.values();
             let is_recent = |loss: &Loss| now.duration_since(loss.at) < LOSS_TOLD_FOR;

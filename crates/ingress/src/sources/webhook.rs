@@ -26,7 +26,8 @@ impl Webhooks for Sources {
             }
             let has_id = Scheme::has_request_id(signature(&source).map(|signed| &signed.scheme), &request.headers);
             let payload = Payload { name, headers: request.headers, body: request.body, ..Payload::default() };
-            let (mapped, format) = (Arc::clone(&source), self.customers.system.format());
+            let mapped = Arc::clone(&source);
+            let format = self.customers.system.format();
             let map = self.aside(move || Batch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX, format));
             let mut batch = map.await.map_err(WebhookError::NotYet)?;
             let large = u32::try_from(batch.weight.saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
@@ -72,7 +73,8 @@ impl Sources {
     }
 
     fn note(&self, source: &Source, batch: &Batch) -> WebhookReceipt {
-        let (counts, leftovers) = (batch.counts(), batch.leftovers(self.customers.clock.wall_now(), false));
+        let counts = batch.counts();
+        let leftovers = batch.leftovers(self.customers.clock.wall_now(), false);
         let set_aside = leftovers.iter().filter(|leftover| leftover.kind == LeftoverKind::SetAside);
         let set_aside = set_aside.map(|leftover| leftover.reason.clone()).collect();
         self.metrics.sources.count(&source.id, counts, 0);

@@ -95,7 +95,10 @@ fn scan(
     candidate: Option<&Engagement>,
     calendar: &Calendar,
 ) -> Result<pb::EngagementCounts, ReadError> {
-    let (mut all, mut earlier, mut test, mut recipients) = (Counts::default(), Counts::default(), Test::default(), 0);
+    let mut all = Counts::default();
+    let mut earlier = Counts::default();
+    let mut test = Test::default();
+    let mut recipients = 0;
     let sent_by = saturating_add(calendar.now, -SETTLED_AFTER);
     for customer in CustomerScan::new(records, None, Detail::History) {
         let customer = customer?;
@@ -131,7 +134,8 @@ fn sum(parts: Vec<pb::EngagementCounts>) -> pb::EngagementCounts {
     let mut sum = pb::EngagementCounts::default();
     for part in parts {
         for (sum, more) in [(&mut sum.all, part.all), (&mut sum.earlier, part.earlier)] {
-            let (sum, more) = (sum.get_or_insert_default(), more.unwrap_or_default());
+            let sum = sum.get_or_insert_default();
+            let more = more.unwrap_or_default();
             add(&mut sum.hours, more.hours);
             for (sum, more) in [(&mut sum.sent, more.sent), (&mut sum.interacted, more.interacted)] {
                 for (channel, count) in more {

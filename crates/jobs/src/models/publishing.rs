@@ -47,7 +47,8 @@ impl Models {
         if model.is_automatic() && doubt.is_none() {
             return Ok(self.publish_fit(&fit, Actor::component("standing approval (approve: automatic)")).await?);
         }
-        let (number, proposal) = (fit.number, self.propose_fit(model, &fit).await?);
+        let number = fit.number;
+        let proposal = self.propose_fit(model, &fit).await?;
         let doubt = doubt.map(|doubt| format!("{doubt}, and ")).unwrap_or_default();
         let detail = format!("fit {number} {doubt}waits for approval as proposal {proposal}");
         Ok(pb::FitModelResponse { result: "proposed".to_owned(), detail, number, proposal })
@@ -113,7 +114,8 @@ impl Models {
             Learner::Recommender(_) => Some(format!("Recommender/{}", model.id)),
         };
         let (title, reason) = describe(model, fit);
-        let (kind, subject) = (FIT.to_owned(), model.id.to_string());
+        let kind = FIT.to_owned();
+        let subject = model.id.to_string();
         let proposal = pb::Proposal {
             title,
             author: LEARNING.to_owned(),
@@ -187,8 +189,8 @@ fn describe(model: &Model<'_>, fit: &Fit) -> (String, String) {
         );
         return ("Use everybody's hours and channels for each customer".to_owned(), reason);
     };
-    let (split, mut lines) =
-        (adaptive.split, vec![format!("Learned from {}.", counted(fit.observations, "participant"))]);
+    let split = adaptive.split;
+    let mut lines = vec![format!("Learned from {}.", counted(fit.observations, "participant"))];
     let segments = split.learn().map_or(&[][..], |learn| &learn.by);
     for group in segments.iter().map(Some).chain([None]) {
         let weights =

@@ -35,8 +35,8 @@ impl Models {
         let sample = self.sample(&self.forwarder, deadline, &request).await?.baskets.into_iter();
         let baskets: Vec<_> =
             sample.map(|it| Basket { items: it.items, recent: it.recent as usize, newest: it.newest }).collect();
-        let (observations, found) =
-            (baskets.len() as u64, baskets.iter().filter(|basket| basket.items.len() > 1).count());
+        let observations = baskets.len() as u64;
+        let found = baskets.iter().filter(|basket| basket.items.len() > 1).count();
         if found < CUSTOMERS_MIN {
             return Ok(Fitted::TooLittleData(format!(
                 "it needs {CUSTOMERS_MIN} customers with two or more items, but {observations} have any, and {found} have two"

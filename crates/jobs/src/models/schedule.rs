@@ -88,7 +88,8 @@ impl Models {
         else {
             return Ok(());
         };
-        let (fits, proposals) = (self.store().fits(id.as_str(), 1).await?, self.store().proposals().await?);
+        let fits = self.store().fits(id.as_str(), 1).await?;
+        let proposals = self.store().proposals().await?;
         let proposed = proposals_of(&model, &proposals);
         let made = proposed.iter().filter_map(|proposal| instant::from_pb(proposal.create_time?).ok());
         let last = fits.iter().map(|(view, _)| view.published_at).chain(made).chain(attempts.get(id).copied()).max();

@@ -44,7 +44,8 @@ impl Models {
         model: &Model<'_>,
         prediction: &Prediction,
     ) -> Result<Fitted, Failure> {
-        let (id, digest) = (model.id.to_string(), prediction.digest.clone());
+        let id = model.id.to_string();
+        let digest = prediction.digest.clone();
         let request = pb::CountSignalsRequest { workspace: 0, id, digest };
         let pb::SignalCounts { patterns: counted, history_days } =
             self.count_patterns(&self.forwarder, deadline, &request).await?;
@@ -56,8 +57,8 @@ impl Models {
         };
         let patterns: Vec<_> = counted.into_iter().map(pattern).collect();
         let (customers, outcomes) = score::totals(&patterns);
-        let (rule, previous) =
-            (Arc::clone(&model.definitions.scores[model.id.as_str()].rule), prediction.points(model.fit()).cloned());
+        let rule = Arc::clone(&model.definitions.scores[model.id.as_str()].rule);
+        let previous = prediction.points(model.fit()).cloned();
         let learn = move || {
             let names: Vec<_> = rule.signals.iter().map(|signal| signal.name.as_str()).collect();
             score::learn(&patterns, &names, &request.digest, previous.as_ref())
@@ -121,7 +122,8 @@ impl Models {
                     oldest = customer.history().all().map(|event| event.occurred_at).fold(oldest, Ord::min);
                     let is_test = HashVersion::V2.place("score test", customer.id().as_str()) < TEST_SHARE;
                     let (customers, outcomes) = counts.entry((signals, is_test)).or_default();
-                    (*customers, *outcomes) = (*customers + 1, *outcomes + u64::from(came_true));
+                    *customers = *customers + 1;
+                    *outcomes = *outcomes + u64::from(came_true);
                 }
                 if counts.len() >= most {
                     break;
@@ -134,10 +136,12 @@ impl Models {
 }
 
 fn sum(parts: Vec<pb::SignalCounts>) -> pb::SignalCounts {
-    let (mut counts, history_days) = (Counts::new(), parts.iter().map(|part| part.history_days).max());
+    let mut counts = Counts::new();
+    let history_days = parts.iter().map(|part| part.history_days).max();
     for part in parts.into_iter().flat_map(|part| part.patterns) {
         let (customers, outcomes) = counts.entry((part.signals, part.is_test)).or_default();
-        (*customers, *outcomes) = (*customers + part.customers, *outcomes + part.outcomes);
+        *customers = *customers + part.customers;
+        *outcomes = *outcomes + part.outcomes;
     }
     to_pb(counts, history_days.unwrap_or(0))
 }

@@ -79,7 +79,8 @@ impl Models {
             ..model.next_fit()
         };
         let differs = |group: Option<&SegmentId>| {
-            let (before, after) = (split.weights(current, group), split.weights(Some(&fit), group));
+            let before = split.weights(current, group);
+            let after = split.weights(Some(&fit), group);
             before.into_iter().zip(after).any(|(before, after)| (before - after).abs() >= CHANGE_MIN)
         };
         let is_different = learn.by.iter().map(Some).chain([None]).any(differs);
@@ -89,15 +90,16 @@ impl Models {
     /// Stops the variants that exceed a guardrail, except the last one, and leaves a note for the journey's owner.
     pub async fn guard(&self, deadline: Deadline, model: &Model<'_>) -> Result<(), Failure> {
         let Some(adaptive) = model.split().filter(|it| !it.adaptation.guardrails.is_empty()) else { return Ok(()) };
-        let (split, current) = (adaptive.split, adaptive.split.fit(model.definitions));
+        let split = adaptive.split;
+        let current = adaptive.split.fit(model.definitions);
         let by = vec![pb::Dimension::Variant.into()];
         let request =
             pb::StatsRequest { journey: adaptive.journey.id.to_string(), days: GUARDED_DAYS, by, ..Default::default() };
         let mut exceeded = exceeded(&self.backend.stats(deadline, &request).await?.rows, adaptive);
         let mut stopped: Vec<Stop> = split.stops(current).into_iter().cloned().collect();
         exceeded.retain(|stop| stopped.iter().all(|known| known.variant != stop.variant));
-        let (before, proposals) =
-            (stopped.len(), if exceeded.is_empty() { Vec::new() } else { self.store().proposals().await? });
+        let before = stopped.len();
+        let proposals = if exceeded.is_empty() { Vec::new() } else { self.store().proposals().await? };
         for stop in exceeded {
             // A variant without weight was retired, and must not get the others' customers.
             let mut others = split.variants.iter().filter(|it| it.weight > 0.0 && it.id != stop.variant);
@@ -115,7 +117,8 @@ impl Models {
             stopped.extend((!is_last).then_some(stop));
         }
         if stopped.len() > before {
-            let (mut fit, next) = (current.cloned().unwrap_or_else(|| model.next_fit()), model.next_fit());
+            let mut fit = current.cloned().unwrap_or_else(|| model.next_fit());
+            let next = model.next_fit();
             let weights = fit.split.take().map(|known| known.weights).unwrap_or_default();
             let split = Some(SplitFit { seed: split.seed.clone(), weights, stopped });
             self.publish_fit(
@@ -185,7 +188,8 @@ fn note(
     stop: &Stop,
     is_last: bool,
 ) -> pb::Proposal {
-    let (variant, id) = (&stop.variant, &journey.id);
+    let variant = &stop.variant;
+    let id = &journey.id;
     let (title, consequence) = if is_last {
         (
             format!("The last variant of {id}, {variant}, exceeds a guardrail"),

@@ -137,7 +137,8 @@ fn adapted_periods(
 pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &Participants) -> pb::Experiment {
     let arms = vec![(HELD_OUT.to_owned(), trial.share), (String::new(), 1.0 - trial.share)];
     let stratum = Stratum { arms, has_value: trial.value.is_some(), places: vec![(DefinitionsVersion(0), None)] };
-    let (design, figures) = (trial.design(), participants.all.values().flat_map(Counts::keys));
+    let design = trial.design();
+    let figures = participants.all.values().flat_map(Counts::keys);
     let is_current =
         |it: &&Arc<Weighting>| matches!(&***it, Weighting::Trial { design: known, .. } if *known == design);
     let weightings: BTreeSet<_> = figures.filter_map(|figure| figure.weighting.as_ref()).filter(is_current).collect();
@@ -214,8 +215,12 @@ pub fn total(experiment: &mut pb::Experiment) {
                 .map(arm_from_pb)
                 .fold(Arm::default(), Arm::plus)
         };
-        let (all, open) = (sum(|period| &period.arms), sum(|period| &period.open));
-        (arm.units, arm.goals, arm.value, arm.open_units) = (all.units, all.goals, all.value, open.units);
+        let all = sum(|period| &period.arms);
+        let open = sum(|period| &period.open);
+        arm.units = all.units;
+        arm.goals = all.goals;
+        arm.value = all.value;
+        arm.open_units = open.units;
     }
 }
 

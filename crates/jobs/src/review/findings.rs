@@ -168,7 +168,8 @@ impl JourneyResults {
         }
         let running: Vec<_> = others.iter().filter(|arm| verdict_name(arm) != "stopped" && arm.share > 0.0).collect();
         let better = running.iter().copied().filter(|arm| verdict_name(arm) == "better");
-        let (id, name) = (self.id(), &experiment.name);
+        let id = self.id();
+        let name = &experiment.name;
         let (winner, kept, reason) = if let Some(best) =
             better.max_by(|one, other| verdict_lift(one).total_cmp(&verdict_lift(other)))
         {
@@ -202,7 +203,8 @@ impl JourneyResults {
     }
 
     fn poor_segment(&self, experiment: &pb::Experiment) -> Option<Finding> {
-        let (id, segment) = (self.id(), &experiment.segment);
+        let id = self.id();
+        let segment = &experiment.segment;
         let entered = losing_side(experiment)
             .filter(|_| !segment.is_empty() && !changes::excludes(&self.document.text, segment))?;
         let reason = format!(
@@ -250,18 +252,21 @@ impl JourneyResults {
 
     /// If its budget is used up and it pays off: a fifth of the budget of the journey that surely returns least.
     fn more_budget(&self, journeys: &[Self]) -> Option<Finding> {
-        let (budget, used) = (self.journey.budget?, self.budget.as_ref()?);
+        let budget = self.journey.budget?;
+        let used = self.budget.as_ref()?;
         let is_used_up = used.waiting > 0 || used.used + self.cost() / self.ever.sent.max(1) as f64 > used.amount;
         let (least, _) = self.returns().filter(|(least, _)| is_used_up && *least > 1.0)?;
         let donors = journeys.iter().filter_map(|other| {
-            let (theirs, (_, most)) = (other.journey.budget?, other.returns()?);
+            let theirs = other.journey.budget?;
+            let (_, most) = other.returns()?;
             (theirs.per == budget.per && most < least).then_some((other, theirs.amount, most))
         });
         let (donor, amount, most) = donors.min_by(|one, other| one.2.total_cmp(&other.2))?;
         // What a budget without periods has spent does not come back.
         let spent = Money::of(donor.budget.as_ref()?.used).filter(|_| budget.per.is_none()).unwrap_or(Money::ZERO);
         let moved = Some(Money(amount.0 / 5).min(amount.minus(spent))).filter(|moved| *moved > Money::ZERO)?;
-        let (id, from) = (self.id(), donor.id());
+        let id = self.id();
+        let from = donor.id();
         let reason = format!(
             "The budget of {id} is used up. For each 1.00 that it costs, it causes at least {least:.2}, and {from} at most {most:.2}."
         );

@@ -87,7 +87,8 @@ impl Pass<'_> {
 
     /// How many members one request adds, and how many it removes. Fails if the provider cannot have this list.
     fn batch_sizes(&self) -> Result<[usize; 2], String> {
-        let (ExternalList { provider, key, .. }, providers) = (self.target(), &self.service.providers);
+        let ExternalList { provider, key, .. } = self.target();
+        let providers = &self.service.providers;
         let Some(configured) = providers.courier.provider(provider) else {
             return Err(format!(
                 "provider `{provider}` is not configured: add it to `delivery.providers` on every node"

@@ -10,7 +10,8 @@ use crate::binding::Binding;
 /// What follows from a date, as `offset time`, each `-` if there is none.
 fn due(yearly: bool, words: &str) -> DueDate {
     let (offset, time) = words.split_once(' ').unwrap();
-    let (offset, time) = (offset.parse().ok(), time.parse().ok());
+    let offset = offset.parse().ok();
+    let time = time.parse().ok();
     DueDate { date: Binding::Literal(Value::Null), yearly, offset, time }
 }
 
@@ -48,9 +49,11 @@ fn a_yearly_date_is_the_next_one() {
 
 #[test]
 fn each_date_on_the_clock_is_served_once() {
-    let (berlin, tokyo) = ("Europe/Berlin", "Asia/Tokyo");
+    let berlin = "Europe/Berlin";
+    let tokyo = "Asia/Tokyo";
     let next = |due: &DueDate, date: &str, served: &str, zone: &str| {
-        let (served, zone): (DateTime, _) = (served.parse().unwrap(), baton_model::time::zone(zone).unwrap());
+        let served: DateTime = served.parse().unwrap();
+        let zone = baton_model::time::zone(zone).unwrap();
         due.next_unserved(&Value::from(date), served, Timestamp::MIN, &zone).map(|next| next.to_string())
     };
     let morning = due(true, "- 09:00");

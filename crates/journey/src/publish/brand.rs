@@ -25,7 +25,8 @@ const URL_BYTES_MAX: usize = 64 * 1024;
 /// The brand, if the document is one.
 pub(crate) fn compile(document: &Document, faults: &mut Faults) -> Option<Brand> {
     let Body::Brand(body) = &document.body else { return None };
-    let (reporter, field) = (&mut reporter(document, faults), |name| Path::root().field(name));
+    let reporter = &mut reporter(document, faults);
+    let field = |name| Path::root().field(name);
     if body.id != ID {
         reporter.add(&field("id"), format!("a cluster has only one brand: write `id: {ID}`"));
     }

@@ -21,7 +21,8 @@ pub fn broadcast_warnings(
     next: &Definitions,
     now: Timestamp,
 ) -> Vec<DocumentError> {
-    let (mut warnings, path) = (Faults::default(), Path::root().join("entry.schedule.at"));
+    let mut warnings = Faults::default();
+    let path = Path::root().join("entry.schedule.at");
     for document in submitted.iter().filter(|document| document.kind == Kind::Journey) {
         let Some(journey) = next.journeys.get(document.id.as_str()) else { continue };
         let Some(broadcast) = journey.entry.broadcast() else { continue };

@@ -50,6 +50,7 @@ fn service(
             format!("invalid timeout: expected a positive duration of at most {TIMEOUT_MAX:?}"),
         );
     }
-    let (providers, cache) = (provider.iter().cloned().collect(), cache.as_ref().map_or(CACHE, length));
+    let providers = provider.iter().cloned().collect();
+    let cache = cache.as_ref().map_or(CACHE, length);
     Service { url: url.clone(), providers, cache, timeout }
 }

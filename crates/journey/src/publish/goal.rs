@@ -85,7 +85,8 @@ fn check_status(status: MessageStatus, step: Option<&StepId>, path: &Path, cx: &
 
 /// The hold-out, whose share is 0 if the journey has none.
 pub(super) fn holdout(journey: &JourneyDocument, cx: &mut CompileContext<'_>) -> Holdout {
-    let (HoldoutDocument { share, experiment, seed }, path) = (journey.holdout.clone(), Path::root().field("holdout"));
+    let HoldoutDocument { share, experiment, seed } = journey.holdout.clone();
+    let path = Path::root().field("holdout");
     cx.reporter.require(Format::TRIALS, &path, &["experiment", "seed"]);
     if !(0.0..=1.0).contains(&share) {
         cx.fault(&path.field("share"), format!("invalid share `{share}`: expected a number from 0 to 1, such as 0.05"));

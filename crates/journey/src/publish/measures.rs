@@ -81,7 +81,8 @@ fn measure(
 
 /// Each field has the others that it needs.
 fn check_fields(body: &MeasureDocument, reporter: &mut Reporter<'_>) {
-    let (since, value) = (body.since.is_some(), body.value.is_some());
+    let since = body.since.is_some();
+    let value = body.value.is_some();
     let needs = [
         ("since_where", body.since_where.is_some(), "`since`", since),
         ("at_least", body.at_least.is_some(), "`since`", since),

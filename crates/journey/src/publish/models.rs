@@ -75,7 +75,8 @@ pub(super) fn schedule(learn: Option<&FitScheduleDocument>, reporter: &mut Repor
 }
 
 fn classifier(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Classifier {
-    let (root, id) = (Path::root(), body.id.as_str());
+    let root = Path::root();
+    let id = body.id.as_str();
     if !id.starts_with(|first: char| first.is_ascii_alphabetic())
         || !id.chars().all(|one| one.is_ascii_alphanumeric() || one == '_')
     {
@@ -108,8 +109,8 @@ fn classifier(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Classif
     }
     let mut phrases = BTreeMap::new();
     for (name, label) in &body.labels {
-        let (path, all): (_, Vec<_>) =
-            (root.field("labels").field(name), label.words.iter().map(|it| words(it)).collect());
+        let path = root.field("labels").field(name);
+        let all: Vec<_> = label.words.iter().map(|it| words(it)).collect();
         if let Err(message) = check_label(name) {
             reporter.add(&path, message);
         }
@@ -166,7 +167,8 @@ fn recommender(
     catalogs: &BTreeMap<CatalogId, Catalog>,
     reporter: &mut Reporter<'_>,
 ) -> Recommender {
-    let (root, mut sources) = (Path::root(), Vec::new());
+    let root = Path::root();
+    let mut sources = Vec::new();
 
     reporter.document(
         &root.field("catalog"),
@@ -193,6 +195,7 @@ fn recommender(
         reporter.add(&root.field("where"), error.message.clone());
     }
     let (every, is_automatic) = schedule(body.learn.as_ref(), reporter);
-    let (catalog, fallback) = (body.catalog.clone(), body.fallback.clone());
+    let catalog = body.catalog.clone();
+    let fallback = body.fallback.clone();
     Recommender { catalog, sources, filter: filter.unwrap_or_default(), fallback, every, is_automatic }
 }

@@ -74,7 +74,8 @@ fn prediction(
     signals: &[Signal],
     reporter: &mut Reporter<'_>,
 ) -> Option<Prediction> {
-    let (root, (every, is_automatic)) = (Path::root(), models::schedule(body.learn.as_ref(), reporter));
+    let root = Path::root();
+    let (every, is_automatic) = models::schedule(body.learn.as_ref(), reporter);
     if !within.is_positive() {
         reporter.add(&root.join("predicts.within"), "expected a positive duration, such as `90d`");
     }
@@ -102,10 +103,13 @@ fn prediction(
 }
 
 fn signals(body: &ScoreDocument, names: &Names<'_>, reporter: &mut Reporter<'_>) -> Vec<Signal> {
-    let (list, is_learned, mut all) = (Path::root().field("signals"), body.predicts.is_some(), Vec::<Signal>::new());
+    let list = Path::root().field("signals");
+    let is_learned = body.predicts.is_some();
+    let mut all = Vec::<Signal>::new();
     let count: usize = body.signals.iter().map(|it| if it.history.is_some() { HISTORY.len() } else { 1 }).sum();
     if !(1..=baton_rules::Score::SIGNALS_MAX).contains(&count) {
-        let (most, each) = (baton_rules::Score::SIGNALS_MAX, HISTORY.len());
+        let most = baton_rules::Score::SIGNALS_MAX;
+        let each = HISTORY.len();
         reporter.add(&list, format!("expected 1 to {most} rules, found {count} (each `history` counts as {each})"));
         return all;
     }

@@ -30,7 +30,8 @@ pub(super) fn compile(
 ) {
     for document in documents {
         let Body::Sync(body) = &document.body else { continue };
-        let (mut reporter, root) = (reporter(document, faults), Path::root());
+        let mut reporter = reporter(document, faults);
+        let root = Path::root();
         check_names(body, names, &mut reporter);
         reporter.require(Format::FEED, &root, &["brake"]);
         let sync = ListSync {
@@ -59,7 +60,8 @@ pub(super) fn compile(
 }
 
 fn check_names(body: &SyncDocument, names: &Names<'_>, reporter: &mut Reporter<'_>) {
-    let (root, purposes) = (Path::root(), &names.taxonomy.purposes);
+    let root = Path::root();
+    let purposes = &names.taxonomy.purposes;
     if !body.id.as_str().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
         reporter.add(&root.field("id"), "the id appears in metrics: use only letters, digits, `-` and `_`");
     }
@@ -103,7 +105,8 @@ fn target(body: &SyncDocument, reporter: &mut Reporter<'_>) -> ExternalList {
 }
 
 fn fields(body: &SyncDocument, reporter: &mut Reporter<'_>) -> Vec<(String, Formula)> {
-    let (path, mut compiled) = (Path::root().field("fields"), Vec::new());
+    let path = Path::root().field("fields");
+    let mut compiled = Vec::new();
     if body.fields.len() > FIELDS_MAX {
         reporter.add(&path, format!("expected at most {FIELDS_MAX} fields"));
     }

@@ -20,11 +20,14 @@ pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, faults: &
             Body::Topic(topic) => {
                 reporter.require(Format::TOPIC_TEXTS, &root, &["name", "description"]);
                 reporter.require(Format::RECIPIENT_PAGES, &root, &["languages", "hidden"]);
-                let (id, default, channels) = (topic.id.clone(), topic.default.into(), topic.channels.clone());
+                let id = topic.id.clone();
+                let default = topic.default.into();
+                let channels = topic.channels.clone();
                 taxonomy.topics.insert(topic.id.clone(), Topic { id, default, channels });
             }
             Body::Purpose(purpose) => {
-                let (id, legal_basis) = (purpose.id.clone(), purpose.legal_basis.clone());
+                let id = purpose.id.clone();
+                let legal_basis = purpose.legal_basis.clone();
                 taxonomy.purposes.insert(purpose.id.clone(), Purpose { id, legal_basis });
             }
             Body::Channel(channel) => {

@@ -70,7 +70,9 @@ pub(crate) fn compile(
         let texts = Arc::new(texts);
         let languages = Arc::new(languages(body, &set.brand, &mut reporter));
         check_email(&texts.email, &mut reporter);
-        let (id, variables, tracking) = (body.id.clone(), Arc::new(variables), body.track.clone());
+        let id = body.id.clone();
+        let variables = Arc::new(variables);
+        let tracking = body.track.clone();
         templates.insert(id.clone(), Template { id, texts, languages, variables, tracking });
     }
     templates
@@ -155,7 +157,8 @@ fn check_email(EmailOptions { cc, bcc, headers, attachments, utm }: &EmailOption
         }
     }
     for name in headers.keys() {
-        let (lower, path) = (name.to_ascii_lowercase(), Path::root().field("headers").field(name));
+        let lower = name.to_ascii_lowercase();
+        let path = Path::root().field("headers").field(name);
         if !(1..=64).contains(&name.len())
             || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
         {

@@ -159,7 +159,8 @@ fn experiments_without_verdict(journey: &Journey, reporter: &mut Reporter<'_>) {
     }
     for (index, step) in journey.steps.iter().enumerate() {
         let StepKind::Split(split) = &step.kind else { continue };
-        let (path, name) = (Path::root().field("steps").item(index).field("split"), &split.experiment);
+        let path = Path::root().field("steps").item(index).field("split");
+        let name = &split.experiment;
         if journey.window().is_none() {
             reporter.add_coded(Code::Unmeasurable, &path, no_window(&format!("the experiment `{name}`")));
         } else if split.has_shared_units() {

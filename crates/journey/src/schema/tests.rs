@@ -20,7 +20,8 @@ fn repository(path: &str) -> PathBuf {
 
 /// A function that checks a document against the schema of `kinds`.
 fn validator(kinds: &[Kind]) -> impl Fn(&Value) -> Result<(), String> + use<> {
-    let (mut compiler, mut schemas) = (boon::Compiler::new(), boon::Schemas::new());
+    let mut compiler = boon::Compiler::new();
+    let mut schemas = boon::Schemas::new();
     compiler.add_resource("urn:baton:schema", serde_json::from_str(&json_schema(kinds)).unwrap()).unwrap();
     let index = compiler.compile("urn:baton:schema", &mut schemas).unwrap();
     move |document| schemas.validate(document, index).map_err(|error| format!("{error:#}"))
@@ -48,7 +49,8 @@ fn corpus() -> Vec<(String, Kind, Value)> {
         let paths: BTreeSet<_> =
             fs::read_dir(repository(directory)).unwrap().map(|file| file.unwrap().path()).collect();
         for path in paths.iter().filter(|path| path.extension().is_some_and(|end| end == "yaml" || end == "txt")) {
-            let (name, text) = (path.display().to_string(), fs::read_to_string(path).unwrap());
+            let name = path.display().to_string();
+            let text = fs::read_to_string(path).unwrap();
             // In a scenario, the documents come before a line of equals signs.
             let text = text.split("\n====").next().unwrap();
             let documents = parse(&Source::new(&name, text)).unwrap();
@@ -74,7 +76,8 @@ fn the_generated_files_are_current() {
 
 #[test]
 fn the_examples_and_scenarios_are_valid() {
-    let (all, each) = (validator(&Kind::ALL), Kind::ALL.map(|kind| (kind, validator(&[kind]))));
+    let all = validator(&Kind::ALL);
+    let each = Kind::ALL.map(|kind| (kind, validator(&[kind])));
     for (file, kind, document) in corpus() {
         assert_eq!(all(&document), Ok(()), "{file}");
         for (only, validate) in &each {
@@ -97,7 +100,9 @@ fn maps(value: &Value, pointer: &str) -> Vec<String> {
 
 #[test]
 fn the_schema_and_the_parser_agree_on_missing_unknown_and_mistyped_fields() {
-    let (validate, mut seen, mut disagreements) = (validator(&Kind::ALL), BTreeSet::new(), Vec::new());
+    let validate = validator(&Kind::ALL);
+    let mut seen = BTreeSet::new();
+    let mut disagreements = Vec::new();
     for (_, kind, document) in corpus() {
         for pointer in maps(&document, "") {
             let fields = document.pointer(&pointer).unwrap().as_object().unwrap().keys().map(String::as_str);

@@ -24,7 +24,9 @@ pub fn read<'de, T: de::Deserialize<'de>>(node: &'de Node) -> Result<T, ReadErro
 /// Reads a typed value from a map, or says what is wrong with each of its fields: a field with an error is taken out, and
 /// the rest is read again.
 pub fn read_fields<T: de::DeserializeOwned>(map: &Node) -> Result<T, Vec<ReadError>> {
-    let (mut map, mut out, mut errors) = (map.clone(), Vec::new(), Vec::new());
+    let mut map = map.clone();
+    let mut out = Vec::new();
+    let mut errors = Vec::new();
     loop {
         let error = match read(&map) {
             Ok(value) if errors.is_empty() => return Ok(value),

@@ -62,7 +62,8 @@ pub fn set(text: &str, path: &Path, value: &Value) -> Result<String, NotEditable
 pub fn insert(text: &str, path: &Path, value: &Value) -> Result<String, NotEditable> {
     edit(text, path, |editor, tree, parts| {
         let (Part::Item(index), above) = parts.split_last()? else { return None };
-        let (entry, list) = (editor.entry(above)?, at(tree, above)?);
+        let entry = editor.entry(above)?;
+        let list = at(tree, above)?;
         list.as_array_mut().filter(|items| *index <= items.len())?.insert(*index, value.clone());
         if entry.children.is_empty() { editor.replace(entry, list) } else { editor.add(entry, *index, None, value) }
     })
@@ -72,7 +73,8 @@ pub fn insert(text: &str, path: &Path, value: &Value) -> Result<String, NotEdita
 pub fn remove(text: &str, path: &Path) -> Result<String, NotEditable> {
     edit(text, path, |editor, tree, parts| {
         let (last, above) = parts.split_last()?;
-        let (parent, rest) = (editor.entry(above)?, at(tree, above)?);
+        let parent = editor.entry(above)?;
+        let rest = at(tree, above)?;
         let index = parent.position(*last)?;
         match last {
             Part::Field(name) => rest.as_object_mut()?.remove(*name)?,
@@ -86,7 +88,8 @@ pub fn remove(text: &str, path: &Path) -> Result<String, NotEditable> {
 pub fn rename(text: &str, path: &Path, name: &str) -> Result<String, NotEditable> {
     edit(text, path, |editor, tree, parts| {
         let (Part::Field(old), above) = parts.split_last()? else { return None };
-        let (entry, fields) = (editor.entry(parts)?, at(tree, above)?.as_object_mut()?);
+        let entry = editor.entry(parts)?;
+        let fields = at(tree, above)?.as_object_mut()?;
         let value = fields.remove(*old)?;
         fields.insert(name.to_owned(), value);
         editor.splice(entry.start..entry.marker_end, &format!("{}:", editor.style(true).inline(&name.into())))
@@ -101,7 +104,8 @@ fn edit(
 ) -> Result<String, NotEditable> {
     let edited = || {
         let tree = yaml::parse(&Source::new("", text)).ok()?;
-        let (editor, mut intended) = (Editor { text, spans: Spans::of(text, &tree)? }, json(&tree));
+        let editor = Editor { text, spans: Spans::of(text, &tree)? };
+        let mut intended = json(&tree);
         let edited = change(&editor, &mut intended, &path.parts().collect::<Vec<_>>())?;
         (get(&edited, &Path::root())? == intended).then_some(edited)
     };
@@ -120,7 +124,8 @@ impl Editor<'_> {
 
     /// Replaces the value of an entry. Comments within the old value move above the entry.
     fn replace(&self, entry: &Entry, value: &Value) -> Option<String> {
-        let (indent, line) = (self.indent(entry.start), self.line_start(entry.start));
+        let indent = self.indent(entry.start);
+        let line = self.line_start(entry.start);
         let gap = self.text.get(entry.marker_end..entry.value.start)?;
         let keeps_gap = !gap.contains('\n') && !entry.value.is_empty();
         let mut spelled = self.style(entry.in_flow).after_marker(value, &indent, entry.name.is_none());
@@ -139,7 +144,8 @@ impl Editor<'_> {
     /// Adds a field or an item to a collection that is not empty.
     fn add(&self, parent: &Entry, index: usize, name: Option<&str>, value: &Value) -> Option<String> {
         let neighbour = parent.children.get(index).or(parent.children.last())?;
-        let (indent, in_flow) = (self.indent(neighbour.start), neighbour.in_flow);
+        let indent = self.indent(neighbour.start);
+        let in_flow = neighbour.in_flow;
         let marker = match name {
             Some(name) => self.style(true).inline(&name.into()) + ":",
             None if in_flow => String::new(),

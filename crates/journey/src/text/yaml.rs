@@ -33,13 +33,17 @@ pub struct SyntaxError {
 pub fn cut(source: &Source) -> Vec<Source> {
     let text = source.text.strip_prefix('\u{feff}').unwrap_or(&source.text);
     let mut documents = Vec::new();
-    let (mut start, mut start_line, mut end) = (0, source.first_line, 0);
+    let mut start = 0;
+    let mut start_line = source.first_line;
+    let mut end = 0;
     for (line, line_number) in text.split_inclusive('\n').zip(source.first_line..) {
-        let (opens, closes) = (is_marker(line, "---"), is_marker(line, "..."));
+        let opens = is_marker(line, "---");
+        let closes = is_marker(line, "...");
         if opens || closes {
             documents.push(part(source, start_line, &text[start..end]));
             let skipped = u32::from(closes);
-            (start, start_line) = (end + if closes { line.len() } else { 0 }, line_number + skipped);
+            start = end + if closes { line.len() } else { 0 };
+            start_line = line_number + skipped;
         }
         end += line.len();
     }
@@ -142,7 +146,8 @@ fn spelled(document: &Source, at: Location) -> &str {
 
 fn byte_range(at: Location) -> Option<Range<usize>> {
     let span = at.span();
-    let (start, length) = (usize::try_from(span.byte_offset()?).ok()?, usize::try_from(span.byte_len()?).ok()?);
+    let start = usize::try_from(span.byte_offset()?).ok()?;
+    let length = usize::try_from(span.byte_len()?).ok()?;
     Some(start..start.saturating_add(length))
 }
 

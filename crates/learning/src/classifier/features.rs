@@ -30,7 +30,8 @@ pub(super) struct Vocabulary {
 
 /// The words of a text in lower case. `!`, `?` and symbols such as emoji are words, too.
 pub fn words(text: &str) -> Vec<String> {
-    let (mut words, mut word) = (Vec::new(), String::new());
+    let mut words = Vec::new();
+    let mut word = String::new();
     let chars = text.chars().take(CHARS_MAX).flat_map(char::to_lowercase);
     for one in chars.map(|one| if one == '’' { '\'' } else { one }).chain([' ']) {
         if one.is_alphanumeric() || one == '\'' {
@@ -95,9 +96,11 @@ impl Vocabulary {
 
     /// The words and the runs of characters each have the length 1.
     pub(super) fn vector(&self, words: &[String]) -> Vector {
-        let (mut known, mut squares) = (Vec::new(), [0.0_f32; 2]);
+        let mut known = Vec::new();
+        let mut squares = [0.0_f32; 2];
         for (hash, count) in counts(words) {
-            let (feature, part) = (self.find(hash), hash as usize & 1);
+            let feature = self.find(hash);
+            let part = hash as usize & 1;
             let rarity = feature.map_or(self.unknown, |feature| self.rarities[feature as usize]);
             let value = (1.0 + (count as f32).ln()) * rarity;
             squares[part] += value * value;

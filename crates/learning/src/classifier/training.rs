@@ -58,7 +58,8 @@ pub fn train(mut examples: Vec<Example>, labelling: &Labelling) -> Result<(Class
             .map(|(_, case)| *case)
             .collect()
     };
-    let (training, test) = (part(false), part(true));
+    let training = part(false);
+    let test = part(true);
     let [low, high] = COSTS.map(|cost| {
         let mut tried = fit(&training, &counts, cost);
         let quality = judge(&mut tried, &test, labelling);
@@ -113,7 +114,8 @@ fn fit(cases: &[Case<'_>], counts: &BTreeMap<&str, u64>, cost: f32) -> Classifie
         order
     };
     let orders: Vec<_> = (0..PASSES_MAX).map(shuffled).collect();
-    let (mut weights, mut labels) = (vec![0; vocabulary.len() * counts.len()], Vec::new());
+    let mut weights = vec![0; vocabulary.len() * counts.len()];
+    let mut labels = Vec::new();
     for (index, (name, examples)) in counts.iter().enumerate() {
         let signs: Vec<_> = cases.iter().map(|(it, _)| if it.labels.contains(*name) { 1.0 } else { -1.0 }).collect();
         let (exact, bias) = solve(&vectors, &signs, &orders, vocabulary.len(), cost);
@@ -128,8 +130,10 @@ fn fit(cases: &[Case<'_>], counts: &BTreeMap<&str, u64>, cost: f32) -> Classifie
 
 /// The weights and the bias that separate the vectors by their signs. Each of the `orders` is one pass.
 fn solve(vectors: &[Vector], signs: &[f32], orders: &[Vec<usize>], features: usize, cost: f32) -> (Vec<f32>, f32) {
-    let (mut weights, mut bias, mut duals, ridge) =
-        (vec![0.0; features], 0.0, vec![0.0_f32; vectors.len()], 0.5 / cost);
+    let mut weights = vec![0.0; features];
+    let mut bias = 0.0;
+    let mut duals = vec![0.0_f32; vectors.len()];
+    let ridge = 0.5 / cost;
     for order in orders {
         let mut largest = 0.0_f32;
         for &case in order {
@@ -172,10 +176,11 @@ fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Ve
         let truth = || test.iter().map(|(example, _)| example.labels.contains(&label.name));
         let with = truth().filter(|is_true| *is_true).count();
         let cases: Vec<_> = margins.iter().map(|all| all[index]).zip(truth()).collect();
-        let (threshold, own) = (best_threshold(cases.iter()), held_out_f1(&cases));
+        let threshold = best_threshold(cases.iter());
+        let own = held_out_f1(&cases);
         let listed: Vec<_> = truth().zip(&by_phrases).filter(|(_, given)| given.contains(&label.name)).collect();
-        let (of_list, of_all) =
-            (f1(listed.iter().filter(|(is_true, _)| *is_true).count(), with, listed.len()), f1(with, with, test.len()));
+        let of_list = f1(listed.iter().filter(|(is_true, _)| *is_true).count(), with, listed.len());
+        let of_all = f1(with, with, test.len());
         let (baseline, method) =
             if of_list > of_all { (of_list, "the word list") } else { (of_all, "labelling every text") };
         by_label.push(quality(format!("F1 of {}", label.name), [own, baseline], method));
@@ -236,7 +241,8 @@ fn choose_floors(tried: &mut Classifier, test: &[Case<'_>], margins: &[Vec<f32>]
 /// The margin above which labelling is worth most, and that worth. `worth` gets the sum of the gains above a cut, and their number.
 fn best_cut(mut cases: Vec<(f32, i64)>, worth: impl Fn(i64, usize) -> f64) -> (f32, f64) {
     cases.sort_by(|one, other| other.0.total_cmp(&one.0));
-    let (mut best, mut sum) = ((cases.first().map_or(0.0, |(margin, _)| margin.max(0.0)), worth(0, 0)), 0);
+    let mut best = (cases.first().map_or(0.0, |(margin, _)| margin.max(0.0)), worth(0, 0));
+    let mut sum = 0;
     for (place, (margin, gain)) in cases.iter().enumerate() {
         sum += gain;
         let next = cases.get(place + 1).map_or(margin - 0.01, |(next, _)| *next);

@@ -35,7 +35,8 @@ pub(super) fn weights(patterns: &[Pattern], signals: usize) -> Vec<f64> {
 
 /// The rows of the negative Hessian of the penalised log likelihood, each followed by its entry of the gradient.
 fn equations(patterns: &[Pattern], weights: &[f64]) -> Vec<Vec<f64>> {
-    let (size, intercept) = (weights.len(), weights.len() - 1);
+    let size = weights.len();
+    let intercept = weights.len() - 1;
     let mut rows = vec![vec![0.0; size + 1]; size];
     for (index, row) in rows.iter_mut().enumerate() {
         row[index] = if index == intercept { INTERCEPT_PENALTY } else { PENALTY };

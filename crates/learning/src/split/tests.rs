@@ -36,8 +36,8 @@ fn silence_wins_if_the_message_costs_more_than_it_earns() {
 
 #[test]
 fn a_good_season_does_not_favour_the_variant_that_had_most_of_it() {
-    let (winter, summer) =
-        (period([(1_000, 100, 0.0); 3]), period([(9_000, 2_700, 0.0), (500, 150, 0.0), (500, 150, 0.0)]));
+    let winter = period([(1_000, 100, 0.0); 3]);
+    let summer = period([(9_000, 2_700, 0.0), (500, 150, 0.0), (500, 150, 0.0)]);
     let learned = learn(&[&winter, &summer], &VARIANTS, 0.05, None).unwrap();
     assert!(learned.iter().all(|one| (one.outcome - 0.2538).abs() < 1e-3 && one.weight > 2_500), "{learned:?}");
 }
@@ -57,7 +57,8 @@ fn too_little_data_gives_no_weights() {
 
 #[test]
 fn the_quality_compares_what_happened_with_the_fixed_weights() {
-    let (learned, incomplete) = (period([(100, 10, 0.0), (800, 160, 0.0), (100, 10, 0.0)]), period([(0, 0, 0.0); 3]));
+    let learned = period([(100, 10, 0.0), (800, 160, 0.0), (100, 10, 0.0)]);
+    let incomplete = period([(0, 0, 0.0); 3]);
     let Quality { fit, baseline, cases, .. } = quality(&[&learned, &incomplete], &[0.5, 0.25, 0.25], "").unwrap();
     assert_eq!((to_parts(fit), to_parts(baseline), cases), (1_800, 1_250, 1_000));
 }

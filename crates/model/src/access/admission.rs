@@ -142,7 +142,8 @@ pub enum Refusal {
 impl Keyring {
     /// Decides about a call.
     pub fn admit(&self, attempt: &Attempt) -> Result<Principal, Refusal> {
-        let (need, is_closed) = (attempt.need, self.is_closed || attempt.is_closed);
+        let need = attempt.need;
+        let is_closed = self.is_closed || attempt.is_closed;
         let hash = match (attempt.transport, &attempt.key) {
             (Transport::Socket, _) => return Ok(Principal::Socket),
             _ if need == Need::Nothing => return Ok(Principal::Anonymous),

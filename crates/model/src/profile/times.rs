@@ -124,7 +124,8 @@ impl Profile {
     /// Takes over what was said of traits at one instant; null removes. What was said later stays.
     pub fn state_traits<'a>(&mut self, said: impl IntoIterator<Item = (&'a String, &'a Value)>, at: Timestamp) {
         let TraitTimes { most, others } = &self.trait_times;
-        let (most, mut others) = (*most, others.unpack());
+        let most = *most;
+        let mut others = others.unpack();
         for (name, value) in said {
             let known = others.get(name).copied().or(most.filter(|_| self.traits.contains_key(name)));
             if known.is_some_and(|known| at < known) {

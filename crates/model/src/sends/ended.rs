@@ -42,7 +42,9 @@ impl EndedSends {
     ///
     /// If the bytes are not those of sends by id, or refer to a kind that is not there.
     pub fn of_parts(kinds: Vec<Arc<SendKind>>, bytes: &[u8]) -> Result<Self, Malformed> {
-        let (mut input, mut len, mut before) = (Input::new(bytes), 0, None);
+        let mut input = Input::new(bytes);
+        let mut len = 0;
+        let mut before = None;
         while !input.rest().is_empty() {
             let id = Ended::take(&mut input)?.read(&kinds)?.id;
             if before.replace(id) >= Some(id) {
@@ -134,7 +136,8 @@ impl EndedSends {
     /// Adds a send or replaces the one of its id. Says no if it is not over.
     pub(super) fn insert(&mut self, send: &Send) -> bool {
         let Some(bytes) = self.encode(send) else { return false };
-        let (mut start, mut end) = (0, 0);
+        let mut start = 0;
+        let mut end = 0;
         for (until, known) in self.ended() {
             match known.id.cmp(&send.id) {
                 Ordering::Less => (start, end) = (until, until),
@@ -241,7 +244,8 @@ impl<'a> Ended<'a> {
         let mut bytes = Input::new(input.bytes(len)?);
         let id = SendId(bytes.array().map(u128::from_be_bytes)?);
         let enrolment = EnrolmentId(bytes.array().map(u128::from_be_bytes)?);
-        let (tag, at) = (bytes.byte()?, bytes.i64()?);
+        let tag = bytes.byte()?;
+        let at = bytes.i64()?;
         let says_where = tag & WENT_TO != 0;
         let went_to = says_where.then(|| bytes.array().map(u32::from_be_bytes).map(AddressHash)).transpose()?;
         Ok(Self { id, enrolment, tag: tag & !WENT_TO, at, went_to, rest: bytes.rest() })

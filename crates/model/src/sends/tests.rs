@@ -42,7 +42,8 @@ fn accepted(second: i64) -> SendState {
 
 /// One of each state.
 fn states() -> Vec<SendState> {
-    let (at, reason) = (at(-1), Reason::new(ReasonCode::Provider, "550 é"));
+    let at = at(-1);
+    let reason = Reason::new(ReasonCode::Provider, "550 é");
     vec![
         SendState::Deferred { wake: None, reason: reason.clone() },
         SendState::Released { at, epoch: Epoch(1) },

@@ -35,7 +35,8 @@ fn the_zone_without_calendar_gives_what_the_calendar_gives() {
         ["-009999-01-02T01:59:59Z", "1970-01-01T00:00:00.999Z", "2024-02-29T23:59:59.001Z", "9999-12-30T22:00:00Z"];
     for span in ["1h", "-1h", "25h 1s", "1d", "-1d", "2w 3d 4h", "400000w", "-400000w", "0.0005s", "1ns"] {
         for instant in instants {
-            let (span, instant): (Span, Timestamp) = (span.parse().unwrap(), instant.parse().unwrap());
+            let span: Span = span.parse().unwrap();
+            let instant: Timestamp = instant.parse().unwrap();
             let far = if span.units.is_negative() { Timestamp::MIN } else { Timestamp::MAX };
             let sum = instant.to_zoned(TimeZone::UTC).checked_add(span.units);
             let sum = sum.map_or(far, |sum| crate::time::to_millis(sum.timestamp()));

@@ -30,7 +30,8 @@ fn record(statements: &[&str]) -> Record {
             cause => Action::Suppress(Cause::ALL.into_iter().find(|it| it.name() == cause).unwrap(), scope(words[3])),
         };
         let address = CanonicalAddress { kind: ChannelKind::Sms, text: "+4915100000001".to_owned() };
-        let (id, time) = (words[0].to_owned(), words[1].parse().ok().map(at));
+        let id = words[0].to_owned();
+        let time = words[1].parse().ok().map(at);
         record.apply(&Statement { address, action, at: time, id, by: String::new(), detail: String::new() }, at(now));
     }
     record

@@ -59,7 +59,8 @@ fn offset(text: &str) -> Option<Offset> {
     let without_colon = || digits.split_at_checked(digits.len().checked_sub(2)?).filter(|(hours, _)| !hours.is_empty());
     let (hours, minutes) = digits.split_once(':').or_else(without_colon).unwrap_or((digits, "0"));
     let number = |digits: &str| digits.parse::<i32>().ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_digit()));
-    let (hours, minutes) = (number(hours)?, number(minutes)?);
+    let hours = number(hours)?;
+    let minutes = number(minutes)?;
     // The clocks that are furthest from UTC are 14 hours ahead.
     let exists = hours <= 14 && minutes < 60;
     exists.then(|| Offset::from_seconds(sign * (hours * 3600 + minutes * 60)).ok()).flatten()
@@ -100,7 +101,9 @@ fn in_table(name: &str) -> impl Iterator<Item = TimeZone> {
     let name = summer.unwrap_or_else(|| name.to_owned());
     WINDOWS.lines().filter(|line| !line.starts_with('#')).filter_map(move |line| {
         let mut columns = line.split('\t');
-        let (windows, zone, places) = (columns.next()?, columns.next()?, columns.next().unwrap_or(""));
+        let windows = columns.next()?;
+        let zone = columns.next()?;
+        let places = columns.next().unwrap_or("");
         let mut names = places.split([',', '(']).map(str::trim).chain([windows]);
         names.any(|known| !known.is_empty() && known.eq_ignore_ascii_case(&name)).then(|| iana(zone)).flatten()
     })

@@ -25,7 +25,8 @@ pub fn read_json(json: &[u8]) -> serde_json::Result<Vec<Value>> {
     }
     // The syntax is checked first, so that no memory is reserved for commas without values.
     let count = text.into_iter::<IgnoredAny>().try_fold(0, |count, value| value.map(|_| count + 1))?;
-    let (mut values, mut reader) = (Vec::with_capacity(count), Reader { opened: 0, lengths: long_containers(json) });
+    let mut values = Vec::with_capacity(count);
+    let mut reader = Reader { opened: 0, lengths: long_containers(json) };
     text = serde_json::Deserializer::from_slice(json);
     for _ in 0..count {
         values.push(reader.deserialize(&mut text)?);
@@ -44,7 +45,8 @@ pub fn least_packed_bytes(json: &str) -> usize {
 
 /// The brackets, commas and colons outside strings.
 fn punctuation(json: &[u8]) -> impl Iterator<Item = u8> {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     json.iter().copied().filter(move |&byte| {
         is_quoted ^= byte == b'"' && !is_escaped;
         is_escaped = byte == b'\\' && !is_escaped;
@@ -54,7 +56,9 @@ fn punctuation(json: &[u8]) -> impl Iterator<Item = u8> {
 
 /// The lengths of the long lists and objects of valid JSON, by the order in which all of them open.
 fn long_containers(json: &[u8]) -> BTreeMap<usize, usize> {
-    let (mut lengths, mut open, mut opened) = (BTreeMap::new(), Vec::new(), 0..);
+    let mut lengths = BTreeMap::new();
+    let mut open = Vec::new();
+    let mut opened = 0..;
     for byte in punctuation(json) {
         match (byte, open.len()) {
             (_, DEPTH_MAX) => break,

@@ -49,7 +49,8 @@ pub(super) async fn alive<T>(
     obstacle: Obstacle,
     waiting: impl Future<Output = Result<T, StartError>>,
 ) -> Result<T, StartError> {
-    let (metrics, reason) = (Arc::clone(&guard.metrics), obstacle.reason);
+    let metrics = Arc::clone(&guard.metrics);
+    let reason = obstacle.reason;
     metrics.ask_node(move || Some(NodeState { obstacles: vec![reason], ..NodeState::default() }));
     let web = HttpServer::bind(
         config.node.http,

@@ -113,12 +113,16 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     let servers = servers::open(&context, &raft, &api, web)?;
     jobs::spawn(&context, &api, started.merges);
 
-    let (cluster, node, grpc, http) = (context.cluster(), context.node(), servers.grpc, servers.http);
+    let cluster = context.cluster();
+    let node = context.node();
+    let grpc = servers.grpc;
+    let http = servers.http;
     let public = servers.public.map(tracing::field::display);
     tracing::info!(%cluster, %node, %grpc, %http, public, "the node is listening");
     let Context { metrics, jobs, config, .. } = context;
     let failures = disk.failures(&raft.groups);
-    let (readiness, Raft { threads, groups, .. }) = (disk.readiness, raft);
+    let readiness = disk.readiness;
+    let Raft { threads, groups, .. } = raft;
     Ok(Node {
         cluster,
         metrics,
@@ -148,7 +152,9 @@ fn vitals(
     readiness: &Arc<NodeReadiness>,
     peers: Arc<PeerWatch>,
 ) -> Vitals {
-    let (storage, clock, (looked, disk)) = (&context.config.storage, context.clock(), watch::channel(None));
+    let storage = &context.config.storage;
+    let clock = context.clock();
+    let (looked, disk) = watch::channel(None);
     context.jobs.spawn(Job::continuous("disk-size", &(storage.dir.clone(), looked), |(folder, looked)| {
         watch_disk(folder, looked)
     }));
@@ -157,8 +163,10 @@ fn vitals(
     context.jobs.spawn(Job::continuous("throughput", &state, |(metrics, clock, looked)| {
         watch_throughput(metrics, clock, looked)
     }));
-    let (started, free_min_bytes) = (clock.machine_now(), storage.free_min_mib << 20);
-    let (leadership, readiness) = (leadership.clone(), Arc::clone(readiness));
+    let started = clock.machine_now();
+    let free_min_bytes = storage.free_min_mib << 20;
+    let leadership = leadership.clone();
+    let readiness = Arc::clone(readiness);
     Vitals {
         clock,
         started,
@@ -185,7 +193,8 @@ struct Context {
 
 impl Context {
     fn new(config: Config, identity: Identity, certificates: Option<Arc<Certificates>>) -> Self {
-        let (addresses, clocks) = (Addresses::of(&config), Clocks::of(&config.clock));
+        let addresses = Addresses::of(&config);
+        let clocks = Clocks::of(&config.clock);
         let metrics = Arc::<Metrics>::default();
         let guard =
             Guard::new(&config.keys, certificates, identity.closed, Arc::clone(&clocks.clock), Arc::clone(&metrics));

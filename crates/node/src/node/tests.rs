@@ -27,7 +27,8 @@ fn config(folder: &Path, cluster: ClusterConfig) -> Config {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_of_a_node_goes_on_after_it_has_stopped() {
-    let (folder, tasks) = (tempfile::tempdir().unwrap(), tokio::runtime::Handle::current().metrics());
+    let folder = tempfile::tempdir().unwrap();
+    let tasks = tokio::runtime::Handle::current().metrics();
     let before = tasks.num_alive_tasks();
     let node = Node::start(config(folder.path(), ClusterConfig::default()), Birth::Alone).await.unwrap();
     node.ready().await;
@@ -44,7 +45,8 @@ async fn documents_are_compiled_for_the_history_of_the_cluster_before_the_node_k
     node.ready().await;
 
     // As at a start after a crash: the rows come from the log, and nobody has looked at them yet.
-    let (group, clock) = (node.leadership.system.group().clone(), Arc::new(WallClock::default()));
+    let group = node.leadership.system.group().clone();
+    let clock = Arc::new(WallClock::default());
     let system =
         SystemGroup::new(group, clock.clone(), node.leadership.system.node(), node.leadership.system.local().clone());
     assert_eq!(system.topology().cluster, None);

@@ -31,7 +31,9 @@ fn replicas(ids: &[u64]) -> BTreeSet<ReplicaId> {
 fn group() -> Seen {
     let three = replicas(&[1, 2, 3]);
     let matched = three.iter().map(|replica| (*replica, 1_000)).collect();
-    let (members, voters, sending) = (three.clone(), three, BTreeMap::new());
+    let members = three.clone();
+    let voters = three;
+    let sending = BTreeMap::new();
     Seen { leader: NodeId(1), term: 1, members, voters, joint: false, last_index: 1_000, matched, sending }
 }
 
@@ -60,7 +62,8 @@ fn carry_out(group: &mut Seen, step: Step, event: Event) {
         }
         (Step::Vote(voters), _) => {
             assert!(voters.is_subset(&group.members), "only members vote");
-            (group.voters, group.joint) = (voters, false);
+            group.voters = voters;
+            group.joint = false;
         }
         (Step::TransferLeadership, _) => group.leader = NodeId(if group.leader == NodeId(2) { 3 } else { 2 }),
         (Step::Remove(replica), _) => {

@@ -116,7 +116,8 @@ impl Compiler<'_> {
 
     fn each(&mut self, written: Option<&str>, within: &Path) -> Option<Each> {
         let mut names = written.unwrap_or("body").trim().split('.').map(str::to_owned);
-        let (root, names): (_, Vec<String>) = (names.next(), names.collect());
+        let root = names.next();
+        let names: Vec<String> = names.collect();
         let is_name = |name: &String| !name.is_empty() && !name.contains([' ', '(', '[']);
         if root.as_deref() == Some("body") && names.iter().all(is_name) {
             return Some(Each(names));

@@ -18,8 +18,8 @@ fn replies_inherit_each_unless_the_body_is_a_reply() {
         let news = read(outcomes, &body);
         (news.replies.into_iter().map(|reply| reply.text).collect::<Vec<_>>().join(" "), news.ignored)
     };
-    let (report, reply) =
-        (json!({"id": 1, "status": "ok", "from": "+1999"}), json!({"from": "+1555", "text": "inner"}));
+    let report = json!({"id": 1, "status": "ok", "from": "+1999"});
+    let reply = json!({"from": "+1555", "text": "inner"});
     assert_eq!(texts(json!({"data": [report, reply]})), ("inner".to_owned(), 0));
     assert_eq!(texts(json!({"from": "+1555", "text": "outer"})), ("outer".to_owned(), 0));
     assert_eq!(texts(json!({"from": "+1555", "text": "outer", "data": reply})), ("outer".to_owned(), 1));

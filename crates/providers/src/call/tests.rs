@@ -30,8 +30,10 @@ async fn service(answer: &'static str) -> (String, JoinHandle<String>) {
 /// May ask that host. Every name leads to loopback.
 fn provider(host: &str) -> CallProvider {
     let authorization = Some(Secret::new("Bearer t0ken"));
-    let (name, hosts) = ("scores".to_owned(), vec![format!("http://{host}"), host.to_owned()]);
-    let (connect_timeout, timeout) = (Duration::from_secs(2), Duration::from_secs(5));
+    let name = "scores".to_owned();
+    let hosts = vec![format!("http://{host}"), host.to_owned()];
+    let connect_timeout = Duration::from_secs(2);
+    let timeout = Duration::from_secs(5);
     let resolver = Resolver(|_| Box::pin(async { Ok(vec![SocketAddr::from(([127, 0, 0, 1], 0))]) }));
     CallProvider::with_resolver(CallConfig { name, hosts, authorization, connect_timeout, timeout }, resolver).unwrap()
 }
@@ -123,7 +125,8 @@ async fn loopback_is_asked_as_localhost_and_by_no_other_name() {
 /// The request is only prepared, never sent.
 #[test]
 fn a_link_local_address_is_refused_though_hosts_has_it() {
-    let (provider, delivery) = (provider("169.254.7.7"), testing::request("http://169.254.7.7/"));
+    let provider = provider("169.254.7.7");
+    let delivery = testing::request("http://169.254.7.7/");
     let Rendered::Request(request) = &delivery.message else { unreachable!() };
     let reason = provider.prepare(&delivery, request).unwrap_err();
     assert!(reason.contains("link-local"), "{reason}");

@@ -81,7 +81,8 @@ impl ProviderCourier {
     /// permits then share one commit, during which the other half makes its requests.
     async fn gather(self: &Arc<Self>, first: Slot, order: &[usize], route: &Route, wanted: usize) -> Vec<Slot> {
         let half = first.permit.map_or(0, |permit| self.gates().of(permit.provider).in_flight_max() as usize / 2);
-        let (mut slots, deadline) = (vec![first], Instant::now() + GATHER_MAX);
+        let mut slots = vec![first];
+        let deadline = Instant::now() + GATHER_MAX;
         while slots.len() < wanted.min(half) {
             let mut ended = pin!(self.ended.notified());
             ended.as_mut().enable();
@@ -137,8 +138,10 @@ impl ProviderCourier {
 impl Slot {
     /// Admits the next send of the route in place of this one, whose request has ended.
     pub fn successor(&self, route: &Route) -> Option<Self> {
-        let (Self { courier, turn_ends, .. }, provider) = (self, self.permit?.provider);
-        let (order, now) = (courier.serving(route).ok()?, courier.clock.machine_now());
+        let Self { courier, turn_ends, .. } = self;
+        let provider = self.permit?.provider;
+        let order = courier.serving(route).ok()?;
+        let now = courier.clock.machine_now();
         if now >= *turn_ends || order.first() != Some(&provider) || courier.yields(&order, route) {
             return None;
         }
@@ -162,7 +165,8 @@ impl Slot {
     /// Makes the request.
     pub async fn deliver(&mut self, delivery: Delivery) -> Attempted {
         let Some(Permit { provider: place, pass }) = self.permit else {
-            let (channel, platform) = (delivery.channel, delivery.device.map(|device| device.kind).unwrap_or_default());
+            let channel = delivery.channel;
+            let platform = delivery.device.map(|device| device.kind).unwrap_or_default();
             let reason =
                 format!("no provider of channel `{channel}` supports devices of type `{platform}`: check `platforms`");
             return Attempted { provider: None, outcome: Outcome::FailedForGood { reason: one_line(&reason, 200) } };
@@ -173,8 +177,10 @@ impl Slot {
         }
         self.made_request = true;
         let Served { provider, secrets, activity, .. } = &self.courier.providers[place];
-        let (is_first, is_to_device) = (delivery.attempt <= 1, delivery.device.is_some());
-        let (at, began) = (delivery.attempted_at, self.courier.clock.machine_now());
+        let is_first = delivery.attempt <= 1;
+        let is_to_device = delivery.device.is_some();
+        let at = delivery.attempted_at;
+        let began = self.courier.clock.machine_now();
         let sensitive: Vec<Secret> = delivery.sensitive.texts().into_iter().map(Secret::new).collect();
         let outcome = match secrets.clean(provider.deliver(delivery).await) {
             // Reports refer to the provider's id, which can contain a short code by chance.
@@ -191,7 +197,8 @@ impl Slot {
             Outcome::Postponed { .. } => is_first,
             _ => false,
         };
-        let (mut gates, now) = (self.courier.gates(), self.courier.clock.machine_now());
+        let mut gates = self.courier.gates();
+        let now = self.courier.clock.machine_now();
         gates.of(place).record(pass, &outcome, now);
         if is_refusal {
             gates.of(place).count_refusal(outcome.reason(), now);

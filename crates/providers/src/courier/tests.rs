@@ -255,9 +255,11 @@ fn marketing() -> Route {
 #[tokio::test]
 async fn a_slot_has_successors_until_its_turn_ends() {
     let clock = Skipping::stopped();
-    let (courier, route) = (courier(&clock, [config("a", 0, 0, 1, 1e6)], &["a"]).unwrap(), marketing());
+    let courier = courier(&clock, [config("a", 0, 0, 1, 1e6)], &["a"]).unwrap();
+    let route = marketing();
     *clock.skipped.lock().unwrap() += Duration::from_millis(15);
-    let (mut slot, mut requests) = (courier.try_admit(&route), 0);
+    let mut slot = courier.try_admit(&route);
+    let mut requests = 0;
     while let Some(mut held) = slot {
         held.deliver(testing::email(1, 1)).await;
         *clock.skipped.lock().unwrap() += Duration::from_millis(20);
@@ -276,15 +278,18 @@ async fn a_successor_respects_the_rate_the_breaker_and_transactional_sends() {
     {
         let clock = Skipping::stopped();
         let courier = courier(&clock, [config("a", 0, failures, 1, per_second)], &["a"]).unwrap();
-        let (route, urgent) = (marketing(), Route::urgent(email(), Vec::new()));
-        let (mut slot, mut count) = (courier.try_admit(&route).unwrap(), 0);
+        let route = marketing();
+        let urgent = Route::urgent(email(), Vec::new());
+        let mut slot = courier.try_admit(&route).unwrap();
+        let mut count = 0;
         let mut receipt = std::pin::pin!(courier.admit(&urgent, 1, OPEN_FOR));
         assert!(!is_awaited || futures::poll!(&mut receipt).is_pending());
         while count < 2 {
             slot.deliver(testing::email(1, 1)).await;
             *clock.skipped.lock().unwrap() += Duration::from_millis(1);
             let Some(next) = slot.successor(&route) else { break };
-            (slot, count) = (next, count + 1);
+            slot = next;
+            count = count + 1;
         }
         assert_eq!(count, successors, "{failures} failures, {per_second} per second, awaited: {is_awaited}");
     }

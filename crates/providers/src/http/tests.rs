@@ -38,7 +38,8 @@ async fn server(answers: &'static [(u16, &'static str)]) -> (String, JoinHandle<
     let serve = async move {
         let mut requests = Vec::new();
         for (status, body) in answers {
-            let (mut stream, mut request) = (listener.accept().await.unwrap().0, Vec::new());
+            let mut stream = listener.accept().await.unwrap().0;
+            let mut request = Vec::new();
             while !request.ends_with(b"send") {
                 assert!(stream.read_buf(&mut request).await.unwrap() > 0);
             }
@@ -196,7 +197,8 @@ fn a_mail_has_a_valid_uuid_its_text_as_html_and_the_origin_of_its_sender() {
     let of = |send, from: Option<&str>, name: &str| {
         let mut delivery = testing::email(send, 1);
         let Rendered::Email(email) = &mut delivery.message else { panic!("it is a mail") };
-        (email.from, email.text) = (from.map(str::to_owned), Some("<a> & b\r\nc".to_owned()));
+        email.from = from.map(str::to_owned);
+        email.text = Some("<a> & b\r\nc".to_owned());
         variables::of(&delivery, &account, None).unwrap().get(name).unwrap().clone()
     };
     assert_eq!(of(0, None, "uuid").as_str(), Some("00000000-0000-4000-8000-000000000000"));

@@ -69,7 +69,8 @@ impl HttpSink {
                 Webhook::new(secret.expose()).map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
             let listener = TcpListener::bind(address).await?;
             let address = listener.local_addr()?;
-            let (receipts, script) = (Receipts::default(), Script::default());
+            let receipts = Receipts::default();
+            let script = Script::default();
             let desk = Arc::new(Desk { verifier, receipts: receipts.clone(), script: Arc::clone(&script) });
             let mut server = JoinSet::new();
             server.spawn(accept(listener, desk));
@@ -142,7 +143,8 @@ impl Desk {
             self.receipts.reject();
             return Ok(plain(StatusCode::PAYLOAD_TOO_LARGE));
         };
-        let (headers, body) = (head.headers, body.to_bytes());
+        let headers = head.headers;
+        let body = body.to_bytes();
         let scripted = self.script.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
         if let Some(Answer::Refuse(status, retry_after)) = scripted {
             if let Ok((send, permit)) = self.check(&headers, &body) {

@@ -149,7 +149,8 @@ mod tests {
     #[test]
     fn an_attempt_that_was_refused_is_remembered_with_its_permit() {
         let receipts = Receipts::default();
-        let (send, body) = (SendId(1), Bytes::from_static(b"x"));
+        let send = SendId(1);
+        let body = Bytes::from_static(b"x");
         receipts.refuse(send, (Epoch(1), 1), body.clone());
         receipts.refuse(send, (Epoch(1), 2), body.clone());
         assert_eq!(receipts.refused(), [Refused { permits: vec![(Epoch(1), 1), (Epoch(1), 2)], body: body.clone() }]);

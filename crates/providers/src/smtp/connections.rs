@@ -96,7 +96,8 @@ impl Connections {
     /// Connects quickly or not at all; the relay may take its time to greet us.
     async fn connect(&self) -> Result<AsyncSmtpConnection, String> {
         let Self { config, hello_name, tls, .. } = self;
-        let (server, wait) = ((config.host.as_str(), config.port), config.connect_timeout);
+        let server = (config.host.as_str(), config.port);
+        let wait = config.connect_timeout;
         if let (Security::Tls, Some(tls)) = (config.security, tls.clone()) {
             // lettre opens this socket itself and gives no hand to set it.
             let connected = AsyncSmtpConnection::connect_tokio1(server, Some(wait), hello_name, Some(tls), None).await;

@@ -65,7 +65,8 @@ pub(super) enum Said {
 
 /// What a refusal with `code` (4xx or 5xx) and `text` means for the attempt.
 pub(super) fn outcome(said: Said, code: u16, text: &str, sender: Sender<'_>, reason: String) -> Outcome {
-    let (is_permanent, text) = (code >= 500, text.to_lowercase());
+    let is_permanent = code >= 500;
+    let text = text.to_lowercase();
     let finer = enhanced(if is_permanent { "5." } else { "4." }, &text);
     let has_any = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
     let of_message =
@@ -163,7 +164,8 @@ mod tests {
 
     #[test]
     fn whoever_may_not_send_is_told_apart_from_what_cannot_be_delivered() {
-        let (ours, messages) = ([true; 3], [false; 3]);
+        let ours = [true; 3];
+        let messages = [false; 3];
         let until_recipient = [true, true, false];
         let sender_only = [true, false, false];
         for (refusal, expected) in [
@@ -205,7 +207,8 @@ mod tests {
     #[test]
     fn a_refused_sender_pauses_the_relay_only_if_it_is_the_configured_one() {
         use Said::{Message, Recipient, Sender as Mail};
-        let (by_sender, account) = (["OurFault", "FailedForGood"], ["OurFault"; 2]);
+        let by_sender = ["OurFault", "FailedForGood"];
+        let account = ["OurFault"; 2];
         for (said, refusal, expected) in [
             (Mail, "553 5.7.1 Not owned by user baton", by_sender),
             (Mail, "550 not allowed", by_sender),
@@ -260,7 +263,8 @@ mod tests {
 
     #[test]
     fn a_relay_in_trouble_is_told_apart_from_one_that_asks_for_patience() {
-        let (ours, patience) = ([true; 3], [true, false, false]);
+        let ours = [true; 3];
+        let patience = [true, false, false];
         for (refusal, expected) in [
             ("421 4.3.2 Service shutting down", ours),
             ("451 4.3.0 Temporary lookup failure", ours),

@@ -174,7 +174,8 @@ impl Router {
     ) -> Taken {
         let peer = self.forwarder.peer(node);
         let customers = customers(&events);
-        let (events, store_if_parked) = (events.into_iter().map(to_pb).collect(), parked == WhenParked::Store);
+        let events = events.into_iter().map(to_pb).collect();
+        let store_if_parked = parked == WhenParked::Store;
         let request = pb::IngestRequest { workspace: 0, events, store_if_parked };
         let answered = peer.ask(deadline, request, method!(EventServiceClient::ingest)).await;
         let answers = match answered {

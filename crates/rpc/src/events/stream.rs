@@ -229,7 +229,8 @@ impl Session {
         if !self.broken.admits(&event) {
             return Slot::Answered(retry(RetryReason::Predecessor));
         }
-        let (customer, message) = (event.customer.clone(), event.event.message_id.clone());
+        let customer = event.customer.clone();
+        let message = event.event.message_id.clone();
         if waiting.answer_by.has_passed() {
             let answer = retry(RetryReason::ShardBusy);
             self.broken.note(&customer, &message, &answer);
@@ -267,7 +268,8 @@ impl Session {
 
     /// Acknowledges the next `answers`.
     fn response(&mut self, answers: &[EventAnswer], hints: Vec<pb::RoutingHint>) -> pb::IngestStreamResponse {
-        let (mut not_accepted, mut warned) = (Vec::new(), Vec::new());
+        let mut not_accepted = Vec::new();
+        let mut warned = Vec::new();
         for (sequence, answer) in (self.acknowledged + 1..).zip(answers) {
             let told = match answer {
                 EventAnswer::Accepted(taken) if taken.warnings.is_empty() => continue,

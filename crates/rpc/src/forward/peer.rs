@@ -94,7 +94,8 @@ impl Peer {
     fn failure(&self, status: &Status) -> PeerError {
         if !status.details().is_empty() {
             // Headers of the answer are of that hop; the details are passed on as they came.
-            let (code, message) = (status.code(), status.message().to_owned());
+            let code = status.code();
+            let message = status.message().to_owned();
             return PeerError::Answered(Box::new(Status::with_details(
                 code,
                 message,

@@ -69,7 +69,8 @@ mod tests {
     #[test]
     fn attempts_arrive_as_they_were_sent() {
         let customer = CustomerId::new("ana").unwrap();
-        let (provider, answer) = ("relay".to_owned(), "250 OK".to_owned());
+        let provider = "relay".to_owned();
+        let answer = "250 OK".to_owned();
         let outcome = vec![1, 2].into();
         let end = HeldEnd { customer, epoch: Epoch(9), number: 3, failed: 1, outcome, provider, answer };
         for end in [None, Some(end)] {

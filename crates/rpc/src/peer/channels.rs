@@ -76,7 +76,9 @@ impl PeerChannels {
     #[must_use]
     pub fn with_tls(&self, tls: PeerTls) -> Self {
         let Pool { cluster, node, dial, .. } = &*self.pool;
-        let (cluster, node, dial) = (cluster.clone(), node.clone(), dial.clone());
+        let cluster = cluster.clone();
+        let node = node.clone();
+        let dial = dial.clone();
         Self { pool: Arc::new(Pool { cluster, node, dial, tls: Some(tls), channels: Mutex::default() }) }
     }
 

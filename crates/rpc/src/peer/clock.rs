@@ -86,7 +86,8 @@ pub async fn read_clock(
         return Err(ReadClockError { answered_by: Some(NodeId(answer.node)), ..error });
     }
     let led = answer.leads.iter().map(|lead| (ShardId(lead.shard), Epoch(lead.epoch))).collect();
-    let (wall, format) = (from_millis(answer.unix_ms), Format(answer.format.max(1)));
+    let wall = from_millis(answer.unix_ms);
+    let format = Format(answer.format.max(1));
     let configured = answer.configured.map(|pb::Configured { grpc_address, zone, capacity }| Configured {
         grpc_address,
         zone,

@@ -136,7 +136,8 @@ pub async fn accept<F: Future<Output = Result<Joined, MembershipError>>>(
 }
 
 fn error(seed: &str, status: &Status) -> JoinError {
-    let (seed, reason) = (seed.to_owned(), reason(status));
+    let seed = seed.to_owned();
+    let reason = reason(status);
     match status.code() {
         Code::InvalidArgument | Code::FailedPrecondition | Code::PermissionDenied => {
             JoinError::Refused { seed, reason }
@@ -149,13 +150,15 @@ fn error(seed: &str, status: &Status) -> JoinError {
 fn to_pb(request: JoinRequest) -> pb::JoinRequest {
     let JoinRequest { token: JoinToken(token), nonce, peer_address, grpc_address, zone, capacity, shard_count, format } =
         request;
-    let (shard_count, format) = (shard_count.unwrap_or(0), format.0);
+    let shard_count = shard_count.unwrap_or(0);
+    let format = format.0;
     pb::JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format }
 }
 
 fn from_pb(request: pb::JoinRequest) -> JoinRequest {
     let pb::JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format } = request;
-    let (shard_count, format) = ((shard_count != 0).then_some(shard_count), Format(format.max(1)));
+    let shard_count = (shard_count != 0).then_some(shard_count);
+    let format = Format(format.max(1));
     JoinRequest { token: JoinToken(token), nonce, peer_address, grpc_address, zone, capacity, shard_count, format }
 }
 

@@ -85,7 +85,8 @@ pub fn steered_to_pb(steered: Steered) -> pb::SteerResponse {
     let group = steered.seen.map(|seen| {
         let Seen { leader, term, members, voters, joint, last_index, matched, sending } = seen;
         let matched = matched.into_iter().map(|(replica, index)| (replica.0, index)).collect();
-        let (members, voters) = (numbers(members), numbers(voters));
+        let members = numbers(members);
+        let voters = numbers(voters);
         let sending =
             sending.into_iter().map(|(replica, Sending { sent, total })| (replica.0, pb::Sending { sent, total }));
         pb::GroupView {
@@ -101,7 +102,8 @@ pub fn steered_to_pb(steered: Steered) -> pb::SteerResponse {
     });
     let replica = steered.replica.map_or(0, |replica| replica.0);
     let Steered { definitions_version, customers_to_read, standby_customers, is_copied, is_sealed, .. } = steered;
-    let (definitions_version, customers_at_hand) = (definitions_version.0, standby_customers);
+    let definitions_version = definitions_version.0;
+    let customers_at_hand = standby_customers;
     pb::SteerResponse {
         replica,
         group,
@@ -117,7 +119,8 @@ fn steered_from_pb(response: pb::SteerResponse) -> Steered {
     let seen = response.group.map(|group| {
         let pb::GroupView { leader, term, members, voters, joint, last_index, matched, sending } = group;
         let matched = matched.into_iter().map(|(replica, index)| (ReplicaId(replica), index)).collect();
-        let (members, voters) = (replicas(members), replicas(voters));
+        let members = replicas(members);
+        let voters = replicas(voters);
         let sending = sending.into_iter();
         let sending =
             sending.map(|(replica, pb::Sending { sent, total })| (ReplicaId(replica), Sending { sent, total }));
@@ -162,10 +165,14 @@ mod tests {
             assert_eq!(from_pb(to_pb(ShardId(7), step.clone())), (ShardId(7), step));
         }
         let matched = [(ReplicaId(1), 12), (ReplicaId(9), 0)].into();
-        let (members, sending) = (voters.clone(), [(ReplicaId(9), Sending { sent: 5, total: 80 })].into());
+        let members = voters.clone();
+        let sending = [(ReplicaId(9), Sending { sent: 5, total: 80 })].into();
         let seen = Seen { leader: NodeId(1), term: 6, members, voters, joint: true, last_index: 12, matched, sending };
-        let (replica, definitions_version) = (Some(ReplicaId(1)), DefinitionsVersion(3));
-        let (customers_to_read, standby_customers, seen) = (8_000, 12, Some(seen));
+        let replica = Some(ReplicaId(1));
+        let definitions_version = DefinitionsVersion(3);
+        let customers_to_read = 8_000;
+        let standby_customers = 12;
+        let seen = Some(seen);
         let all = Steered {
             replica,
             definitions_version,

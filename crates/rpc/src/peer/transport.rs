@@ -66,7 +66,8 @@ impl Transport for PeerTransport {
         let client = self.client(member, FRAME_BYTES_MAX);
         let (outgoing, frames) = mpsc::channel::<RaftFrame>(FRAMES_MAX);
         let frames = unfold(frames, |mut frames| async move { Some((frames.recv().await?, frames)) });
-        let (request, member) = (self.peers.request(frames), member.clone());
+        let request = self.peers.request(frames);
+        let member = member.clone();
         let open = async move {
             let opened = timeout(OPEN_MAX, client?.raft(request)).await;
             let opened =

@@ -62,7 +62,8 @@ impl Entrance {
         protocol: Protocol,
         connections_max: usize,
     ) -> Result<(Incoming, SocketAddr), ServerError> {
-        let (gatekeeper, certificates) = (Arc::clone(&self.gatekeeper), self.certificates.clone());
+        let gatekeeper = Arc::clone(&self.gatekeeper);
+        let certificates = self.certificates.clone();
         let count = Arc::new(move |reason| gatekeeper.count(reason));
         let listening = Listening { certificates, protocol, connections_max, greeting_max: self.request_max, count };
         listening.on(address).map_err(|cause| ServerError::Bind { address, cause })

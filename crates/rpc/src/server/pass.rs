@@ -102,11 +102,13 @@ struct Watched {
 
 impl Watched {
     fn look(&mut self) -> Result<(), Refusal> {
-        let (now, pass) = (Instant::now(), &self.pass);
+        let now = Instant::now();
+        let pass = &self.pass;
         if now < self.due || self.body.is_none() {
             return Ok(());
         }
-        (self.due, self.alarm) = (now + ADMIT_EVERY, None);
+        self.due = now + ADMIT_EVERY;
+        self.alarm = None;
         if !pass.visit.method.is_stream && now >= self.began + pass.request_max {
             return Err(Refusal::Slow);
         }

@@ -42,7 +42,9 @@ where
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let (began, observer, path) = (Instant::now(), Arc::clone(&self.observer), request.uri().clone());
+        let began = Instant::now();
+        let observer = Arc::clone(&self.observer);
+        let path = request.uri().clone();
         let mut span = span(&request, self.port);
         let called = span.trace().scope(self.service.call(request));
         Box::pin(async move {

@@ -74,11 +74,13 @@ pub(super) fn services(
     peers: PeerChannels,
     inbox: Arc<Echo>,
 ) -> Services {
-    let (routing, node) = (Arc::new(routing), Arc::clone(scripted));
+    let routing = Arc::new(routing);
+    let node = Arc::clone(scripted);
     let add = move |routes: &mut PortRoutes| {
-        let (port, ending) = (routes.port(), routes.ending());
-        let (forwarder, bytes_max) =
-            (Forwarder { routing: routing.clone(), peers: peers.clone(), port }, port.message_bytes_max().0);
+        let port = routes.port();
+        let ending = routes.ending();
+        let forwarder = Forwarder { routing: routing.clone(), peers: peers.clone(), port };
+        let bytes_max = port.message_bytes_max().0;
         routes.add_events(Router { local: node.clone(), forwarder: forwarder.clone() });
         routes.add(CustomerServiceServer::new(Customers { node: node.clone(), forwarder: forwarder.clone() }));
         if port == Port::Peer {

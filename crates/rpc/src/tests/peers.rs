@@ -44,7 +44,8 @@ impl PeerPort {
     }
 
     fn bound(address: SocketAddr, routing: ScriptedRouting) -> Self {
-        let (scripted, inbox) = (Arc::new(Scripted::default()), Arc::new(Echo::default()));
+        let scripted = Arc::new(Scripted::default());
+        let inbox = Arc::new(Echo::default());
         let api = services(&scripted, routing, channels(CLUSTER), inbox.clone());
         let services = PeerServices { cluster: CLUSTER, api, calls: Handle::current() };
         let server = PeerServer::bind(address, services).unwrap();

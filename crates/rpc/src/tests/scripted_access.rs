@@ -12,7 +12,8 @@ use crate::server::Entrance;
 pub(super) struct Open;
 
 pub(super) fn entrance() -> Entrance {
-    let (gatekeeper, request_max) = (Arc::new(Open), Duration::from_mins(1));
+    let gatekeeper = Arc::new(Open);
+    let request_max = Duration::from_mins(1);
     Entrance {
         gatekeeper,
         links: baton_model::redaction::SignedLinks::default(),

@@ -37,7 +37,8 @@ const EVENT: [&str; 4] = ["name", "timestamp", "properties", "context"];
 
 /// The paths of an expression that need brackets.
 pub(super) fn bracketed(source: &str) -> Vec<Bracketed<'_>> {
-    let (mut found, mut at) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut at = 0;
     while let Some(next) = source[at..].chars().next() {
         let rest = &source[at..];
         at += match next {

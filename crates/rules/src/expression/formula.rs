@@ -52,7 +52,9 @@ impl Formula {
         let mut faults = Faults::default();
         let items = variables.iter().map(|&name| name.to_owned()).collect();
         let node = parse(source, &mut faults).and_then(|tree| {
-            let (faults, reads, given) = (&mut faults, &mut Reads::default(), variables.len());
+            let faults = &mut faults;
+            let reads = &mut Reads::default();
+            let given = variables.len();
             Lowering { source, place: RulePlace::STEP, faults, reads, items, given, depth: 0 }.node(&tree)
         });
         faults.finish(node.map(|node| Self { source: source.to_owned(), node }))
@@ -71,7 +73,8 @@ impl Formula {
     /// Its value, where `values` are those of the variables in their order. An instant is its RFC 3339 text.
     pub fn evaluate<'a>(&'a self, values: &[&'a Value], budget: &mut Budget) -> Result<Cow<'a, Value>, NoValue<'a>> {
         let items = values.iter().copied().map(Datum::borrowed).collect();
-        let (facts, scope) = (NOBODY.facts(), Scope::at(Timestamp::UNIX_EPOCH));
+        let facts = NOBODY.facts();
+        let scope = Scope::at(Timestamp::UNIX_EPOCH);
         match (Evaluation { facts, scope, budget, trace: &mut Silent, items, flip: None }).node(&self.node) {
             Ok(Datum::Value(value)) => Ok(value),
             Ok(time) => Ok(Cow::Owned(time.into_value())),

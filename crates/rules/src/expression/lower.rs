@@ -248,7 +248,8 @@ impl Lowering<'_> {
         let left = self.node(left);
         let right = self.node(right)?;
         let left = left?;
-        let (one, other) = (left.kind(), right.kind());
+        let one = left.kind();
+        let other = right.kind();
         if let Err(message) = operator.check(one, other) {
             return self.fault(message);
         }
@@ -272,7 +273,8 @@ impl Lowering<'_> {
     }
 
     fn now_comparison(&mut self, operator: Operator, side: &NowSide<'_>, other: &IdedExpr) -> Option<Node> {
-        (self.reads.now, self.reads.zone) = (true, true);
+        self.reads.now = true;
+        self.reads.zone = true;
         let NowSide::Since(since) = side else {
             let bound = self.node(other)?;
             if let Err(message) = operator.check(Some(Kind::Instant), bound.kind()) {

@@ -103,10 +103,12 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
             self.charge(self.facts.segments.len() as u64)?;
             return Ok(Datum::owned(self.facts.segments.keys().any(|member| member.as_str() == id)));
         }
-        let (mut one, mut other) = (self.node(left)?, self.node(right)?);
+        let mut one = self.node(left)?;
+        let mut other = self.node(right)?;
         self.charge(one.steps().saturating_add(other.steps()))?;
         if !matches!((&one, &other), (Datum::Value(_), Datum::Value(_))) {
-            (one, other) = (one.placed(self.facts.zone), other.placed(self.facts.zone));
+            one = one.placed(self.facts.zone);
+            other = other.placed(self.facts.zone);
         }
         self.note_sides(operator, (left, &one), (right, &other));
         match operator {

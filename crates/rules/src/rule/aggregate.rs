@@ -38,7 +38,8 @@ impl Evaluation<'_, '_> {
         };
         let mut times: Vec<Timestamp> = Vec::with_capacity(occurrences.events.len());
         let mut values: Vec<Value> = Vec::with_capacity(occurrences.events.len());
-        let (mut events, mut passed_over) = (Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut passed_over = Vec::new();
         for (event, at) in occurrences.events.iter().zip(&occurrences.times) {
             let steps = match event {
                 Occurrence::Event(event) => passing(&event.properties),
@@ -71,7 +72,8 @@ impl Evaluation<'_, '_> {
         let numbers = (!aggregate.selection.selector.is_dynamic).then(|| track.numbers())??;
         let reach = self.reach(&aggregate.selection);
         let positions = Some(track.positions(reach.after, reach.until)).filter(|positions| !positions.is_empty())?;
-        let (times, values) = (&numbers.times[positions.clone()], &numbers.values[positions.clone()]);
+        let times = &numbers.times[positions.clone()];
+        let values = &numbers.values[positions.clone()];
         let (outcome, members) = self.over(aggregate, times, values, trace);
         for member in members.rev().take(if T::KEEPS { Explain::EVENTS_MAX } else { 0 }) {
             Occurrence::of(track, positions.start + member).note(trace);

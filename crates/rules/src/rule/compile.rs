@@ -198,7 +198,8 @@ impl<'c, 'n> Compiler<'c, 'n> {
         };
         // Every fault is listed.
         let filters: Vec<_> = steps.iter().enumerate().map(filter).collect();
-        let (window, filters) = (window?, filters.into_iter().collect::<Option<Vec<_>>>()?);
+        let window = window?;
+        let filters = filters.into_iter().collect::<Option<Vec<_>>>()?;
         let everything = strict.then(|| self.selection(None, None, Vec::new(), window.clone(), usize::MAX));
         let steps = steps.iter().zip(filters);
         let steps = steps
@@ -302,7 +303,8 @@ impl<'c, 'n> Compiler<'c, 'n> {
                 .fault("only a segment can read a score: move this rule into one, and write `{segment: ID}` here");
         };
         self.document(Kind::Score, id, scores.keys())?;
-        let (score, mut bounds) = (Arc::clone(scores.get(id)?), at_least.iter().chain(at_most));
+        let score = Arc::clone(scores.get(id)?);
+        let mut bounds = at_least.iter().chain(at_most);
         let range = at_least.map_or(i64::MIN, i64::from)..=at_most.map_or(i64::MAX, i64::from);
         if range.is_empty() || at_least.or(*at_most).is_none() {
             return self.fault("expected `at_least`, `at_most`, or both with the lower number in `at_least`");

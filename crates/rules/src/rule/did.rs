@@ -22,7 +22,8 @@ impl Evaluation<'_, '_> {
         let Some(occurrences) = self.occurrences(&did.selection, track.as_deref()) else {
             return Outcome::steady(false);
         };
-        let (times, window) = (&occurrences.times, &did.selection.window);
+        let times = &occurrences.times;
+        let window = &did.selection.window;
         let members = window.members(times, self.scope.at, self.facts.zone);
         let value = did.times.contains(&members.len());
         trace.operand("times", || match members.len() {

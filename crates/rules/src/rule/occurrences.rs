@@ -103,7 +103,8 @@ impl<'f> Evaluation<'_, 'f> {
     where
         'f: 'e,
     {
-        let (reach, selector) = (self.reach(selection), &*selection.selector);
+        let reach = self.reach(selection);
+        let selector = &*selection.selector;
         let mut found = Occurrences::default();
         match track {
             Some(track) => self.read(selector, track, reach, &mut found),
@@ -115,7 +116,8 @@ impl<'f> Evaluation<'_, 'f> {
     }
 
     pub(super) fn reach(&self, selection: &Selection) -> Reach {
-        let (at, zone) = (self.scope.at, self.facts.zone);
+        let at = self.scope.at;
+        let zone = self.facts.zone;
         let (after, until) =
             if self.awaited { selection.window.reach(at, zone) } else { selection.window.bounds(at, zone) };
         Reach { after, until, at, newest: selection.newest }
@@ -123,7 +125,8 @@ impl<'f> Evaluation<'_, 'f> {
 
     /// Finds them in a track, newest first.
     fn read<'e>(&mut self, selector: &Selector, track: &'e Track, reach: Reach, found: &mut Occurrences<'e>) {
-        let (mut past, mut event) = (0, None);
+        let mut past = 0;
+        let mut event = None;
         for (position, known) in track.within(reach.after, reach.until) {
             let age = track.matches().len() - position;
             if past == reach.newest || !self.budget.charge(u64::from(age.is_multiple_of(READ_PER_STEP))) {
@@ -187,7 +190,8 @@ impl<'f> Evaluation<'_, 'f> {
         let (Some(name), Some(filter), true) = (&selector.event, &selector.filter, found.events.is_empty()) else {
             return;
         };
-        let ((after, until), mut event) = (selection.window.bounds(self.scope.at, self.facts.zone), None);
+        let (after, until) = selection.window.bounds(self.scope.at, self.facts.zone);
+        let mut event = None;
         let newest = if let Some(track) = track {
             let refused = track.refused().filter(|refused| after < Some(refused.at) && refused.at <= until);
             let newest = refused.or_else(|| track.within(after, until).next().map(|(_, known)| known));

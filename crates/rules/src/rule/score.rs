@@ -71,7 +71,8 @@ impl Score {
 
     /// The signals that held at an instant, the first as the lowest bit. `None` if they are too expensive.
     pub fn pattern(&self, facts: &Facts<'_>, at: Timestamp) -> Option<u64> {
-        let (scope, mut budget) = (Scope::at(at), Budget::default());
+        let scope = Scope::at(at);
+        let mut budget = Budget::default();
         let mut evaluation = Evaluation { facts, scope: &scope, budget: &mut budget, awaited: false };
         let bits = self.signals.iter().rev().map(|signal| evaluation.condition(&signal.rule.condition, &mut Silent));
         let pattern = bits.fold(0, |pattern, outcome| pattern << 1 | u64::from(outcome.value));
@@ -96,7 +97,9 @@ impl Evaluation<'_, '_> {
             trace.operand("fit", || "none yet".into());
             return Outcome::steady(*without_fit);
         }
-        let (mut sum, mut next_flip, mut causes) = (0, None, Vec::new());
+        let mut sum = 0;
+        let mut next_flip = None;
+        let mut causes = Vec::new();
         for signal in score.signals.iter().filter(|signal| signal.points != 0) {
             let outcome = self.condition(&signal.rule.condition, &mut Silent);
             next_flip = earlier(next_flip, outcome.next_flip);

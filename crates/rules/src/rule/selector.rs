@@ -39,7 +39,8 @@ impl Selector {
     pub(super) fn new(event: Option<EventName>, filter: Option<(Condition, Reads)>, property: Vec<String>) -> Self {
         let is_dynamic = filter.as_ref().is_some_and(|(_, reads)| *reads != Reads::default());
         let filter = filter.map(|(filter, _)| filter);
-        let (mut source, mut fields) = (String::new(), <[BTreeSet<_>; 2]>::default());
+        let mut source = String::new();
+        let mut fields = <[BTreeSet<_>; 2]>::default();
         if let Some(filter) = &filter {
             filter.walk(&mut |condition| {
                 put(&mut source, &condition.to_string());

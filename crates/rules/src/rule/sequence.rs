@@ -79,9 +79,11 @@ impl<'f> Evaluation<'_, 'f> {
     where
         'f: 'e,
     {
-        let (mut all, mut filter_flip) = (BTreeMap::<(Timestamp, InputNumber), (Occurrence<'e>, u32)>::new(), None);
+        let mut all = BTreeMap::<(Timestamp, InputNumber), (Occurrence<'e>, u32)>::new();
+        let mut filter_flip = None;
         for (step, (selection, track)) in sequence.steps.iter().chain(&sequence.everything).zip(tracks).enumerate() {
-            let (is_step, first) = (step < sequence.steps.len(), all.keys().next().copied());
+            let is_step = step < sequence.steps.len();
+            let first = all.keys().next().copied();
             if !is_step && first.is_none() {
                 break;
             }

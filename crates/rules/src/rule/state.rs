@@ -222,7 +222,9 @@ impl Tracks {
 
     fn adopt(&mut self, current: &Arc<Selectors>, pinned: &[(&Selectors, &JourneyId)], is_short: bool) {
         let known = self.keys();
-        (self.current, self.pinned, self.restored) = (Some(Arc::clone(current)), Selectors::default(), Vec::new());
+        self.current = Some(Arc::clone(current));
+        self.pinned = Selectors::default();
+        self.restored = Vec::new();
         for key in known.iter().filter(|key| !current.by_key.contains_key(key)) {
             pinned
                 .iter()
@@ -230,12 +232,15 @@ impl Tracks {
                 .flatten()
                 .for_each(|it| self.pinned.insert(it));
             if !self.pinned.by_key.contains_key(key) && self.by_key.remove(key).is_none_or(|it| !it.is_unknown()) {
-                (self.is_unsaved, self.is_urgent) = (true, true);
+                self.is_unsaved = true;
+                self.is_urgent = true;
             }
         }
         let mut new = current.by_key.keys().filter(|key| !known.contains(key)).peekable();
         if is_short && new.peek().is_some() {
-            (self.by_key, self.through, self.is_unsaved) = (BTreeMap::new(), InputNumber(0), true);
+            self.by_key = BTreeMap::new();
+            self.through = InputNumber(0);
+            self.is_unsaved = true;
         } else if new.peek().is_some() {
             let unknown = Arc::new(Track::unknown());
             self.by_key.extend(new.map(|key| (*key, Arc::clone(&unknown))));

@@ -109,7 +109,8 @@ fn compile(json: &str, customer: &Customer) -> Result<Rule, Vec<String>> {
 fn explain(json: &str, at: Timestamp) -> Explain {
     let customer = customer();
     let rule = compile(json, &customer).unwrap_or_else(|errors| panic!("{json}: {errors:?}"));
-    let (facts, scope) = (customer.facts(), Scope::at(at));
+    let facts = customer.facts();
+    let scope = Scope::at(at);
     let outcome = rule.evaluate(&facts, &scope, &mut Budget::default());
     let explain = rule.explain(&facts, &scope, &mut Budget::default());
     assert_eq!((outcome.value, outcome.next_flip), (explain.value, explain.next_flip), "{json}");

@@ -228,7 +228,8 @@ impl Track {
 
     /// Removes the events whose numbers `is_gone` accepts; whether there were any.
     pub(super) fn remove(&mut self, is_gone: impl Fn(InputNumber) -> bool) -> bool {
-        let (before, weight) = (self.matches.len(), &mut self.weight);
+        let before = self.matches.len();
+        let weight = &mut self.weight;
         self.matches.retain(|known| {
             let is_gone = is_gone(known.number);
             *weight -= if is_gone { known.weight() } else { 0 };

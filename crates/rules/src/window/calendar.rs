@@ -72,7 +72,8 @@ fn just_set(zone: &TimeZone, instant: Timestamp) -> bool {
     let Some(set) = zone.preceding(saturating_add(instant, MILLISECOND)).next() else {
         return false;
     };
-    let (since, before) = (instant.duration_since(set.timestamp()), saturating_add(set.timestamp(), -MILLISECOND));
+    let since = instant.duration_since(set.timestamp());
+    let before = saturating_add(set.timestamp(), -MILLISECOND);
     since <= SET_MAX && since <= set.offset().duration_since(zone.to_offset(before)).abs()
 }
 
@@ -96,7 +97,8 @@ fn search_jump(span: &Span, at: Timestamp, begin: Timestamp, zone: &TimeZone) ->
     if runs_along(end) {
         return end;
     }
-    let (mut along, mut jumped) = (at, end);
+    let mut along = at;
+    let mut jumped = end;
     while jumped.duration_since(along) > MILLISECOND {
         let half = jumped.duration_since(along).as_millis() / 2;
         let middle = saturating_add(along, SignedDuration::from_millis(i64::try_from(half).unwrap_or(1)));

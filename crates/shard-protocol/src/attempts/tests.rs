@@ -36,7 +36,8 @@ fn only_what_has_not_ended_can_be_given_up() {
 
 #[test]
 fn an_attempt_counts_for_its_queue_until_its_end_is_applied() {
-    let (mut attempts, mail) = (Attempts::default(), QueueId::Named(Category::Service, "email".parse().unwrap()));
+    let mut attempts = Attempts::default();
+    let mail = QueueId::Named(Category::Service, "email".parse().unwrap());
     assert!(attempts.begin(SEND, mail.clone()) && attempts.begin(SendId(2), QUEUE));
     let counts = |attempts: &Attempts<_>| (attempts.count(&mail), attempts.count_without_untold(&mail));
     assert_eq!(counts(&attempts), (1, 1));

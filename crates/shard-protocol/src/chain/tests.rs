@@ -26,7 +26,8 @@ fn next(chain: &mut Words, arrivals: Arrivals) -> Next<&'static str> {
 }
 
 fn next_at(chain: &mut Words, millis: u64, arrivals: Arrivals) -> Next<&'static str> {
-    let (definitions_version, at) = (DefinitionsVersion(1), Timestamp::UNIX_EPOCH);
+    let definitions_version = DefinitionsVersion(1);
+    let at = Timestamp::UNIX_EPOCH;
     chain.next(Stamp { definitions_version, at, since: Duration::from_millis(millis) }, arrivals)
 }
 

@@ -15,7 +15,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<Piece>, String> {
     if text == "body" {
         return Ok(vec![Piece::Body]);
     }
-    let (mut pieces, mut rest) = (Vec::new(), text);
+    let mut pieces = Vec::new();
+    let mut rest = text;
     while let Some((before, opened)) = rest.split_once('{') {
         let (place, after) = opened.split_once('}').ok_or_else(|| format!("unclosed `{{`: expected {PLACES}"))?;
         pieces.push(Piece::Text(before.to_owned()));

@@ -59,7 +59,8 @@ fn an_event_is_the_same_in_both_modes() {
         assert_eq!(drafts, map(&binary).unwrap().drafts);
     }
     let thrift = Payload { body: vec![0xff, 0].into(), ..example!("binary-thrift.http") };
-    let (structured, binary) = (map(&example!("structured-base64.json")).unwrap(), map(&thrift).unwrap());
+    let structured = map(&example!("structured-base64.json")).unwrap();
+    let binary = map(&thrift).unwrap();
     assert_eq!(message_ids(&structured), message_ids(&binary));
     assert_eq!(properties(&binary.drafts[0]), json!({"data_base64": "/wA="}));
 }

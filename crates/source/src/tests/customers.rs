@@ -39,7 +39,8 @@ fn the_first_way_that_leads_to_somebody_decides() {
 
 #[test]
 fn an_address_that_an_earlier_draft_states_is_found() {
-    let (mut customers, id) = (index(), "dee".parse().unwrap());
+    let mut customers = index();
+    let id = "dee".parse().unwrap();
     customers.note(&id, &draft(&json!({"user": "dee", "email": "new@example.org"})));
     assert_eq!(customers.whose(&draft(&json!({"email": "NEW@example.org"}))), Ok(id));
 }
@@ -47,7 +48,9 @@ fn an_address_that_an_earlier_draft_states_is_found() {
 #[test]
 fn an_address_that_changes_hands_finds_its_new_holder() {
     let line = json!({"customer": "'any'", "traits": "item.traits", "timestamp": "item.at"});
-    let (ada, early, late) = (json!("ada@example.org"), 1_700_000_000, 1_800_000_000);
+    let ada = json!("ada@example.org");
+    let early = 1_700_000_000;
+    let late = 1_800_000_000;
     for (stated, expected) in [
         (vec![("ada", json!("other@example.org"), late), ("eva", ada.clone(), late)], "eva"),
         (vec![("eva", ada.clone(), late), ("ada", Value::Null, late)], "eva"),

@@ -112,7 +112,8 @@ fn an_id_is_the_same_however_it_is_written() {
 #[test]
 fn times_are_read_as_senders_write_them() {
     let source = compile(json!({"events": [line(&json!({"timestamp": "item.at"}))]})).unwrap();
-    let (said, of_record) = ("2024-01-08T09:00:00Z", "2025-01-01T00:00:00Z");
+    let said = "2024-01-08T09:00:00Z";
+    let of_record = "2025-01-01T00:00:00Z";
     for (at, meant) in [
         (json!("2024-01-08T10:00:00+01:00"), said),
         (json!("2024-01-08T09:00:00.000000123Z"), said),

@@ -81,7 +81,8 @@ fn called(rates: [u64; 2]) -> usize {
 
 #[test]
 fn daily_looks_seldom_find_what_is_not_there_and_mostly_what_is() {
-    let (by_chance, rightly) = (called([10, 10]), called([10, 14]));
+    let by_chance = called([10, 10]);
+    let rightly = called([10, 14]);
     assert!(by_chance <= 10 && rightly >= 180, "{by_chance} and {rightly} of 200");
 }
 
@@ -122,7 +123,8 @@ fn called_by_value(factor: f64) -> usize {
 
 #[test]
 fn rare_large_orders_and_small_strata_do_not_make_a_difference_in_revenue() {
-    let (by_chance, rightly) = (called_by_value(1.0), called_by_value(3.0));
+    let by_chance = called_by_value(1.0);
+    let rightly = called_by_value(3.0);
     assert!(by_chance <= 10 && rightly >= 160, "{by_chance} and {rightly} of 200");
 }
 

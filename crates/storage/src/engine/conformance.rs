@@ -214,7 +214,8 @@ fn long_ranges(store: Store) {
 }
 
 fn keyspaces_are_apart(store: Store) {
-    let (one, two) = (store.keyspace("one"), store.keyspace("two"));
+    let one = store.keyspace("one");
+    let two = store.keyspace("two");
     one.write(&[put("a", "1")]).unwrap();
     two.write(&[put("a", "2"), put("b", "2")]).unwrap();
     one.write(&[delete("b")]).unwrap();

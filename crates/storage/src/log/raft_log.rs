@@ -65,7 +65,8 @@ impl RaftLog {
         let replayed = replay(disk.as_ref())?;
         let folder = disk.describe();
         let failed = |source| OpenLogError::Disk { folder: folder.clone(), source };
-        let (end, leftovers) = (replayed.end, replayed.leftovers);
+        let end = replayed.end;
+        let leftovers = replayed.leftovers;
         let shared = Arc::new(Shared::new(State { groups: replayed.groups, segments: replayed.segments }, 0));
         if let Some(end) = end {
             let noted = replayed.noted.filter(|noted| noted.segment == end.segment);

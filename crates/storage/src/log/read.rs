@@ -22,7 +22,8 @@ impl State {
     /// The visible entries of `range`, each with its index, up to about `bytes_max` but at least one.
     pub(super) fn find(&self, group: u32, range: Range<u64>, bytes_max: usize) -> Vec<(u64, Found)> {
         let Some(group) = self.groups.get(&group) else { return Vec::new() };
-        let (first, end) = (range.start.max(group.first()), range.end.min(group.end()));
+        let first = range.start.max(group.first());
+        let end = range.end.min(group.end());
         let find = |index| {
             if let Some(bytes) = group.in_memory(index) {
                 return Some((bytes.len(), Found::InMemory(bytes)));

@@ -225,7 +225,8 @@ impl<'a> Replay<'a> {
     }
 
     fn damaged(&self, number: u64, offset: u64, reason: impl Into<String>) -> OpenLogError {
-        let (folder, file) = (self.disk.describe(), segment::name(number));
+        let folder = self.disk.describe();
+        let file = segment::name(number);
         OpenLogError::Damaged { folder, file, offset, reason: reason.into() }
     }
 
@@ -236,7 +237,8 @@ impl<'a> Replay<'a> {
 
 /// Applies one record that is durable at `location`.
 fn apply(groups: &mut BTreeMap<u32, Group>, record: &Record<'_>, location: Location) -> Result<(), String> {
-    let (id, number) = (record.group, record.number);
+    let id = record.group;
+    let number = record.number;
     if record.kind == Kind::Drop {
         groups.remove(&id);
         return Ok(());

@@ -235,7 +235,8 @@ impl Writer {
     }
 
     fn roll(&mut self) -> io::Result<()> {
-        let (number, end) = (self.position.segment + 1, self.position.offset);
+        let number = self.position.segment + 1;
+        let end = self.position.offset;
         let spare = self.spares.pop();
         let begun = begin_segment(self.disk.as_ref(), &self.config, &self.shared, number, end, spare)?;
         (self.position, self.file) = begun;

@@ -91,7 +91,8 @@ pub fn customers_with(
     include_former: bool,
 ) -> Result<Vec<CustomerId>, ReadError> {
     let prefix = holders_of(address);
-    let (prefix_len, mut found) = (prefix.len(), Vec::new());
+    let prefix_len = prefix.len();
+    let mut found = Vec::new();
     let mut rows = records.range(KeyRange::prefix(prefix));
     while found.len() < max
         && let Some(row) = rows.next().transpose()?

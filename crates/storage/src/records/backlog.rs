@@ -68,7 +68,8 @@ pub fn is_known(records: &dyn Records, customer: &CustomerId) -> Result<bool, Re
 
 /// The numbers of the waiting events of every customer who has some.
 pub fn backlogs(records: &dyn Records) -> Result<BTreeMap<CustomerId, Range<u64>>, ReadError> {
-    let (mut rest, mut found) = (KeyRange::prefix(key::prefix(Kind::Deferred)), BTreeMap::new());
+    let mut rest = KeyRange::prefix(key::prefix(Kind::Deferred));
+    let mut found = BTreeMap::new();
     while let Some(first) = records.range(rest.clone()).next().transpose()? {
         let (customer, _) = read_key(&first.key)?;
         rest = rest.after(numbered(&customer, u64::MAX));

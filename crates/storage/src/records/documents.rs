@@ -74,7 +74,8 @@ pub fn document_write(document: &PublishedDocument) -> RowWrite {
 
 /// The kind and id of every document that was ever published, in order. Reads one row of each, however often it has changed.
 pub fn document_names(records: &dyn Records) -> Result<Vec<(String, String)>, ReadError> {
-    let (mut names, mut rest) = (Vec::new(), KeyRange::prefix(key::prefix(key::Kind::Document)));
+    let mut names = Vec::new();
+    let mut rest = KeyRange::prefix(key::prefix(key::Kind::Document));
     while let Some(row) = records.range(rest.clone()).next() {
         let PublishedDocument { kind, id, .. } = read(&row?)?;
         rest = rest.after(key::document(&kind, &id, DefinitionsVersion(u64::MAX)));

@@ -92,7 +92,8 @@ pub struct Fold {
 pub fn fold(records: &dyn Records, calendar: &Calendar) -> Result<Fold, ReadError> {
     let before = folded(records)?;
     let (mut entries, last) = journal(records, before, FOLD_BYTES)?;
-    let (mut changed, mut bytes) = (BTreeMap::<Page, Counts>::new(), 0);
+    let mut changed = BTreeMap::<Page, Counts>::new();
+    let mut bytes = 0;
     while bytes < FOLD_BYTES
         && let Some(part) = entries.0.pop_first()
     {
@@ -124,7 +125,8 @@ pub fn fold(records: &dyn Records, calendar: &Calendar) -> Result<Fold, ReadErro
 
 /// Removes some of the days and hours that are no longer kept; nothing if there are none.
 pub fn old_pages(records: &dyn Records, calendar: &Calendar) -> Result<Vec<RowWrite>, ReadError> {
-    let (mut scopes, mut old) = (BTreeSet::new(), Vec::new());
+    let mut scopes = BTreeSet::new();
+    let mut old = Vec::new();
     for total in records.range(keys::totals(Depth::Steps, Whose::All)) {
         scopes.insert(keys::read_page(&total?.key)?.subject.scope);
     }
@@ -153,7 +155,8 @@ pub fn forget_examples(records: &dyn Records) -> Result<(Vec<RowWrite>, bool), R
     };
     let totals = [Depth::Journey, Depth::Steps].map(|depth| keys::totals(depth, Whose::All));
     let ranges = totals.into_iter().chain([keys::journal_behind(folded(records)?)]);
-    let (mut writes, mut bytes) = (Vec::new(), 0);
+    let mut writes = Vec::new();
+    let mut bytes = 0;
     for found in ranges.flat_map(|range| records.range(range)) {
         if bytes >= FOLD_BYTES {
             return Ok((writes, false));
@@ -183,12 +186,15 @@ fn folded(records: &dyn Records) -> Result<u64, ReadError> {
 
 /// The sum of the entries behind that one, until they have so many bytes, and the last of them.
 fn journal(records: &dyn Records, mut last: u64, bytes_max: usize) -> Result<(JournalEntry, u64), ReadError> {
-    let (mut sum, mut bytes, mut rows) = (JournalEntry::default(), 0, records.range(keys::journal_behind(last)));
+    let mut sum = JournalEntry::default();
+    let mut bytes = 0;
+    let mut rows = records.range(keys::journal_behind(last));
     while bytes < bytes_max
         && let Some(row) = rows.next().transpose()?
     {
         sum.merge(JournalEntry(read(&row.key, &row.value)?));
-        (last, bytes) = (keys::read_entry(&row.key)?, bytes + row.value.len());
+        last = keys::read_entry(&row.key)?;
+        bytes = bytes + row.value.len();
     }
     Ok((sum, last))
 }

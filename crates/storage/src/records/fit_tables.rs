@@ -31,7 +31,8 @@ pub fn table_writes(digest: u128, table: &[u8]) -> impl Iterator<Item = RowWrite
 
 /// The rows that delete the tables for whose digests `is_needed` is false.
 pub fn table_removals(records: &dyn Records, is_needed: impl Fn(u128) -> bool) -> Result<Vec<RowWrite>, ReadError> {
-    let (kind, mut removals) = (key::prefix(Kind::FitTable), Vec::new());
+    let kind = key::prefix(Kind::FitTable);
+    let mut removals = Vec::new();
     for row in records.range(KeyRange::prefix(kind.clone())) {
         let key = row?.key;
         if !key[kind.len()..].first_chunk().is_some_and(|digest| is_needed(u128::from_be_bytes(*digest))) {

@@ -116,7 +116,9 @@ pub(crate) fn look_for_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<Attemp
 /// Looks over an input: checks all of it, and copies of an event only its row.
 pub(crate) fn look_over(bytes: &[u8]) -> Result<LookedOver, Malformed> {
     read_row_by(VERSION, bytes, |input| {
-        let (number, at, version) = (Layout::take(input)?, Layout::take(input)?, Layout::take(input)?);
+        let number = Layout::take(input)?;
+        let at = Layout::take(input)?;
+        let version = Layout::take(input)?;
         let event = match input.rest().first() {
             Some(&tag @ (EVENT | EMITTED | ABSORBED)) => {
                 input.byte()?;

@@ -74,7 +74,8 @@ impl Layout for Handover {
             u8::take(input)?;
         }
         let mut row = || input.count().and_then(|len| input.bytes(len));
-        let (profile, ledger) = (profile::read(row()?)?, ledger::read(row()?)?);
+        let profile = profile::read(row()?)?;
+        let ledger = ledger::read(row()?)?;
         let (version, segments) = Layout::take(input)?;
         let enrolments = if is_version_5 { take_version_5(input) } else { Layout::take(input) }?;
         let enrolments = baton_customer::Enrolments { conversation, ..enrolments };

@@ -43,9 +43,11 @@ pub fn item_count(records: &dyn Records, catalog: &CatalogId) -> Result<u64, Rea
 
 /// How many items each catalog has that ever had any. It reads one row of each: the count comes first.
 pub fn item_counts(records: &dyn Records) -> Result<Vec<(CatalogId, u64)>, ReadError> {
-    let (mut rest, mut counts) = (KeyRange::prefix(key::prefix(Kind::Item)), Vec::new());
+    let mut rest = KeyRange::prefix(key::prefix(Kind::Item));
+    let mut counts = Vec::new();
     while let Some(first) = records.range(rest.clone()).next().transpose()? {
-        let (start, malformed) = (key::prefix(Kind::Item).len(), || MalformedKey::new("item", &first.key));
+        let start = key::prefix(Kind::Item).len();
+        let malformed = || MalformedKey::new("item", &first.key);
         let end = start + first.key[start..].iter().position(|byte| *byte == 0).ok_or_else(malformed)? + 1;
         if first.key.len() == end {
             let catalog = str::from_utf8(&first.key[start..end - 1]).ok().and_then(|id| id.parse().ok());

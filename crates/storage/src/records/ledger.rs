@@ -218,7 +218,9 @@ impl Layout for Send {
 
     fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
         let (id, enrolment) = Layout::take(input)?;
-        let (journey, version, step) = (Layout::take(input)?, Layout::take(input)?, Layout::take(input)?);
+        let journey = Layout::take(input)?;
+        let version = Layout::take(input)?;
+        let step = Layout::take(input)?;
         let visit = Layout::take(input)?;
         let kind = SendKind {
             journey,

@@ -156,14 +156,17 @@ pub fn piece(
     from: Option<Cursor>,
 ) -> Result<Reply, ReadError> {
     let mut cursor = from.unwrap_or(Cursor { before: u64::MAX, send: SendId(0) });
-    let (mut events, mut rendered, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut events = Vec::new();
+    let mut rendered = Vec::new();
+    let mut bytes = 0;
     let mut inputs = records.range(KeyRange::between(key::input(secondary, 0), key::input(secondary, cursor.before)));
     while bytes < PIECE_BYTES
         && let Some(row) = inputs.next_back().transpose()?
     {
         let input: baton_customer::HistoryRow =
             read_row(history::VERSION, &row.value).map_err(|cause| ReadError::row("input", &row.key, cause))?;
-        (cursor.before, bytes) = (input.number.0, bytes + row.value.len());
+        cursor.before = input.number.0;
+        bytes = bytes + row.value.len();
         match input.input {
             Input::Event { event, traits, .. } | Input::Absorbed { event, traits } => events.push((event, traits)),
             Input::Emitted { event } => events.push((event, baton_model::value::Fields::new())),
@@ -186,7 +189,8 @@ pub fn piece(
         cursor.send = SendId(send.0.saturating_add(1));
     }
     let next = (bytes >= PIECE_BYTES).then_some(cursor);
-    let (is_first, state) = (from.is_none(), next.is_none().then_some(state));
+    let is_first = from.is_none();
+    let state = next.is_none().then_some(state);
     Ok(Reply::Piece(Arc::new(Piece { secondary: secondary.clone(), is_first, events, rendered, state }), next))
 }
 

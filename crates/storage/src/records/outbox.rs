@@ -40,7 +40,8 @@ pub fn released(records: &dyn Records) -> impl Iterator<Item = Result<(SendId, C
 
 /// At most `limit` sends of each queue that is wanted. It is one pass over the rows, which ends early once all those queues have so many.
 pub fn queued(records: &dyn Records, wanted: &Queues, limit: usize) -> Result<Queued, ReadError> {
-    let (mut queued, mut full) = (Queued::new(), 0);
+    let mut queued = Queued::new();
+    let mut full = 0;
     for row in rows(records) {
         let (send, customer, queue) = row?;
         if !wanted.contains(&queue) {

@@ -57,7 +57,8 @@ impl Share {
         shard: ShardId,
         shard_count: u32,
     ) -> Result<Self, ReadError> {
-        let (mut rows, mut other_shards) = (Vec::new(), BTreeSet::new());
+        let mut rows = Vec::new();
+        let mut other_shards = BTreeSet::new();
         if number == 0 {
             // A shard that gets no row is still checked for customers, and marked as restored.
             let slots = (0..Slot::COUNT).map(Slot).filter(|slot| slot.shard(origin.shard_count) == origin.shard);
@@ -228,9 +229,11 @@ mod tests {
     fn a_row_goes_to_the_shard_that_reads_it() {
         let folder = tempfile::tempdir().unwrap();
         let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
-        let (mut piece, mut expected) = (Vec::new(), BTreeMap::<ShardId, BTreeSet<Bytes>>::new());
+        let mut piece = Vec::new();
+        let mut expected = BTreeMap::<ShardId, BTreeSet<Bytes>>::new();
         for number in 0..20 {
-            let (customer, send) = (CustomerId::new(&format!("c{number}")).unwrap(), SendId(number.into()));
+            let customer = CustomerId::new(&format!("c{number}")).unwrap();
+            let send = SendId(number.into());
             let partition = PartitionId { source: "orders".parse().unwrap(), topic: "shop/orders".to_owned(), number };
             let home = Slot::of(WorkspaceId(0), &customer).shard(5);
             let deferred = [key::customer_prefix(Kind::Deferred, &customer), vec![0; 8]].concat();

@@ -105,7 +105,8 @@ impl Scrubs {
     /// Starts a scrub, which replaces a running one and covers its erasures too.
     pub fn start(&mut self, now: Timestamp, wall_now: Timestamp) {
         let next = self.last.as_ref().map_or(1, |last| last.id.0 + 1);
-        let (id, stage) = (ScrubId(wall_now.as_microsecond().max(next)), Stage::Sweeping);
+        let id = ScrubId(wall_now.as_microsecond().max(next));
+        let stage = Stage::Sweeping;
         self.last = Some(Scrub { id, started_at: now, stage, rewritten: BTreeMap::new(), waits_for: Vec::new() });
     }
 

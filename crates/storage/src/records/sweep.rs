@@ -126,7 +126,8 @@ pub fn swept_write(scrub: ScrubId) -> RowWrite {
 
 /// How far the shard is.
 pub fn report(records: &dyn Records) -> Result<ShardReport, ReadError> {
-    let (waiting, covered) = (receipts::oldest(records, State::Waiting)?, receipts::oldest(records, State::Covered)?);
+    let waiting = receipts::oldest(records, State::Waiting)?;
+    let covered = receipts::oldest(records, State::Covered)?;
     Ok(ShardReport { swept: swept(records)?, waiting, covered, obstacle: None })
 }
 

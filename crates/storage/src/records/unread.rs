@@ -79,7 +79,8 @@ pub fn read(
         return Ok(position);
     }
     let unread = |last_read: u64, first_kept: u64| last_read.saturating_add(1).min(first_kept)..first_kept;
-    let (inputs, decisions) = (unread(position.input, head.first_input.0), unread(position.record, head.first_record));
+    let inputs = unread(position.input, head.first_input.0);
+    let decisions = unread(position.record, head.first_record);
     if !inputs.is_empty() {
         // If no input is left, an earlier erasure must not be reported with every read.
         position.input_time_ms = position.input_time_ms.max(erased_ms()?);

@@ -131,7 +131,8 @@ mod tests {
 
     #[test]
     fn what_lasts_is_told_once_a_minute_with_how_often_it_came() {
-        let (mut known, began) = (Known::default(), Instant::now());
+        let mut known = Known::default();
+        let began = Instant::now();
         let at = |seconds| began + Duration::from_secs(seconds);
         let taken: Vec<bool> = [0, 1, 30, 59].map(|second| known.take(7, "the disk fails", at(second))).into();
         assert_eq!(taken, [true, false, false, false]);
@@ -145,7 +146,8 @@ mod tests {
 
     #[test]
     fn more_than_can_be_known_is_told() {
-        let (mut known, now) = (Known::default(), Instant::now());
+        let mut known = Known::default();
+        let now = Instant::now();
         for key in 0..KNOWN_MAX as u64 {
             assert!(known.take(key, "", now));
         }

@@ -37,7 +37,8 @@ impl Collector for ProcessCollector {
             }
         };
         let mut show = |name, help, unit, metric: &dyn Encode| metric.encode(&mut encoder, name, help, unit);
-        let (seconds, bytes) = (Some(&Unit::Seconds), Some(&Unit::Bytes));
+        let seconds = Some(&Unit::Seconds);
+        let bytes = Some(&Unit::Bytes);
         show("cpu", "Total user and system CPU time.", seconds, &ConstCounter::new(taken.cpu_seconds))?;
         show("start_time", "Process start time as a Unix timestamp.", seconds, &gauge(taken.start_time_seconds))?;
         show("resident_memory", "Resident memory.", bytes, &gauge(taken.resident_bytes))?;

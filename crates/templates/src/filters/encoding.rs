@@ -29,7 +29,8 @@ pub(super) fn url_decode(input: &Input<'_>) -> Made {
         return Ok(Value::Nil);
     }
     let text = input.value.to_text();
-    let (mut decoded, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
+    let mut decoded = Vec::with_capacity(text.len());
+    let mut rest = text.as_bytes();
     while let [first, after @ ..] = rest {
         let code = || {
             let digits = std::str::from_utf8(after.get(..2)?).ok()?;

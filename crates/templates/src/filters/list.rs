@@ -113,7 +113,8 @@ pub(super) fn compact(input: &Input<'_>) -> Made {
 
 /// Without those that were there before, or whose field was.
 pub(super) fn uniq(input: &Input<'_>) -> Made {
-    let (mut items, mut seen) = (keyed_items(input, ORDERING_BYTES)?, BTreeSet::new());
+    let mut items = keyed_items(input, ORDERING_BYTES)?;
+    let mut seen = BTreeSet::new();
     items.retain(|item| {
         let key = key(item, input);
         let written = match &key {

@@ -50,7 +50,8 @@ pub(super) fn strip_html(input: &Input<'_>) -> Made {
     let text = input.value.to_text();
     // Letters of ASCII keep their places when they become small ones.
     let small = text.to_ascii_lowercase();
-    let (mut kept, mut at) = (String::with_capacity(text.len()), 0);
+    let mut kept = String::with_capacity(text.len());
+    let mut at = 0;
     let mut has_no_end = [false; WHOLE.len()];
     while let Some(start) = small[at..].find('<').map(|length| at + length) {
         kept.push_str(&text[at..start]);

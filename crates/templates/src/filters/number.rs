@@ -43,7 +43,8 @@ pub(super) fn at_most(input: &Input<'_>) -> Made {
 
 /// The number, or the bound if it is beyond it.
 fn unless(input: &Input<'_>, beyond: Ordering) -> Made {
-    let (number, bound) = (Number::of(&input.value)?, Number::of(input.argument(0))?);
+    let number = Number::of(&input.value)?;
+    let bound = Number::of(input.argument(0))?;
     Ok(Value::Number(if number.order(bound) == Some(beyond) { bound } else { number }))
 }
 

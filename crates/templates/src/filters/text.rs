@@ -48,25 +48,32 @@ pub(super) fn strip_newlines(input: &Input<'_>) -> Made {
 
 /// Also `remove`, which puts nothing there.
 pub(super) fn replace(input: &Input<'_>) -> Made {
-    let (text, from, to) = (input.value.to_text(), input.argument(0).to_text(), input.argument(1).to_text());
+    let text = input.value.to_text();
+    let from = input.argument(0).to_text();
+    let to = input.argument(1).to_text();
     let added = text.matches(&*from).count().saturating_mul(to.len());
     if added > VALUE_BYTES_MAX { Err(too_long()) } else { Ok(Value::text(text.replace(&*from, &to))) }
 }
 
 pub(super) fn replace_first(input: &Input<'_>) -> Made {
-    let (text, from, to) = (input.value.to_text(), input.argument(0).to_text(), input.argument(1).to_text());
+    let text = input.value.to_text();
+    let from = input.argument(0).to_text();
+    let to = input.argument(1).to_text();
     Ok(Value::text(text.replacen(&*from, &to, 1)))
 }
 
 pub(super) fn replace_last(input: &Input<'_>) -> Made {
-    let (text, from, to) = (input.value.to_text(), input.argument(0).to_text(), input.argument(1).to_text());
+    let text = input.value.to_text();
+    let from = input.argument(0).to_text();
+    let to = input.argument(1).to_text();
     let Some((before, after)) = text.rsplit_once(&*from) else { return Ok(input.value.clone()) };
     Ok(Value::text(format!("{before}{to}{after}")))
 }
 
 /// At white space for `" "`, into letters for `""`. What is empty at the end is left out, as in Liquid.
 pub(super) fn split(input: &Input<'_>) -> Made {
-    let (text, at) = (input.value.to_text(), input.argument(0).to_text());
+    let text = input.value.to_text();
+    let at = input.argument(0).to_text();
     let part = |text: &str| input.budget.work(0).map(|()| Value::text(text));
     let parts: Result<Vec<Value>, String> = match &*at {
         " " => text.split_whitespace().map(part).collect(),

@@ -52,7 +52,8 @@ struct Component<'a> {
 impl<'a> Skeleton<'a> {
     /// Reads an MJML without Liquid. No fault quotes a text or a value.
     pub(super) fn new(source: &'a str, shape: Shape) -> Result<Self, Fault> {
-        let (mut skeleton, mut tags) = (Self::default(), Tags::new(source));
+        let mut skeleton = Self::default();
+        let mut tags = Tags::new(source);
         while let Some((at, token)) = tags.next()? {
             match token {
                 Token::Open(tag) => {

@@ -84,7 +84,8 @@ impl<'a> Tags<'a> {
         let mut attributes = Vec::new();
         loop {
             self.pass_spaces();
-            let (at, is_closed) = (self.at, self.takes("/>"));
+            let at = self.at;
+            let is_closed = self.takes("/>");
             if is_closed || self.takes(">") {
                 return Ok(Tag { name, attributes, is_closed });
             }

@@ -14,7 +14,9 @@ pub(super) fn assemble<'a>(
     rendered: &BTreeMap<Part, String>,
     to: &str,
 ) -> (Extras, Tags<'a>) {
-    let (mut extras, mut tags, mut copied) = (Extras::default(), Tags::default(), BTreeSet::new());
+    let mut extras = Extras::default();
+    let mut tags = Tags::default();
+    let mut copied = BTreeSet::new();
     tags.domains = options.utm.as_ref().map_or(&[], |utm| &utm.domains);
     let mut copy = |mailbox: &str| {
         let key = address(mailbox).to_lowercase();

@@ -21,7 +21,8 @@ fn template(id: &str, texts: Texts, languages: &[(&str, Texts)]) -> TemplateSour
     let variant = |(name, texts): &(&str, Texts)| {
         (Language::new(name).unwrap(), Variant { name: (*name).to_owned(), texts: texts.clone() })
     };
-    let (languages, variables) = (languages.iter().map(variant).collect(), BTreeSet::from(["code".to_owned()]));
+    let languages = languages.iter().map(variant).collect();
+    let variables = BTreeSet::from(["code".to_owned()]);
     TemplateSource { id: TemplateId::new(id).unwrap(), texts, languages, variables, written: BTreeSet::new() }
 }
 

@@ -82,7 +82,8 @@ mod tests {
     fn exhausts(turns: usize, tag: &str) -> bool {
         let values = format!("{{% assign big = '{}' %}}{{% assign list = (1..1000) | reverse %}}", "n".repeat(10_000));
         let source = format!("{values}{{% for i in (1..{turns}) %}}{tag}{{% endfor %}}");
-        let ((body, _), roots) = (Parser::read(&source, false).unwrap(), Roots::default());
+        let (body, _) = Parser::read(&source, false).unwrap();
+        let roots = Roots::default();
         let mut renderer = Renderer {
             budget: Budget::new(1 << 20),
             ..Renderer::new(&roots, &|_| None, crate::part::Part::Text, None)

@@ -18,7 +18,8 @@ impl Renderer<'_, '_> {
             Expression::Literal(value) => Ok(value.clone()),
             Expression::Path(path) => self.path(path),
             Expression::Range(ends) => {
-                let (first, last) = (self.operand(&ends.0)?, self.operand(&ends.1)?);
+                let first = self.operand(&ends.0)?;
+                let last = self.operand(&ends.1)?;
                 match (first, last) {
                     (missing @ Value::Missing(_), _) | (_, missing @ Value::Missing(_)) => Ok(missing),
                     (first, last) => Ok(Value::Range(end(&first), end(&last))),
@@ -135,7 +136,8 @@ impl Renderer<'_, '_> {
 
     /// `where_exp`: the items for which a condition holds.
     fn items_where(&mut self, name: &Arc<str>, condition: &Condition, list: &Value) -> Result<Value, Failure> {
-        let (items, mut kept) = (self.items(list)?, Vec::new());
+        let items = self.items(list)?;
+        let mut kept = Vec::new();
         for index in 0..items.len() {
             self.budget.step()?;
             let depth = self.scope.enter(items.turn(name, index));

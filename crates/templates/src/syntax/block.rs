@@ -12,7 +12,8 @@ impl<'a> Parser<'a> {
     pub(super) fn conditional(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
         let end = if tag.name == "if" { "endif" } else { "endunless" };
         let mut branches = Vec::new();
-        let (mut condition, mut is_met_by) = (Some(self.condition(tag.rest)?), tag.name == "if");
+        let mut condition = Some(self.condition(tag.rest)?);
+        let mut is_met_by = tag.name == "if";
         loop {
             let (body, next) = self.body(tag, &["elsif", "else", end])?;
             branches.push(Branch { condition, is_met_by, body });

@@ -142,7 +142,8 @@ impl<'a> Pieces<'a> {
     }
 
     fn markup(&mut self) -> Result<Piece<'a>, Fault> {
-        let (at, rest) = (self.at, &self.rest()[2..]);
+        let at = self.at;
+        let rest = &self.rest()[2..];
         let is_tag = self.rest().starts_with("{%");
         let close = if is_tag { "%}" } else { "}}" };
         let name = word(rest.trim_start_matches('-').trim_start());
@@ -172,7 +173,8 @@ impl<'a> Pieces<'a> {
     /// The next line that says something.
     fn next_line(&mut self) -> Option<(usize, Tag<'a>)> {
         while self.at < self.end {
-            let (at, rest) = (self.at, self.rest());
+            let at = self.at;
+            let rest = self.rest();
             let text = rest.split('\n').next().unwrap_or_default();
             self.at = (at + text.len() + 1).min(self.end);
             let line = Markup { at, text }.trimmed();

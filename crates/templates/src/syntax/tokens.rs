@@ -33,7 +33,8 @@ pub(crate) struct Tokens<'a> {
 
 impl<'a> Tokens<'a> {
     pub(crate) fn new(markup: Markup<'a>, is_html: bool) -> Result<Self, Fault> {
-        let (mut words, mut start) = (Vec::new(), 0);
+        let mut words = Vec::new();
+        let mut start = 0;
         loop {
             let rest = markup.text[start..].trim_start();
             start = markup.text.len() - rest.len();

@@ -176,7 +176,8 @@ fn a_filter_over_a_thousand_items_may_run_for_each_of_them() {
 
 #[test]
 fn a_preview_lists_a_bounded_number_of_missing_values() {
-    let (compiled, mut holes) = (compile("{% for i in (1..500) %}{{ customer[i] }}{% endfor %}").unwrap(), Vec::new());
+    let compiled = compile("{% for i in (1..500) %}{{ customer[i] }}{% endfor %}").unwrap();
+    let mut holes = Vec::new();
     assert!(compiled.render(&roots(), &|_| None, Some(&mut holes)).unwrap().ends_with("{{ customer.500 }}"));
     assert_eq!(holes.len(), 100);
 }
@@ -302,7 +303,8 @@ fn fields_that_can_never_have_a_value_are_refused_where_they_stand() {
     for (source, place, reason) in table {
         check_fault(source, place, reason);
     }
-    let (none, compiled) = (BTreeSet::new(), Compiled::new(Part::Text, "{{ vars.link }}").unwrap());
+    let none = BTreeSet::new();
+    let compiled = Compiled::new(Part::Text, "{{ vars.link }}").unwrap();
     let faults = compiled.check(Declared { variables: &none, given: &BTreeSet::new() });
     assert_eq!(faults[0].reason, "unknown variable `vars.link`: declare it in the template with `vars: {link: {}}`");
 }

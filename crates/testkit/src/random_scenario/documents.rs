@@ -66,7 +66,8 @@ steps:
 /// What every scenario names, and the segments of one.
 pub(super) fn world(seeded: &mut Seeded) -> String {
     let mut text = WORLD.to_owned();
-    let (mixed, nested) = (rules::of_facts(seeded, &EVENTS), rules::of_facts(seeded, &EVENTS));
+    let mixed = rules::of_facts(seeded, &EVENTS);
+    let nested = rules::of_facts(seeded, &EVENTS);
     let _ = write!(
         text,
         "---\nkind: Segment\nid: mixed\nrule: {mixed}\n\
@@ -183,7 +184,8 @@ fn step(seeded: &mut Seeded, place: usize, matching: &str, text: &mut String) {
         13..17 => asks(seeded, &id, text),
         17 | 18 => {
             let edge = seeded.one(&["", ", edge: new"]);
-            let (first, second) = (rules::of_journeys(seeded, &EVENTS), rules::of_journeys(seeded, &EVENTS));
+            let first = rules::of_journeys(seeded, &EVENTS);
+            let second = rules::of_journeys(seeded, &EVENTS);
             writeln!(
                 text,
                 "{id}wait_for: {{branches: [{{event: {event}{matching}, on_repeat: reset}}, {{when: {first}{edge}, then: s{then}}}, \

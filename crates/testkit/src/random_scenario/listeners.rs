@@ -33,8 +33,11 @@ pub(super) fn scenario(seed: u64) -> String {
 
 fn journey(seeded: &mut Seeded, number: usize, text: &mut String) {
     let mut rule = || rules::of_journeys(seeded, &EVENTS);
-    let (exit, first, second) = (rule(), rule(), rule());
-    let (entry, event) = (seeded.one(&EVENTS), seeded.one(&EVENTS));
+    let exit = rule();
+    let first = rule();
+    let second = rule();
+    let entry = seeded.one(&EVENTS);
+    let event = seeded.one(&EVENTS);
     let edge = seeded.one(&["", "", ", edge: new"]);
     let change = seeded.one(&["enters", "exits"]);
     let segment = seeded.one(&["active", "gone", "mixed", "nested"]);
@@ -69,7 +72,8 @@ fn happening(seeded: &mut Seeded) -> String {
         8 if seeded.once_in(2) => format!("identify due={}", seeded.one(&DATES)),
         8 => format!("identify count={}", seeded.below(4)),
         _ => {
-            let (event, n) = (seeded.one(&EVENTS), seeded.below(7));
+            let event = seeded.one(&EVENTS);
+            let n = seeded.below(7);
             let when = seeded.one(&["", "", "", " @historical=true", " @timestamp=+-P2D", " @timestamp=+-PT3H"]);
             format!("event {event}{when} n={n}")
         }

@@ -60,7 +60,9 @@ fn happening(seeded: &mut Seeded, events: &[&str], switches: bool) -> String {
         }
         26 | 27 if switches => "kill-switch off".to_owned(),
         _ => {
-            let (event, key, n) = (seeded.one(events), seeded.below(3), seeded.below(7));
+            let event = seeded.one(events);
+            let key = seeded.below(3);
+            let n = seeded.below(7);
             let past = ["@historical=true ", "@timestamp=+-P2D ", "@timestamp=+-PT3H "];
             let when = if seeded.once_in(4) { seeded.one(&past) } else { "" };
             format!("event {event} {when}key=k{key} cart_id=k{key} n={n} total={n} value={n}0")

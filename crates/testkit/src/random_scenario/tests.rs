@@ -100,7 +100,8 @@ fn a_pinned_enrolment_finishes_as_it_began_whatever_is_published() {
             let decided = decisions(&Scenario::parse(&folder.path().join("made-up.txt"), &text));
             decided.unwrap_or_else(|failure| panic!("seed {seed}: {failure}\n{text}"))
         };
-        let (same, other) = (decided(&closed(documents)), decided(&rewritten(documents, "pin")));
+        let same = decided(&closed(documents));
+        let other = decided(&rewritten(documents, "pin"));
         assert_eq!(same, other, "seed {seed}\n{text}");
         noticed += usize::from(decided(&rewritten(documents, "follow")) != same);
     }

@@ -37,7 +37,8 @@ impl Cases {
         let mut cases = Self::default();
         let reigns: Vec<_> = judge.openers.iter().map(|(epoch, process)| (judge.term_of(*epoch), process)).collect();
         for pair in reigns.windows(2) {
-            let ((term, process), (next_term, next_process)) = (pair[0], pair[1]);
+            let (term, process) = pair[0];
+            let (next_term, next_process) = pair[1];
             if process == next_process && term == next_term {
                 cases.led_again_in_term += 1;
             } else if process == next_process {

@@ -25,13 +25,15 @@ pub fn vote_after_restart(seed: u64, fault: Option<Fault>) -> Result<(), String>
     run(&mut world, World::is_over)?;
     let leads = |world: &World, place: usize| world.nodes[place].groups[0].0.raft.leads().is_some();
     let leader = (0..VOTERS).find(|place| leads(&world, *place)).ok_or("there is no leader")?;
-    let (near, far) = ((leader + 1) % VOTERS, (leader + 2) % VOTERS);
+    let near = (leader + 1) % VOTERS;
+    let far = (leader + 2) % VOTERS;
     world.network.cut[leader][far] = true;
     world.network.cut[far][leader] = true;
     run(&mut world, |world| world.nodes[far].groups[0].0.raft.due() <= world.now + BEFORE_ELECTION)?;
     world.isolate(leader);
     world.crash_and_restart(near);
-    let (customer, event) = (world.customers[0].clone(), message(99, 0));
+    let customer = world.customers[0].clone();
+    let event = message(99, 0);
     world.clients[0] = Client::at(far, VecDeque::from([(customer.clone(), event.clone())]));
     let acknowledged =
         |world: &World| world.judges[0].acknowledged.get(&customer).is_some_and(|all| all.contains(&event));

@@ -49,7 +49,8 @@ struct Pending {
 
 impl Replica {
     pub fn new(raft: Raft) -> Self {
-        let (standing, checkpoint) = (Standing::default(), Standing::default());
+        let standing = Standing::default();
+        let checkpoint = Standing::default();
         Self {
             raft,
             standing,
@@ -134,7 +135,8 @@ fn take(standing: &mut Standing, index: u64, entry: &Entry, fault: Option<Fault>
         Entry::Batch(batch) => {
             let mut shown = batch.clone();
             if fault == Some(Fault::GateForgetsEpochs) {
-                (shown.epoch, shown.seq.0) = (standing.gate.epoch, standing.gate.seq.0 + 1);
+                shown.epoch = standing.gate.epoch;
+                shown.seq.0 = standing.gate.seq.0 + 1;
             }
             if fault == Some(Fault::GateForgetsOrder) {
                 shown.seq.0 = standing.gate.seq.0 + 1;

@@ -140,8 +140,10 @@ impl World {
         let mut text = format!("{waiting} clients wait; it is {} ms", self.now - BEGINNING);
         for (place, node) in self.nodes.iter().enumerate() {
             for (replica, server) in &node.groups {
-                let (leads, commit) = (replica.raft.leads(), replica.raft.commit);
-                let (applied, term) = (replica.standing.applied, replica.raft.term);
+                let leads = replica.raft.leads();
+                let commit = replica.raft.commit;
+                let applied = replica.standing.applied;
+                let term = replica.raft.term;
                 let stands = format!(
                     "\nnode {place} in term {term}, leads {leads:?}, {applied} of {commit} applied; {}",
                     server.describe()
@@ -186,10 +188,12 @@ impl World {
     }
 
     fn tick(&mut self) -> bool {
-        let (node, group) = (self.seeded.below(VOTERS), self.seeded.below(self.judges.len()));
+        let node = self.seeded.below(VOTERS);
+        let group = self.seeded.below(self.judges.len());
         let mut ticked = false;
         for turn in 0..VOTERS * self.judges.len() {
-            let (node, group) = ((node + turn) % VOTERS, (group + turn / VOTERS) % self.judges.len());
+            let node = (node + turn) % VOTERS;
+            let group = (group + turn / VOTERS) % self.judges.len();
             if self.nodes[node].is_still(self.now) || self.nodes[node].groups[group].0.raft.due() > self.now {
                 continue;
             }
@@ -207,9 +211,11 @@ impl World {
 
     /// One thing that a process can do, or its replica.
     fn work(&mut self, restless: bool) -> Result<bool, String> {
-        let (first_node, first_group) = (self.seeded.below(VOTERS), self.seeded.below(self.judges.len()));
+        let first_node = self.seeded.below(VOTERS);
+        let first_group = self.seeded.below(self.judges.len());
         for turn in 0..VOTERS * self.judges.len() {
-            let (node, group) = ((first_node + turn) % VOTERS, (first_group + turn / VOTERS) % self.judges.len());
+            let node = (first_node + turn) % VOTERS;
+            let group = (first_group + turn / VOTERS) % self.judges.len();
             if self.nodes[node].is_still(self.now) {
                 continue;
             }
@@ -275,7 +281,8 @@ impl World {
     }
 
     fn deliver(&mut self) -> Result<bool, String> {
-        let (nodes, now) = (&self.nodes, self.now);
+        let nodes = &self.nodes;
+        let now = self.now;
         let Some(message) = self.network.next(&mut self.seeded, |node| now < nodes[node].sleeps_until) else {
             return Ok(false);
         };

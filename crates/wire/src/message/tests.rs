@@ -88,7 +88,8 @@ fn a_send_says_where_it_comes_from_and_what_became_of_it() {
 fn what_was_answered_last_is_why_a_message_is_dead_or_nobody_knows_of_it() {
     let at = instant(5);
     let attempt = |outcome, answer: &str| {
-        let (provider, answer) = ("relay".to_owned(), answer.to_owned());
+        let provider = "relay".to_owned();
+        let answer = answer.to_owned();
         Attempted { at, provider, outcome, answer, times: 1 }
     };
     let attempts = [attempt("retry", "451 later"), attempt("exhausted", "452\nfull"), attempt("not_asked", "busy")];

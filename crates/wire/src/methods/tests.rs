@@ -21,7 +21,9 @@ fn name() -> KeyName {
 
 /// An open cluster with an admin's key, whose secret is 1 and lasts from second 0 to 100.
 fn keyring() -> Keyring {
-    let (roles, hash, expires_at) = (vec![Role::Admin], KeyHash(vec![1]), Some(at(100)));
+    let roles = vec![Role::Admin];
+    let hash = KeyHash(vec![1]);
+    let expires_at = Some(at(100));
     let key = Key {
         name: name(),
         roles,
@@ -48,7 +50,8 @@ fn keyring_of_a_site() -> Keyring {
     let mut keyring = keyring();
     let key = Arc::make_mut(keyring.keys.get_mut(&name()).unwrap());
     let origins = vec!["https://shop.example".parse().unwrap()];
-    (key.roles, key.browser) = (Vec::new(), Some(Browser { origins, signing: signing("old"), previous_signing: None }));
+    key.roles = Vec::new();
+    key.browser = Some(Browser { origins, signing: signing("old"), previous_signing: None });
     keyring
 }
 

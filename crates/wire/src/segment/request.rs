@@ -188,7 +188,9 @@ pub fn as_json(body: &str) -> Cow<'_, str> {
     if !WORDS.iter().any(|word| rest.contains(word)) {
         return Cow::Borrowed(rest);
     }
-    let (mut json, mut is_quoted, mut is_escaped) = (String::with_capacity(rest.len()), false, false);
+    let mut json = String::with_capacity(rest.len());
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     while let Some(sign) = rest.chars().next() {
         if let Some(after) = WORDS.iter().find_map(|word| rest.strip_prefix(word)).filter(|_| !is_quoted) {
             json.push_str("1e999");

@@ -16,7 +16,8 @@ pub struct Clock<'z> {
 impl Clock<'_> {
     /// `3 March 09:00 in Berlin`, with the year if it is another one.
     pub(super) fn moment(self, at: Timestamp) -> String {
-        let (local, now) = (self.zone.to_datetime(at), self.zone.to_datetime(self.now));
+        let local = self.zone.to_datetime(at);
+        let now = self.zone.to_datetime(self.now);
         let year = if local.year() == now.year() { String::new() } else { format!(" {}", local.year()) };
         format!("{} {}{year} {}", local.day(), month_name(local.date()), self.time(at))
     }
@@ -49,8 +50,10 @@ mod tests {
     #[test]
     fn people_are_told_as_much_of_a_time_as_they_need() {
         let check = |zone: &str, at: &str, moment: &str, deadline: &str| {
-            let (now, zone) = ("2026-03-03T12:00:00Z".parse().unwrap(), baton_model::time::zone(zone).unwrap());
-            let (clock, at) = (Clock { now, zone: &zone }, at.parse().unwrap());
+            let now = "2026-03-03T12:00:00Z".parse().unwrap();
+            let zone = baton_model::time::zone(zone).unwrap();
+            let clock = Clock { now, zone: &zone };
+            let at = at.parse().unwrap();
             assert_eq!((&*clock.moment(at), &*clock.deadline(at)), (moment, deadline));
         };
         check("Europe/Berlin", "2026-03-04T07:00:00Z", "4 March 08:00 in Berlin", "08:00 in Berlin");

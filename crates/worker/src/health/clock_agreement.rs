@@ -54,7 +54,9 @@ pub struct Fitness {
 impl Fitness {
     /// Of a cluster whose clocks are not compared, because customer time is not the wall clock's.
     pub fn uncompared() -> Self {
-        let (steady, silent, leaders) = (None, BTreeSet::new(), BTreeMap::new());
+        let steady = None;
+        let silent = BTreeSet::new();
+        let leaders = BTreeMap::new();
         Self { verdict: Verdict::Agrees, has_room: true, is_well: true, steady, silent, leaders }
     }
 
@@ -120,8 +122,11 @@ impl Agreement {
         readiness: Arc<NodeReadiness>,
         fitness: watch::Sender<Fitness>,
     ) -> Self {
-        let (readings, right_since, leaders) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (declining, silent) = (BTreeSet::new(), BTreeSet::new());
+        let readings = BTreeMap::new();
+        let right_since = BTreeMap::new();
+        let leaders = BTreeMap::new();
+        let declining = BTreeSet::new();
+        let silent = BTreeSet::new();
         let agreement = Self { clock, system, readiness, readings, right_since, declining, silent, leaders, fitness };
         agreement.clock.ask(agreement.witness(&agreement.system.topology()));
         agreement.conclude();
@@ -166,7 +171,8 @@ impl Agreement {
                 *known = (*known).max((epoch, node));
             }
         }
-        let (own, nodes) = (self.clock.reading(), topology.current_nodes().count());
+        let own = self.clock.reading();
+        let nodes = topology.current_nodes().count();
         let answered: Vec<Timestamp> = read.iter().filter_map(|(_, read)| read.clock()).collect();
         let known = self.remember(&read, topology);
         let exchange = Exchange::of(began.0, own, &answered, nodes);
@@ -221,12 +227,15 @@ impl Agreement {
 
     /// Publishes what is known now.
     fn conclude(&self) {
-        let (verdict, now) = (self.clock.verdict(), self.clock.machine_now());
+        let verdict = self.clock.verdict();
+        let now = self.clock.machine_now();
         let right = self.right_since.iter().filter(|(node, _)| !self.declining.contains(node));
         let steady = right.filter(|(_, since)| now.since(**since) >= STEADY_AFTER);
         let steady = Some(steady.map(|(node, _)| *node).collect());
-        let (has_room, is_well) = (!self.readiness.disk_is_low(), self.readiness.trouble().is_none());
-        let (silent, leaders) = (self.silent.clone(), self.leaders.clone());
+        let has_room = !self.readiness.disk_is_low();
+        let is_well = self.readiness.trouble().is_none();
+        let silent = self.silent.clone();
+        let leaders = self.leaders.clone();
         let fitness = Fitness { verdict, has_room, is_well, steady, silent, leaders };
         // A node that stops transfers its shards by itself, and must not get them back. One that an operator keeps from leading is a
         // candidate all the same: it may be the only one that can win, and transfers leadership a moment later.

@@ -171,7 +171,8 @@ fn low_disk(free_bytes: u64, missing_bytes: u64) -> String {
     if missing_bytes == 0 {
         return "cannot determine the free disk space (see the log); writes are rejected in the meantime".to_owned();
     }
-    let (free, missing) = (free_bytes >> 20, missing_bytes.div_ceil(1 << 20));
+    let free = free_bytes >> 20;
+    let missing = missing_bytes.div_ceil(1 << 20);
     format!(
         "the disk has {free} MiB free: free up {missing} MiB more, or lower `storage.free_min_mib`; writes are \
          rejected in the meantime"

@@ -99,7 +99,9 @@ impl Watch {
     }
 
     fn trouble_of(&mut self, served: &ServedShard) -> Option<String> {
-        let (shard, group, leads) = (served.shard, &served.group, leads(served));
+        let shard = served.shard;
+        let group = &served.group;
+        let leads = leads(served);
         if let Some(reason) = group.read_trouble(READS_FAIL_MIN).filter(|_| leads) {
             return Some(format!("cannot read the data of shard {shard}: {reason}"));
         }

@@ -91,7 +91,8 @@ impl Vitals {
     /// Everything that is a metric.
     pub fn state(&self) -> NodeState {
         let ShardLeadership { system, shards, .. } = &self.leadership;
-        let (topology, lags) = (system.topology(), self.lags());
+        let topology = system.topology();
+        let lags = self.lags();
         let oldest_request = shards.all().iter().filter_map(|one| one.handle.status().oldest_request).min();
         let shard = |has_quorum, leads| ShardState { leads, has_quorum };
         let shards = shards.all().into_iter();
@@ -132,7 +133,8 @@ impl Vitals {
     fn moves(&self, topology: &Topology) -> (BTreeMap<&'static str, u64>, f64) {
         let states = State::ALL.into_iter().filter(|state| !state.is_over());
         let mut moves: BTreeMap<_, _> = states.map(|state| (state.as_str(), 0)).collect();
-        let (mut longest, now) = (0.0_f64, self.leadership.system.now());
+        let mut longest = 0.0_f64;
+        let now = self.leadership.system.now();
         for operation in topology.operations.values().filter(|operation| !operation.state.is_over()) {
             *moves.entry(operation.state.as_str()).or_default() += 1;
             longest = longest.max(now.duration_since(operation.changed_at).as_secs_f64());
@@ -152,7 +154,8 @@ fn peer(peer: Peer, lag: Option<u64>) -> PeerState {
 /// What the other members of a group lack of its log; nothing if this node does not lead it.
 fn lags_of(group: &Group) -> Vec<(NodeId, u64)> {
     let length = |last: Option<u64>| last.map_or(0, |last| last + 1);
-    let (members, written) = (group.members(), length(group.status().last_log_index));
+    let members = group.members();
+    let written = length(group.status().last_log_index);
     let others = group.matched().into_iter().filter(|(replica, _)| *replica != group.replica_id());
     let lag = |(replica, matched): (ReplicaId, Option<u64>)| {
         Some((members.all.get(&replica)?.node, written.saturating_sub(length(matched))))
@@ -176,7 +179,9 @@ pub async fn watch_disk(folder: PathBuf, looked: watch::Sender<Option<DiskSize>>
 pub async fn watch_throughput(metrics: Arc<Metrics>, clock: Arc<dyn Clock>, looked: watch::Sender<Throughput>) {
     let mut looks = VecDeque::new();
     loop {
-        let (now, events, messages) = (clock.machine_now(), metrics.accepted.0.get(), metrics.accepted.1.get());
+        let now = clock.machine_now();
+        let events = metrics.accepted.0.get();
+        let messages = metrics.accepted.1.get();
         if let Some(&(then, events_then, messages_then)) = looks.front() {
             let [events, messages] =
                 [events - events_then, messages - messages_then].map(|more: u64| more.try_into().unwrap_or(u32::MAX));

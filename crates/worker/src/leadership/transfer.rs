@@ -28,7 +28,8 @@ pub(super) async fn transfer(
         tracing::info!(%shard, "leadership transfer skipped: the shard is too busy");
         return false;
     };
-    let (epoch, began) = (served.group.gate().epoch, Instant::now());
+    let epoch = served.group.gate().epoch;
+    let began = Instant::now();
     let transferred = served.handle.transfer_leadership(rest, async {
         let to = successor()?;
         Some((to, served.group.transfer_leadership(to).await))

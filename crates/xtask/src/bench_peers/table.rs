@@ -91,7 +91,8 @@ fn row(
     let baton: Vec<&Value> = baton.iter().filter_map(|report| report.as_ref().ok()).collect();
     let mut text = format!("| {} |", subject.name);
     for (_, value) in columns {
-        let (own, beside) = (median(&good, *value), median(&baton, *value));
+        let own = median(&good, *value);
+        let beside = median(&baton, *value);
         let ratio = match (own, beside) {
             (Some(own), Some(beside)) if subject.program.is_some() && beside > 0.0 => {
                 format!(" ({} ×)", readable(own / beside))
@@ -110,7 +111,8 @@ fn row(
 fn median(reports: &[&Value], value: fn(&Value) -> Option<f64>) -> Option<f64> {
     let mut values: Vec<f64> = reports.iter().filter_map(|report| value(report)).collect();
     values.sort_by(f64::total_cmp);
-    let (below, above) = (values.get(values.len().checked_sub(1)? / 2)?, values.get(values.len() / 2)?);
+    let below = values.get(values.len().checked_sub(1)? / 2)?;
+    let above = values.get(values.len() / 2)?;
     Some(f64::midpoint(*below, *above))
 }
 

@@ -8,7 +8,8 @@ use super::{VERSION, copy, output, write};
 
 /// Moves `prefix` into a package in `out`, and returns the package's file name.
 pub(super) fn package(root: &Path, prefix: &Path, work: &Path, out: &Path) -> anyhow::Result<String> {
-    let (sources, tree) = (root.join("cluster/debian"), work.join("debian/baton"));
+    let sources = root.join("cluster/debian");
+    let tree = work.join("debian/baton");
     for file in ["conffiles", "postinst", "postrm", "prerm"] {
         copy(&sources.join(file), &tree.join("DEBIAN").join(file))?;
     }

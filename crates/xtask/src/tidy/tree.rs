@@ -33,7 +33,8 @@ impl Tree {
         let output = Command::new("git").args(listing).current_dir(root).output();
         let output = output.context("git cannot be started; tidy asks it which files belong to the project")?;
         ensure!(output.status.success(), "git ls-files failed: {}", String::from_utf8_lossy(&output.stderr));
-        let (mut files, mut binaries) = (BTreeMap::new(), BTreeSet::new());
+        let mut files = BTreeMap::new();
+        let mut binaries = BTreeSet::new();
         for path in String::from_utf8(output.stdout)?.split_terminator('\0') {
             // A file may be deleted but still tracked, or a link.
             let Ok(bytes) = std::fs::read(root.join(path)) else { continue };

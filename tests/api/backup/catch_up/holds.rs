@@ -51,7 +51,8 @@ async fn what_the_old_cluster_released_before_the_failure_is_dropped() {
 
 /// A catch-up from a backup in which a switch holds Ada's receipt. Ben pays after the backup.
 async fn restored_with(scope: &[&str], duration: &str) -> Node {
-    let (old, new) = (node(1, BACKUP).await, node(1, RESTORE).await);
+    let old = node(1, BACKUP).await;
+    let new = node(1, RESTORE).await;
     apply(&old, DOCUMENTS).await;
     switch(&old, scope, &["--for", duration, "--reason", "outage"]).await;
     accepted(old.connection(), vec![known("ada", "09:00"), at("09:00", "ada", "Paid")]).await;

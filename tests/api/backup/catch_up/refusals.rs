@@ -9,7 +9,8 @@ use crate::harness::{accepted, apply, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_about_a_customer_waits_for_the_end() {
-    let (old, new) = (node(1, BACKUP).await, node(1, RESTORE).await);
+    let old = node(1, BACKUP).await;
+    let new = node(1, RESTORE).await;
     let steps = "[{id: ask, approval: {who: care, timeout: 3d}}, {id: tell, message: {channel: app, template: hello}}]";
     let refund =
         format!("{{kind: Journey, id: refund, category: transactional, entry: {{event: Asked}}, steps: {steps}}}");

@@ -81,7 +81,8 @@ fn for_people(view: &View<'_>) -> String {
     }
     for LinkView { from, to, counts } in busy {
         let Flow { passed, dropped, slowed, .. } = counts.forth + counts.back;
-        let (connections, cut) = (counts.connections, counts.cut);
+        let connections = counts.connections;
+        let cut = counts.cut;
         lines.push(format!("{from}→{to:<3} {connections:<12} {cut:<4} {passed:<13} {dropped:<13} {slowed}"));
     }
     lines.join("\n") + "\n"

@@ -54,7 +54,8 @@ fn overdue(
     limit: Option<&CustomerId>,
     is_behind: &dyn Fn(&Customer) -> bool,
 ) -> Result<Behind, ReadError> {
-    let (mut found, mut scanned) = (Behind::default(), 0);
+    let mut found = Behind::default();
+    let mut scanned = 0;
     for customer in CustomerScan::new(rows, after, Detail::State).with_aliases() {
         let customer = customer?;
         scanned += 1;

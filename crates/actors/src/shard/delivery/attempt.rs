@@ -31,7 +31,8 @@ impl ShardActor {
         admitted: Option<Admitted>,
         ctx: &mut Context<Self>,
     ) {
-        let (attempt, is_unrepeatable) = (permitted.attempt, permitted.record_first);
+        let attempt = permitted.attempt;
+        let is_unrepeatable = permitted.record_first;
         let job = Job {
             ports: self.ports.clone(),
             epoch: context.epoch,
@@ -50,7 +51,8 @@ impl ShardActor {
             attempted.end(span);
             (attempted, admitted)
         }));
-        let (task, context) = (self.deliveries.cohort.join(made).into_actor(self), Rc::clone(context));
+        let task = self.deliveries.cohort.join(made).into_actor(self);
+        let context = Rc::clone(context);
         ctx.spawn(task.map(move |result, actor, ctx| {
             let (attempted, admitted) =
                 result.unwrap_or_else(|error| (AttemptOutcome::InDoubt(lost(&error)).into(), None));

@@ -17,7 +17,8 @@ impl Cohort {
     /// Returns the result of the attempt once the others have ended, too.
     pub(super) fn join<F: Future>(&mut self, attempt: F) -> impl Future<Output = F::Output> + use<F> {
         let member = self.0.get_or_insert_default().clone();
-        let (mut others, deadline) = (member.subscribe(), Instant::now() + TOGETHER_MAX);
+        let mut others = member.subscribe();
+        let deadline = Instant::now() + TOGETHER_MAX;
         async move {
             let result = attempt.await;
             drop(member);

@@ -108,7 +108,8 @@ impl ShardActor {
             if !actor.leads_with(&asked_in) {
                 return;
             }
-            let (held, waited) = (held.unwrap_or_default(), asked_in.machine_now().since(since));
+            let held = held.unwrap_or_default();
+            let waited = asked_in.machine_now().since(since);
             if held.is_all || actor.deliveries.inheritance.is_known() || waited >= SILENCE_MAX {
                 actor.take_held(&asked_in, held, ctx);
             }

@@ -217,7 +217,8 @@ impl Outbox {
             for retry in queue.retries() {
                 let Some(provider) = &retry.waits_for else { continue };
                 let (sends, since) = retries.entry(provider).or_insert((0, retry.since));
-                (*sends, *since) = (*sends + 1, retry.since.min(*since));
+                *sends = *sends + 1;
+                *since = retry.since.min(*since);
             }
             let category = if let QueueId::Named(category, _) | QueueId::Attachments(category, _) = id {
                 *category
@@ -254,7 +255,8 @@ impl Outbox {
                 (Queues::Only(roomy), Queues::Only(crowded))
             }
         };
-        (self.reading, self.unread) = (reading, unread);
+        self.reading = reading;
+        self.unread = unread;
         self.is_reading().then(|| self.reading.clone())
     }
 

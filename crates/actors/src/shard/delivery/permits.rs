@@ -39,7 +39,8 @@ impl ShardActor {
     /// Asks the customer of a send whether an attempt may begin.
     pub(super) fn ask_permit(&mut self, context: &Rc<ShardContext>, waiting: WaitingSend, ctx: &mut Context<Self>) {
         let command = Command::Permit { send: waiting.send, epoch: context.epoch };
-        let (customer, trace) = (waiting.customer.clone(), waiting.trace.clone());
+        let customer = waiting.customer.clone();
+        let trace = waiting.trace.clone();
         let permit_context = Rc::clone(context);
         let reply: Reply = Box::new(move |actor, ctx, fate| actor.permit_answered(&permit_context, waiting, fate, ctx));
         trace.sync_scope(|| self.send(context, &customer, command, reply, ctx));
@@ -54,8 +55,10 @@ impl ShardActor {
         fate: Fate,
         ctx: &mut Context<Self>,
     ) {
-        let (send, leads) = (waiting.send, self.leads_with(context));
-        let (plan, admitted) = (context.admissions.take_plan(send), context.admissions.take_admitted(send));
+        let send = waiting.send;
+        let leads = self.leads_with(context);
+        let plan = context.admissions.take_plan(send);
+        let admitted = context.admissions.take_admitted(send);
         if let Some(plan) = plan.filter(|_| leads) {
             self.deliveries.attempts.borrow_mut().give_up(send);
             return self.deliveries.outbox.line_up(waiting, plan);

@@ -25,7 +25,8 @@ impl CustomerService {
     /// Sends a call to the leader of that id's shard.
     pub(super) async fn call(&self, id: &CustomerId, call: &Call) -> Result<Reply, Failure> {
         let request = Request::new(pb::MergeCall { customer_id: id.to_string(), call: call.encode() });
-        let (here, there) = (|request, _| self.answer_call(request), method!(PeerServiceClient::merge));
+        let here = |request, _| self.answer_call(request);
+        let there = method!(PeerServiceClient::merge);
         let reply = self.forwarder.for_new_call().ask_leader_of(id.clone(), request, here, there).await;
         let reply = reply.map_err(|status| PeerError::Answered(Box::new(status)))?;
         Ok(Reply::decode(&reply.get_ref().reply).map_err(AskError::internal)?)
@@ -95,7 +96,8 @@ impl CustomerService {
 
     /// The piece that the customer would give if it were sealed now.
     async fn read_unsealed(&self, id: CustomerId, from: Option<Cursor>) -> Result<Reply, AskError> {
-        let (served, now) = (self.customers.shard_with(&id)?, self.clock.now());
+        let served = self.customers.shard_with(&id)?;
+        let now = self.clock.now();
         let missing = no_customer(&id);
         let read = move |records: &dyn Records| match load_customer_at_rest(records, &id)? {
             Some(known) if known.is_alias() => Ok(Some(Reply::Refused(ReasonCode::AlreadyMerged))),
@@ -106,7 +108,8 @@ impl CustomerService {
     }
 
     async fn primary_of(&self, id: &CustomerId) -> Result<Option<CustomerId>, AskError> {
-        let (served, id) = (self.customers.shard_with(id)?, id.clone());
+        let served = self.customers.shard_with(id)?;
+        let id = id.clone();
         Ok(served.read(move |records| merged_into(records, &id)).await?.map(|(primary, _)| primary))
     }
 }

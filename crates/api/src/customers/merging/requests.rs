@@ -75,7 +75,8 @@ impl Merger {
     }
 
     async fn merge(&self, primary: &CustomerId, claim: &Claim) -> Result<(), Failure> {
-        let (secondary, mut from) = (&claim.secondary, None);
+        let secondary = &claim.secondary;
+        let mut from = None;
         loop {
             let call = Call::Seal { into: primary.clone(), claim: Some(claim.clone()), from };
             let (piece, next) = match self.service.call(secondary, &call).await? {

@@ -5,7 +5,8 @@ use baton_rpc::page;
 use super::*;
 
 fn message(shard: u32, customer: &str, id: u128) -> pb::Message {
-    let (customer_id, id) = (customer.to_owned(), format!("{id:032x}"));
+    let customer_id = customer.to_owned();
+    let id = format!("{id:032x}");
     pb::Message { shard: Some(shard), customer_id, id, ..pb::Message::default() }
 }
 
@@ -27,7 +28,9 @@ fn reading_page_by_page_gives_every_send_once_in_order() {
     let other = [message(1, "a b", 1), message(1, "c", 1), message(2, "d", 1)];
     let expected: Vec<_> = [&one[..3], &other[..], &one[3..]].concat();
     for limit in 1..=8 {
-        let (mut token, mut read, mut count) = (String::new(), Vec::new(), 0);
+        let mut token = String::new();
+        let mut read = Vec::new();
+        let mut count = 0;
         loop {
             let parts = [&one[..], &other[..]].map(|sends| node_page(sends, &token, limit));
             let page = pages("all", limit, parts.into()).unwrap();

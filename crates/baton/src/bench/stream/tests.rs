@@ -35,7 +35,8 @@ fn a_stamped_event_differs_only_in_what_was_stamped() {
 fn one_in_a_hundred_repeats_an_order_to_the_letter() {
     let stream = Stream::purchases(began(), 1_000, None);
     let mut sent: BTreeMap<String, pb::Event> = BTreeMap::new();
-    let (mut repeats, mut orders) = (0, 0);
+    let mut repeats = 0;
+    let mut orders = 0;
     for event in events(&stream, 0..20_000) {
         match sent.get(&event.message_id) {
             Some(first) => {
@@ -57,7 +58,8 @@ fn somebody_new_comes_in_place_of_whoever_had_their_events() {
     let stream = Stream::purchases(began(), 1_000, Some(20));
     let mut events_of: BTreeMap<u64, u64> = BTreeMap::new();
     for place in 0..100_000 {
-        let (customer, gone) = (stream.customer(place), place / 20);
+        let customer = stream.customer(place);
+        let gone = place / 20;
         assert!((gone.saturating_sub(REPEAT_DISTANCE)..gone + 1_000).contains(&customer), "{customer} at {place}");
         *events_of.entry(customer).or_default() += 1;
     }

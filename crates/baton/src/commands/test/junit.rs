@@ -3,7 +3,8 @@
 use super::Outcome;
 
 pub(super) fn report(outcomes: &[Outcome]) -> String {
-    let (tests, failures) = (outcomes.len(), outcomes.iter().filter(|outcome| outcome.failure.is_some()).count());
+    let tests = outcomes.len();
+    let failures = outcomes.iter().filter(|outcome| outcome.failure.is_some()).count();
     let cases: String = outcomes.iter().map(case).collect();
     format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -18,7 +19,8 @@ fn case(Outcome { file, failure }: &Outcome) -> String {
         .as_deref()
         .map(escaped)
         .map(|text| format!(r#"<failure message="{}">{text}</failure>"#, text.lines().next().unwrap_or_default()));
-    let (file, failure) = (escaped(file), failure.unwrap_or_default());
+    let file = escaped(file);
+    let failure = failure.unwrap_or_default();
     format!("<testcase classname=\"baton\" name=\"{file}\" file=\"{file}\">{failure}</testcase>\n")
 }
 

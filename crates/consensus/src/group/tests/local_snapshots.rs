@@ -22,7 +22,8 @@ fn start(log: &PowerLossDisk, records: MemoryStore, snapshots: &Path) -> Node {
 
 /// A log and the snapshots of a node that made four checkpoints and a last change.
 async fn lived() -> (PowerLossDisk, TempDir) {
-    let (log, snapshots) = (PowerLossDisk::default(), tempfile::tempdir().unwrap());
+    let log = PowerLossDisk::default();
+    let snapshots = tempfile::tempdir().unwrap();
     let node = start(&log, MemoryStore::default(), snapshots.path());
     let mut led = Led::of(node.group(1).await).await;
     let long = "v".repeat(400);

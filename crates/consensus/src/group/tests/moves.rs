@@ -26,7 +26,8 @@ async fn a_replica_goes_away_and_another_one_comes_back() {
     peers.push(Peer::start(&net, 4));
     let mut moving = groups.pop().unwrap();
     for (round, (from, to)) in [(2, 3), (3, 2), (2, 3)].into_iter().enumerate() {
-        let (old, new) = (moving.replica_id(), ReplicaId(100 + round as u64));
+        let old = moving.replica_id();
+        let new = ReplicaId(100 + round as u64);
         let next = peers[to].replica(1, new, Beginning::Joining).await;
         leader.add_learner(new, member(peers[to].node)).await.unwrap();
         everywhere(std::slice::from_ref(&next), &rows(&leader).await).await;
@@ -85,9 +86,11 @@ async fn whoever_has_gone_never_votes_again_though_its_node_was_killed_and_has_a
     peers.push(Peer::start(&net, 4));
     // The second voter hears of no move: whom it asks for votes later are those of the beginning.
     net.isolate(2);
-    let (mut moving, mut gone) = (groups.pop().unwrap(), BTreeSet::new());
+    let mut moving = groups.pop().unwrap();
+    let mut gone = BTreeSet::new();
     for (round, (from, to)) in [(2, 3), (3, 2)].repeat(3).into_iter().enumerate() {
-        let (old, new) = (moving.replica_id(), ReplicaId(100 + round as u64));
+        let old = moving.replica_id();
+        let new = ReplicaId(100 + round as u64);
         let next = peers[to].replica(1, new, Beginning::Joining).await;
         leader.add_learner(new, member(peers[to].node)).await.unwrap();
         everywhere(std::slice::from_ref(&next), "a=1").await;

@@ -51,7 +51,8 @@ impl Net {
 
     /// The links between two nodes work again.
     pub(super) fn connect(&self, one: u64, other: u64) {
-        let (one, other) = (NodeId(one), NodeId(other));
+        let one = NodeId(one);
+        let other = NodeId(other);
         self.cut.send_modify(|cut| cut.retain(|link| *link != (one, other) && *link != (other, one)));
     }
 
@@ -110,9 +111,11 @@ impl Transport for Way {
         let opened = self.net.inbox(self.from, member.node).map(|inbox| {
             let (outgoing, sent) = mpsc::channel::<RaftFrame>(4);
             let received = unfold(sent, |mut sent| async move { sent.recv().await.map(|frame| (frame, sent)) });
-            let (asking, answering) = (self.net.elections.clone(), self.net.elections.clone());
+            let asking = self.net.elections.clone();
+            let answering = self.net.elections.clone();
             let link = [(self.from, member.node), (member.node, self.from)];
-            let (mut cut, net) = (self.net.cut.subscribe(), self.net.clone());
+            let mut cut = self.net.cut.subscribe();
+            let net = self.net.clone();
             // Nothing passes from the instant of a cut, also before the sender has noticed it.
             let received =
                 received.take_while(move |_| ready(!link.iter().any(|link| net.cut.borrow().contains(link))));
@@ -134,7 +137,9 @@ impl Transport for Way {
         member: &Member,
         part: SnapshotPart,
     ) -> BoxFuture<'static, Result<SnapshotAnswer, TransportError>> {
-        let (parts, from, inbox) = (self.net.parts.clone(), self.from, self.net.inbox(self.from, member.node));
+        let parts = self.net.parts.clone();
+        let from = self.from;
+        let inbox = self.net.inbox(self.from, member.node);
         async move { parts.pass(from, inbox?, part).await }.boxed()
     }
 }
@@ -205,7 +210,8 @@ impl Peer {
     }
 
     pub(super) async fn replica(&self, number: u32, replica: ReplicaId, beginning: Beginning) -> Group {
-        let (group, standing) = (GroupId(number), Standing::WhenAllowed);
+        let group = GroupId(number);
+        let standing = Standing::WhenAllowed;
         let spec = GroupSpec { group, replica, beginning, standing, records: self.records.clone() };
         self.groups.create_group(spec).await.unwrap()
     }

@@ -36,12 +36,14 @@ struct Followed {
 }
 
 async fn followed() -> Followed {
-    let (log, records) = (PowerLossDisk::default(), MemoryStore::default());
+    let log = PowerLossDisk::default();
+    let records = MemoryStore::default();
     let node = start(&log, Arc::new(records.clone()));
     let mut led = Led::of(node.group(1).await).await;
     led.put("a", "1").await;
     led.put("b", "2").await;
-    let (epoch, seq) = (led.epoch, led.seq);
+    let epoch = led.epoch;
+    let seq = led.seq;
     node.shutdown().await;
     Followed { log, records, epoch, seq }
 }
@@ -92,7 +94,8 @@ async fn a_replica_whose_tail_was_replaced_and_applied_starts_wherever_the_power
 async fn cut_at_each_step(from: &Followed, applies: bool) -> Vec<usize> {
     let mut seen = Vec::new();
     for cut in 0.. {
-        let (log, records) = (from.log.after_power_loss(0), from.records.after_power_loss(cut));
+        let log = from.log.after_power_loss(0);
+        let records = from.records.after_power_loss(cut);
         let store = Arc::new(ReplicaStore::open(Arc::new(records.clone())).unwrap());
         let replica = Replica::open(store, GroupId(1), REPLICA).unwrap();
         // It had applied all that its first leader had committed.

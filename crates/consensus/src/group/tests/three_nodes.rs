@@ -267,7 +267,8 @@ async fn a_lead_that_is_refused_goes_to_a_voter_that_may() {
     let leader = leader_of(&groups).await;
     Led::of(groups[leader].clone()).await.put("a", "1").await;
     everywhere(&groups, "a=1").await;
-    let (refuses, takes) = ((leader + 1) % 3, (leader + 2) % 3);
+    let refuses = (leader + 1) % 3;
+    let takes = (leader + 2) % 3;
     peers[refuses].groups.allow_leading(false);
     // Whether it went to somebody is known when it did, or in time.
     let _ = groups[leader].transfer_leadership(groups[refuses].replica_id()).await;

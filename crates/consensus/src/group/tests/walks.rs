@@ -60,7 +60,8 @@ async fn however_many_walks_are_in_flight_others_read() {
     let enough = Arc::new(AtomicBool::new(false));
     let walks: Vec<_> = (0..=Config::default().read_threads)
         .map(|_| {
-            let (group, enough) = (led.group.clone(), enough.clone());
+            let group = led.group.clone();
+            let enough = enough.clone();
             tokio::spawn(async move { group.walk(move |records| again_and_again(records, &enough)).await })
         })
         .collect();
@@ -100,7 +101,8 @@ async fn a_walk_ends_when_nobody_waits_for_it_or_its_group_stops() {
 
 #[tokio::test]
 async fn a_local_snapshot_is_a_walk() {
-    let (log, snapshots) = (PowerLossDisk::default(), tempfile::tempdir().unwrap());
+    let log = PowerLossDisk::default();
+    let snapshots = tempfile::tempdir().unwrap();
     let log = RaftLog::open(log_config(), Arc::new(log)).unwrap();
     let local = LocalSnapshots::new(snapshots.path(), 1);
     let node = start_keeping(log, Arc::new(MemoryStore::default()), Some(local.clone()));

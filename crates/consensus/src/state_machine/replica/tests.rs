@@ -197,7 +197,8 @@ impl ApplyListener for Told {
 fn a_listener_hears_of_each_applied_row_and_of_a_snapshot() {
     let (meta, chunks) = snapshot_of(&[blank(0), activate(1), put(2, 1, 1, b"new", b"1"), blank(3)]);
     let folder = tempfile::tempdir().unwrap();
-    let (replica, told) = (open(&store(folder.path())), Arc::<Told>::default());
+    let replica = open(&store(folder.path()));
+    let told = Arc::<Told>::default();
     replica.set_apply_listener(told.clone());
     replica.apply(&[blank(0), activate(1), put(2, 1, 1, b"a", b"1"), put(3, 9, 2, b"refused", b"1")]).unwrap();
     replica.try_apply(&[put(4, 1, 2, b"b", b"1")]).unwrap().unwrap();
@@ -232,7 +233,8 @@ fn what_is_applied_can_be_asked_while_a_snapshot_is_being_written() {
     let folder = tempfile::tempdir().unwrap();
     let replica = Arc::new(open(&store(folder.path())));
     replica.apply(&[blank(0), activate(1)]).unwrap();
-    let ((begun, begins), (asked, answered)) = (mpsc::sync_channel(1), mpsc::sync_channel(1));
+    let (begun, begins) = mpsc::sync_channel(1);
+    let (asked, answered) = mpsc::sync_channel(1);
     let chunks = chunks.into_iter().map(move |chunk| {
         begun.send(()).unwrap();
         answered.recv_timeout(WAIT).expect("whoever asks waits for the snapshot");

@@ -42,14 +42,17 @@ struct Contact<'c> {
 }
 
 pub(in crate::pages) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let (api, id, mut sends) = (&forms.visitor.api, forms.page.get("id"), forms.visitor.api.messages());
+    let api = &forms.visitor.api;
+    let id = forms.page.get("id");
+    let mut sends = forms.visitor.api.messages();
     let listed =
         sends.list(pb::ListMessagesRequest { customer_id: id.to_owned(), page_size: MESSAGES, ..Default::default() });
     let (customer, messages, topics, channels) =
         futures::try_join!(api.customer(id), listed, all(api, "Topic"), all(api, "Channel"))?;
     let contact =
         Contact { forms, customer: &customer, clock: Clock::of(&customer), request: api.node.wall_now().to_string() };
-    let (failed, mut addresses) = (failures(&messages.get_ref().messages), Vec::new());
+    let failed = failures(&messages.get_ref().messages);
+    let mut addresses = Vec::new();
     for (name, label, types) in ADDRESSES {
         let uses_it = |id: &str| {
             channels.iter().any(|channel| channel["id"] == id && types.iter().any(|kind| channel["type"] == *kind))
@@ -74,8 +77,8 @@ pub(in crate::pages) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
 }
 
 pub(crate) async fn act(visitor: &Visitor, form: &Address, act: Act) -> Result<Shown, Problem> {
-    let ([customer_id, reason, value], by) =
-        (["customer", "reason", "value"].map(|name| form.owned(name)), visitor.name.clone());
+    let [customer_id, reason, value] = ["customer", "reason", "value"].map(|name| form.owned(name));
+    let by = visitor.name.clone();
     let mut next = Address::contact(&customer_id).with("done", act.name());
     // The Back button restores a form with its `request`, and the value may then be another.
     let id = format!("{:.32x}", Sha256::digest([form.get("request"), &value].concat()));
@@ -118,7 +121,8 @@ pub(crate) async fn act(visitor: &Visitor, form: &Address, act: Act) -> Result<S
 
 /// Asks before a customer gets an address that others have.
 fn shared_address(visitor: &Visitor, form: &Address, others: &[String]) -> Page {
-    let (back, confirmed) = (Address::contact(form.get("customer")), form.clone().with("shared", "1"));
+    let back = Address::contact(form.get("customer"));
+    let confirmed = form.clone().with("shared", "1");
     let fields: Vec<_> = confirmed.fields().map(|(name, value)| (name.as_str(), value.as_str())).collect();
     let buttons = html! { div.acts { button { "Use it for both" } a.button href=(back) { "Cancel" } } };
     let body = html! { section.sheet.fields {

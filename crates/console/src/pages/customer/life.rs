@@ -140,7 +140,8 @@ impl Life<'_> {
 
 /// A decision in a sentence.
 pub(in crate::pages) fn sentence(customer: &str, record: &pb::DecisionRecord, clock: &Clock) -> Markup {
-    let (journey, segment) = (why(customer, "journey", &record.journey), why(customer, "segment", &record.segment));
+    let journey = why(customer, "journey", &record.journey);
+    let segment = why(customer, "segment", &record.segment);
     let word = if record.refused_by.is_empty() { &record.reason } else { &record.refused_by };
     let reason = html! { (fate::label(word)) @if !record.detail.is_empty() && word != "entry_where" { " (" (prose(&record.detail)) ")" } };
     html! {

@@ -20,9 +20,11 @@ use crate::problem::Problem;
 const ADDRESSES: [&str; 2] = ["email", "phone"];
 
 pub(in crate::pages) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let (visitor, from) = (forms.visitor, forms.page.get("from").trim());
+    let visitor = forms.visitor;
+    let from = forms.page.get("from").trim();
     let customer = visitor.api.customer(forms.page.get("customer")).await?;
-    let (id, clock) = (customer.customer_id.as_str(), Clock::of(&customer));
+    let id = customer.customer_id.as_str();
+    let clock = Clock::of(&customer);
     let body = if visitor.may(Act::Merge.method()) {
         let request = pb::MergeCustomersRequest {
             workspace: 0,

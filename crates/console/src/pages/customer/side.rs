@@ -13,7 +13,8 @@ use crate::parts::text::{fields, object};
 
 /// `published` are the ids of journeys and of segments.
 pub(super) fn show(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock, published: [&[String]; 2]) -> Markup {
-    let (id, traits) = (customer.customer_id.as_str(), object(customer.traits.as_ref(), &customer.traits_json));
+    let id = customer.customer_id.as_str();
+    let traits = object(customer.traits.as_ref(), &customer.traits_json);
     let for_how_long = html! {
         label { "Duration" select name="hours" {
             option value="" { "until resumed" }

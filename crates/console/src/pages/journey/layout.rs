@@ -42,7 +42,8 @@ struct Thing {
 
 /// Which ways lead back to a box that one has passed. Box 0 is the beginning.
 pub(crate) fn loops(boxes: usize, ways: &[(usize, usize)]) -> Vec<bool> {
-    let (mut is_loop, mut is_seen) = (vec![false; ways.len()], vec![false; boxes]);
+    let mut is_loop = vec![false; ways.len()];
+    let mut is_seen = vec![false; boxes];
     for start in 0..boxes {
         // The boxes that are passed, each with the next way to look at.
         let mut path = if std::mem::replace(&mut is_seen[start], true) { Vec::new() } else { vec![(start, 0)] };
@@ -66,7 +67,8 @@ pub(crate) fn arrange(boxes: usize, ways: &[(usize, usize)]) -> Layout {
     while let Some(&(from, to)) = ways.iter().find(|(from, to)| things[*to].spot.row <= things[*from].spot.row) {
         things[to].spot.row = things[from].spot.row + 1;
     }
-    let (mut shared, mut routes) = (BTreeMap::new(), Vec::new());
+    let mut shared = BTreeMap::new();
+    let mut routes = Vec::new();
     for (order, &(from, to)) in ways.iter().enumerate() {
         let mut route = vec![from];
         for row in things[from].spot.row + 1..things[to].spot.row {
@@ -125,7 +127,8 @@ fn place_row(things: &mut [Thing], row: i64) {
     wishes.sort_unstable();
     let mut blocks: Vec<Block> = Vec::new();
     for (x, _, id) in wishes {
-        let (width, weight) = (things[id].width + GAP, weight(&things[id]));
+        let width = things[id].width + GAP;
+        let weight = weight(&things[id]);
         let mut block = Block { things: vec![(id, width / 2)], width, pull: (x - width / 2) * weight, weight };
         while let Some(mut before) =
             blocks.pop_if(|before| before.pull / before.weight + before.width > block.pull / block.weight)

@@ -43,10 +43,8 @@ struct Edge {
 pub(super) fn of(counted: &Counted<'_>) -> Markup {
     let (cards, ways) = graph(counted);
     let layout = arrange(cards.len(), &ways.iter().map(|way| way.ends).collect::<Vec<_>>());
-    let (width, height) = (
-        layout.width + 2 * MARGIN,
-        layout.boxes.iter().map(|spot| top(*spot)).max().unwrap_or(0) + BOX_HEIGHT + MARGIN,
-    );
+    let width = layout.width + 2 * MARGIN;
+    let height = layout.boxes.iter().map(|spot| top(*spot)).max().unwrap_or(0) + BOX_HEIGHT + MARGIN;
     let most = real(ways.iter().map(|way| way.count).max().unwrap_or(0).max(1));
     let open = counted.page.get("step");
     html! {
@@ -73,7 +71,8 @@ pub(super) fn of(counted: &Counted<'_>) -> Markup {
 
 /// The entry, each step, then a box for the end and for each way back.
 fn graph(counted: &Counted<'_>) -> (Vec<Card>, Vec<Edge>) {
-    let (steps, entered) = (&counted.journey.steps, counted.at("").entered);
+    let steps = &counted.journey.steps;
+    let entered = counted.at("").entered;
     let mut cards = vec![Card {
         kind: "entry",
         title: counted.journey.entry.clone(),
@@ -87,7 +86,8 @@ fn graph(counted: &Counted<'_>) -> (Vec<Card>, Vec<Edge>) {
         opens: step.id.clone(),
         ended: total(counted.ended_early(step)),
     }));
-    let (end, mut all) = (cards.len(), Vec::new());
+    let end = cards.len();
+    let mut all = Vec::new();
     all.extend(steps.first().map(|first| Edge {
         ends: (0, 1),
         when: String::new(),
@@ -168,9 +168,11 @@ fn top(spot: Spot) -> i64 {
 fn path(route: &[Spot]) -> String {
     let mut path = String::new();
     for pair in route.windows(2) {
-        let ([from, to], start, end) =
-            ([pair[0].x + MARGIN, pair[1].x + MARGIN], top(pair[0]) + BOX_HEIGHT, top(pair[1]));
-        let (middle, begin) = (i64::midpoint(start, end), if path.is_empty() { 'M' } else { 'L' });
+        let [from, to] = [pair[0].x + MARGIN, pair[1].x + MARGIN];
+        let start = top(pair[0]) + BOX_HEIGHT;
+        let end = top(pair[1]);
+        let middle = i64::midpoint(start, end);
+        let begin = if path.is_empty() { 'M' } else { 'L' };
         // Writing to a text cannot fail.
         let _ = write!(path, "{begin}{from} {start}C{from} {middle} {to} {middle} {to} {end}");
     }
@@ -179,7 +181,8 @@ fn path(route: &[Spot]) -> String {
 
 /// In the first lane of a long way, else halfway.
 fn label(way: &Edge, route: &[Spot]) -> Markup {
-    let (when, count) = (one_line(&way.when, LABEL_CHARS), number(way.count));
+    let when = one_line(&way.when, LABEL_CHARS);
+    let count = number(way.count);
     match route {
         [from, to] => {
             let when = if when.is_empty() { when } else { format!("{when} · ") };

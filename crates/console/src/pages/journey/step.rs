@@ -11,7 +11,8 @@ use crate::parts::figures::{counts, customers, reasons};
 use crate::parts::text::{number, percent, spaced};
 
 pub(super) async fn detail(api: &Api, counted: &Counted<'_>, step: &pb::JourneyStep) -> Markup {
-    let (journey, row) = (&counted.journey.id, counted.at(&step.id));
+    let journey = &counted.journey.id;
+    let row = counted.at(&step.id);
     let is_message = step.kind == "message";
     let letter = if is_message {
         letter(api, counted.journey, step, row).await
@@ -65,7 +66,9 @@ pub(super) async fn detail(api: &Api, counted: &Counted<'_>, step: &pb::JourneyS
 async fn letter(api: &Api, journey: &pb::Journey, step: &pb::JourneyStep, row: &pb::Figures) -> Markup {
     let mut shown = None;
     if let Some(customer_id) = row.recipient_ids.first().cloned() {
-        let (template, journey, step) = (step.template.clone(), journey.id.clone(), step.id.clone());
+        let template = step.template.clone();
+        let journey = journey.id.clone();
+        let step = step.id.clone();
         let request = pb::PreviewTemplateRequest {
             customer_id: customer_id.clone(),
             template,

@@ -70,7 +70,8 @@ impl Stored {
         let current = profile.suppressed.iter().map(|(channel, stated)| (channel, None, stated));
         let former = profile.barred.iter().map(|barred| (&barred.channel, Some(barred.address), &barred.stated));
         let bounced = current.chain(former).filter_map(|(channel, hash, stated)| {
-            let (channel, cause) = (taxonomy.channels.get(channel)?, cause(stated)?);
+            let channel = taxonomy.channels.get(channel)?;
+            let cause = cause(stated)?;
             let written = match hash {
                 Some(hash) => self.addresses(channel).find(|(_, it)| AddressHash::of(it) == hash)?.1,
                 None => channel.address(profile)?.into_owned(),

@@ -55,7 +55,8 @@ impl Placing {
         if !self.topology.nodes.contains_key(&node) {
             return Err(refused(format!("node {node} does not exist")));
         }
-        let (by, reason) = (by.to_owned(), reason.to_owned());
+        let by = by.to_owned();
+        let reason = reason.to_owned();
         let record = duty.map(|duty| DutyRecord { node, duty, by, reason, since: self.at });
         self.writes.push(duty_write(node, record.as_ref()));
         match record {
@@ -69,7 +70,9 @@ impl Placing {
     pub(crate) fn configure(&mut self, node: NodeId, now: Configured) -> Result<(), ClusterError> {
         let record = self.topology.nodes.get_mut(&node);
         let record = record.ok_or_else(|| refused(format!("node {node} does not exist")))?;
-        (record.grpc_address, record.zone, record.capacity) = (now.grpc_address, now.zone, now.capacity);
+        record.grpc_address = now.grpc_address;
+        record.zone = now.zone;
+        record.capacity = now.capacity;
         self.writes.push(node_write(record));
         Ok(())
     }
@@ -88,7 +91,8 @@ impl Placing {
         if !self.topology.nodes.contains_key(&node) {
             return Err(refused(format!("node {node} does not exist")));
         }
-        let (mut drained, layout) = (Drained::default(), self.layout());
+        let mut drained = Drained::default();
+        let layout = self.layout();
         // A shard that prefers somebody who is away would soon come to this node, which leads least.
         let all = layout.shards.keys().copied().collect();
         for (shard, instead) in leaders_instead(&layout, node, &all) {

@@ -115,7 +115,8 @@ fn a_cancelled_operation_leaves_everything_as_it_was() {
     assert_eq!(placing.topology.layout().shards[&SHARD], [2, 3, 1].map(NodeId));
     assert!(placing.give_up(&cancelled, State::Cancelled));
     assert_eq!(nodes(&placing)[0], 1);
-    let (topology, to) = (&placing.topology, begun.to);
+    let topology = &placing.topology;
+    let to = begun.to;
     assert!(topology.has_left(SHARD, to.node, to.replica), "what has come to node 4 goes");
     assert!(!topology.arrives(SHARD, to), "also if somebody asks for it only now");
     let members = [(to.replica, to.node), (ReplicaId(12), NodeId(2)), (ReplicaId(1_000), NodeId(4))];

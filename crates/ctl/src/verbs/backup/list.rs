@@ -39,7 +39,8 @@ impl List {
         let value: Vec<_> = told
             .clone()
             .map(|(name, manifest, state)| {
-                let (cluster, bytes) = (manifest.map(|found| &found.cluster), manifest.map(Manifest::bytes));
+                let cluster = manifest.map(|found| &found.cluster);
+                let bytes = manifest.map(Manifest::bytes);
                 let encrypted = manifest.is_some_and(|found| !found.recipients.is_empty());
                 json!({
                     "name": name, "cluster": cluster, "bytes": bytes, "state": state, "whole": manifest.is_some(),

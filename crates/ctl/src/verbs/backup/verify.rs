@@ -38,7 +38,8 @@ impl Verify {
         let whole = whole?;
         let supplement = whole.supplement().await?;
         let Whole { place, manifest } = &whole;
-        let (address, bytes) = (place.address(), HumanBytes(manifest.bytes()));
+        let address = place.address();
+        let bytes = HumanBytes(manifest.bytes());
         is_complete(manifest)?;
         let bar = bar(manifest.bytes(), "verifying {bar:30} {bytes}/{total_bytes} {eta}");
         let files = [&whole]

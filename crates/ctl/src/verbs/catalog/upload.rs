@@ -67,7 +67,9 @@ impl Upload {
                 Failure::new(Exit::Refused, error.to_string(), advice)
             }
         })?;
-        let (mut tally, mut batch, mut bytes) = (Tally::default(), Vec::new(), 0);
+        let mut tally = Tally::default();
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         let mut ids = BTreeSet::new();
         let mut repeated = Vec::new();
         for item in import.items().map_err(|error| Failure::file(&self.file, &error))? {
@@ -115,7 +117,8 @@ impl Upload {
             fields: None,
             fields_json: Value::from(item.fields.clone()).to_string(),
         };
-        let (catalog, items) = (self.catalog.clone(), batch.iter().map(to_pb).collect());
+        let catalog = self.catalog.clone();
+        let items = batch.iter().map(to_pb).collect();
         let request = pb::UploadItemsRequest { catalog, items, replace_fields, ..Default::default() };
         let pb::UploadItemsResponse { item_count, rejected } = send(connection, request).await?;
         for (index, item) in (0..).zip(batch) {
@@ -136,7 +139,8 @@ impl Upload {
         };
         each_page(connection, &self.catalog, look).await?;
         if !others.is_empty() {
-            (tally.removed, tally.count) = (others.len(), remove(connection, &self.catalog, &others).await?);
+            tally.removed = others.len();
+            tally.count = remove(connection, &self.catalog, &others).await?;
         }
         Ok(())
     }
@@ -145,7 +149,10 @@ impl Upload {
 impl Tally {
     fn answer(mut self, catalog: &str, keeps_others: bool) -> Answer {
         self.problems.sort();
-        let (taken, rejected, removed, count) = (self.taken.len(), self.problems.len(), self.removed, self.count);
+        let taken = self.taken.len();
+        let rejected = self.problems.len();
+        let removed = self.removed;
+        let count = self.count;
         self.problems.truncate(PROBLEMS_TOLD_MAX);
         let items = counted(count, "item");
         let mut text =

@@ -12,7 +12,8 @@ pub(super) async fn run(connection: &Connection) -> Result<Answer, Failure> {
         .ask_for_long(admin::CheckRequest {}, async |node, request| node.cluster().check(request).await)
         .await?;
     let admin::CheckResponse { customers, enrolments, timers, violations, .. } = &report;
-    let (customers, enrolments) = (counted(customers, "customer"), counted(enrolments, "enrolment"));
+    let customers = counted(customers, "customer");
+    let enrolments = counted(enrolments, "enrolment");
     let summary = format!("checked {customers}, {enrolments} and {}{}", counted(timers, "timer"), replicas(&report));
     let value = json::from_pb(&report);
     if violations.is_empty() {

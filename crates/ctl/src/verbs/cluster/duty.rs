@@ -41,7 +41,8 @@ fn told(node: u64, drained: &admin::DrainResponse) -> Answer {
     }
     if !stay.is_empty() {
         let stay: Vec<String> = stay.iter().map(u32::to_string).collect();
-        let (shards, ids) = (agreeing(stay.len(), "shard", "shards"), stay.join(", "));
+        let shards = agreeing(stay.len(), "shard", "shards");
+        let ids = stay.join(", ");
         lines.push(format!("node {node} still leads {shards} {ids}: no other node can take over now"));
     }
     if lines.is_empty() {

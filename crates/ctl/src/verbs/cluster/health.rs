@@ -73,9 +73,12 @@ pub(super) async fn report(connection: &Connection, now: Timestamp) -> Result<An
     let is_healthy = findings.is_empty();
     let mut lines = findings;
     if is_healthy {
-        let (nodes, shards) = (cluster.nodes.len(), cluster.shards.len());
-        let (are, have) = (agreeing(nodes, "is", "are"), agreeing(shards, "has", "have"));
-        let (nodes, shards) = (counted(nodes, "node"), counted(shards, "shard"));
+        let nodes = cluster.nodes.len();
+        let shards = cluster.shards.len();
+        let are = agreeing(nodes, "is", "are");
+        let have = agreeing(shards, "has", "have");
+        let nodes = counted(nodes, "node");
+        let shards = counted(shards, "shard");
         lines.push(format!("healthy: {nodes} {are} ready, {shards} {have} a leader and all replicas"));
     }
     let archive = cluster.archive.as_ref().map(baton_wire::health::of_archive);
@@ -113,7 +116,9 @@ fn event_warnings(cluster: &admin::Cluster) -> Vec<String> {
     given.sort_by_key(|counted| std::cmp::Reverse(counted.count));
     let line = |counted: &&admin::CountedWarning| {
         let pb::EventWarning { field, message, .. } = counted.warning.clone().unwrap_or_default();
-        let (count, last, customer) = (counted.count, when(counted.last_time), &counted.customer_id);
+        let count = counted.count;
+        let last = when(counted.last_time);
+        let customer = &counted.customer_id;
         let whose = if customer.is_empty() { String::new() } else { format!(", customer {customer}") };
         format!("{count} × {field}: {message} (last {last}{whose})")
     };

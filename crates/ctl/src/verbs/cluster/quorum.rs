@@ -34,7 +34,8 @@ pub(crate) async fn everywhere(connection: &Connection, advice: &str) -> Result<
 
 fn missing(cluster: &admin::Cluster, advice: &str) -> Failure {
     let leaderless = cluster.shards.iter().filter(|shard| shard.leader == 0).count();
-    let (shards, have) = (counted(cluster.shards.len(), "shard"), agreeing(leaderless, "has", "have"));
+    let shards = counted(cluster.shards.len(), "shard");
+    let have = agreeing(leaderless, "has", "have");
     let message = format!("{leaderless} of {shards} {have} no leader and cannot be read");
     let unready = cluster.nodes.iter().filter(|node| !node.ready);
     let details = unready.map(|node| format!("node {}: {}", node.id, node.obstacles.join("; "))).collect();

@@ -151,7 +151,9 @@ impl Erase {
         self.refuse_addresses(connection, &ids.iter().map(CustomerId::as_str).collect::<Vec<_>>()).await?;
         let bar = bar(ids.len() as u64, "{bar:30} {pos}/{len} customers {eta}");
         let mut responses = stream::iter(&ids).map(|id| self.erase(connection, id.as_str())).buffer_unordered(AT_ONCE);
-        let (mut sum, mut found, mut visitors) = (pb::EraseCustomerResponse::default(), 0, BTreeSet::new());
+        let mut sum = pb::EraseCustomerResponse::default();
+        let mut found = 0;
+        let mut visitors = BTreeSet::new();
         while let Some((response, visitor)) = responses.try_next().await? {
             visitors.extend(visitor);
             found += usize::from(response.found);
@@ -161,7 +163,8 @@ impl Erase {
             bar.inc(1);
         }
         bar.finish_and_clear();
-        let (verb, absent) = (if self.dry_run { "would erase" } else { "erased" }, ids.len() - found);
+        let verb = if self.dry_run { "would erase" } else { "erased" };
+        let absent = ids.len() - found;
         let mut lines = vec![format!("{verb} {}: {}", counted(found, "customer"), contents(&sum))];
         lines.extend(
             (absent > 0)
@@ -184,7 +187,8 @@ impl Erase {
                 Failure::new(Exit::Refused, error.to_string(), "use --column to name the column with the customer IDs")
             }
         })?;
-        let (mut ids, mut problems) = (BTreeSet::new(), Vec::new());
+        let mut ids = BTreeSet::new();
+        let mut problems = Vec::new();
         for item in file.items().map_err(|error| Failure::file(path, &error))? {
             let id = item.map_err(|error| (error.line, error.message)).and_then(|item| match item.float_id() {
                 Some(message) => Err((item.line, message)),
@@ -222,7 +226,8 @@ impl Allow {
 
 fn contents(response: &pb::EraseCustomerResponse) -> String {
     let pb::EraseCustomerResponse { events, enrolments, pending_messages, .. } = *response;
-    let (events, enrolments) = (counted(events, "event"), counted(enrolments, "active enrolment"));
+    let events = counted(events, "event");
+    let enrolments = counted(enrolments, "active enrolment");
     format!("{events}, {enrolments}, {}", counted(pending_messages, "pending message"))
 }
 

@@ -40,7 +40,8 @@ impl Export {
         let missing = |alias: &pb::Alias| format!("\n{} is still being merged: export that ID too", alias.customer_id);
         let missing: String = aliases.map(missing).collect();
         let events = whole.timeline.iter().rev().filter_map(|entry| entry.event.as_ref()).chain(&whole.stored_events);
-        let (count, messages) = (events.clone().count(), if only_events { 0 } else { whole.messages.len() });
+        let count = events.clone().count();
+        let messages = if only_events { 0 } else { whole.messages.len() };
         let (contents, what) = if only_events {
             let line =
                 |event: &pb::Event| json::as_set(&pb::Event { historical: true, ..event.clone() }).to_string() + "\n";

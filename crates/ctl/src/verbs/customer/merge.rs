@@ -60,9 +60,11 @@ impl Merge {
         if let Some(file) = &self.file {
             return self.merge_all(connection, self.read(file)?).await;
         }
-        let (from, into) = (self.from.as_deref().unwrap_or_default(), self.into.as_deref().unwrap_or_default());
+        let from = self.from.as_deref().unwrap_or_default();
+        let into = self.into.as_deref().unwrap_or_default();
         let response = self.merge(connection, from, into).await?;
-        let (shown, customer) = (json::from_pb(&response), response.customer.unwrap_or_default());
+        let shown = json::from_pb(&response);
+        let customer = response.customer.unwrap_or_default();
         let into = &customer.customer_id;
         let (exit, text) = match response.state.as_str() {
             "refused" => (Exit::Refused, format!("refused ({}): {}", response.reason, response.message)),
@@ -110,7 +112,8 @@ impl Merge {
                 .map(move |pair| async move { (pair, self.merge(connection, &pair.from, &pair.into).await) })
                 .buffered(at_once)
         });
-        let (mut merges, mut problems) = (others.chain(chained), Vec::new());
+        let mut merges = others.chain(chained);
+        let mut problems = Vec::new();
         while let Some((Pair { line, from, .. }, response)) = merges.next().await {
             match response {
                 Ok(response) if response.reason.is_empty() => {}
@@ -123,7 +126,8 @@ impl Merge {
             bar.inc(1);
         }
         bar.finish_and_clear();
-        let (verb, merged) = (if self.dry_run { "would merge" } else { "merged" }, pairs.len() - problems.len());
+        let verb = if self.dry_run { "would merge" } else { "merged" };
+        let merged = pairs.len() - problems.len();
         let value = json!({"merged": merged, "problems": problems});
         let exit = if problems.is_empty() { Exit::Done } else { Exit::Incomplete };
         problems.push(format!("{verb} {merged} of {}", counted(pairs.len(), "customer")));

@@ -30,7 +30,8 @@ impl Timeline {
             stale: self.staleness.stale,
             ..pb::TimelineRequest::default()
         };
-        let (mut entries, mut age) = (Vec::new(), None);
+        let mut entries = Vec::new();
+        let mut age = None;
         let is_cut = loop {
             let page = connection
                 .client()

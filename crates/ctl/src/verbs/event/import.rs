@@ -66,7 +66,8 @@ impl ImportEvents {
         let mut tally = Tally::new(counts, done.line, is_other);
         // A note without rows knows only the line.
         let done = if done.rows == 0 { done.line } else { 0 };
-        let (mut batch, mut warned) = (Batch::default(), 0);
+        let mut batch = Batch::default();
+        let mut warned = 0;
         loop {
             let event = events.next();
             let is_end = event.is_none();

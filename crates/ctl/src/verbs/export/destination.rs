@@ -45,7 +45,8 @@ impl Destination {
                 with_data = Some(dataset);
             }
         }
-        let (files, mut checkpoint) = (self.state.files().await?, Checkpoint::new());
+        let files = self.state.files().await?;
+        let mut checkpoint = Checkpoint::new();
         if let Some(part) = newest_part(&files) {
             checkpoint = self.checkpoint(part).await?;
             // A run that was interrupted has not checked its files or reported its gaps. After any other, they may have been deleted.

@@ -42,7 +42,8 @@ impl Conflicts {
 
 fn past(conflicts: &pb::Conflicts) -> String {
     let row = |held: &pb::HeldBack| {
-        let (journey, other) = (named(&held.journey, &held.owner), named(&held.other_journey, &held.other_owner));
+        let journey = named(&held.journey, &held.owner);
+        let other = named(&held.other_journey, &held.other_owner);
         [journey, held.messages.to_string(), other, held.count.to_string()]
     };
     let table = filled(["JOURNEY", "MESSAGES", "HELD BACK BY", "TIMES"], conflicts.held_back.iter().map(row));
@@ -60,8 +61,8 @@ pub(super) fn forecast(conflicts: &pb::Conflicts) -> String {
             [first, .., last] => format!("{} from {first} to {last}", overlap.days.len()),
             days => days.concat(),
         };
-        let (journey, other) =
-            (named(&overlap.journey, &overlap.owner), named(&overlap.other_journey, &overlap.other_owner));
+        let journey = named(&overlap.journey, &overlap.owner);
+        let other = named(&overlap.other_journey, &overlap.other_owner);
         [journey, other, overlap.shared_customers.to_string(), days, overlap.channels.join(", ")]
     };
     let shared = conflicts.overlaps.iter().filter(|overlap| overlap.shared_customers > 0);

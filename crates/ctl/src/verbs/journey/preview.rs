@@ -20,7 +20,8 @@ impl Preview {
         let call = async |node: baton_client::Node, request| node.journeys().preview(request).await;
         let preview =
             connection.client().ask(pb::PreviewRequest { files: files.clone(), sample_size: 0 }, call).await?;
-        let (mut value, mut text) = (json::from_pb(&preview), effects(&preview));
+        let mut value = json::from_pb(&preview);
+        let mut text = effects(&preview);
         let call = async |node: baton_client::Node, request| node.insights().get_conflicts(request).await;
         match connection.client().ask(pb::GetConflictsRequest { files, ..Default::default() }, call).await {
             Ok(conflicts) => {

@@ -73,7 +73,8 @@ impl Simulate {
             Against::Version(version) => pb::SimulateRequest { version, ..request },
         };
         let old = decisions(connection, other).await?;
-        let (gone, come) = (only(&old.decisions, &new.decisions), only(&new.decisions, &old.decisions));
+        let gone = only(&old.decisions, &new.decisions);
+        let come = only(&new.decisions, &old.decisions);
         let lines = differences(&gone, &come);
         let list = |records: &[pb::DecisionRecord]| records.iter().map(json::from_pb).collect::<Vec<_>>();
         let value = json!({"only_before": list(&gone), "only_now": list(&come)});
@@ -162,7 +163,8 @@ mod tests {
     #[test]
     fn what_differs_is_told_with_causes_before_effects() {
         let check = |old: &[&str], new: &[&str], expected: &[&str]| {
-            let (old, new) = (decisions(old), decisions(new));
+            let old = decisions(old);
+            let new = decisions(new);
             let lines = differences(&only(&old, &new), &only(&new, &old));
             let lines: Vec<String> = lines.iter().map(|line| line.replace("1970-01-01T00:00:0", "")).collect();
             assert_eq!(lines, expected);

@@ -70,7 +70,8 @@ enum By {
 impl Stats {
     /// Without an option it begins with the sums since each journey's first enrolment, which every release has.
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let (mut request, journey) = (self.request(), self.journey);
+        let mut request = self.request();
+        let journey = self.journey;
         let mut order = StepOrder::at(request.version);
         let ask = async |request| {
             let call = async |node: baton_client::Node, request| node.journeys().stats(request).await;

@@ -136,7 +136,8 @@ fn newest_first(messages: &mut [pb::Message]) {
 
 fn row(message: &pb::Message) -> [String; 10] {
     let pb::Message { id, customer_id, journey, step, channel, state, .. } = message.clone();
-    let (since, decided) = (when(message.state_time), when(message.decide_time));
+    let since = when(message.state_time);
+    let decided = when(message.decide_time);
     [id, customer_id, journey, step, channel, state, since, decided, reported(message).to_owned(), why(message)]
 }
 
@@ -194,7 +195,9 @@ mod tests {
     }
 
     fn relay(seconds: i64, outcome: &str, answer: &str) -> pb::Attempt {
-        let (provider, outcome, answer) = ("relay".to_owned(), outcome.to_owned(), answer.to_owned());
+        let provider = "relay".to_owned();
+        let outcome = outcome.to_owned();
+        let answer = answer.to_owned();
         pb::Attempt { time: Some(time(seconds)), provider, outcome, answer, times: 1 }
     }
 

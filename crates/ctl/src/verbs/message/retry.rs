@@ -43,7 +43,11 @@ impl RetryMessages {
         let messages = self.matching(connection).await?;
         let calls = messages.iter().map(|message| self.retry(connection, &message.customer_id, &message.id));
         let mut answers = stream::iter(calls).buffered(CALLS_MAX).zip(stream::iter(&messages));
-        let (mut values, mut rows, mut retried, mut already, mut refused) = (Vec::new(), Vec::new(), 0, 0, 0);
+        let mut values = Vec::new();
+        let mut rows = Vec::new();
+        let mut retried = 0;
+        let mut already = 0;
+        let mut refused = 0;
         while let Some((answer, pb::Message { id, customer_id, .. })) = answers.next().await {
             let (mut value, text) = match answer {
                 Ok(response) => {
@@ -115,7 +119,9 @@ impl RetryMessages {
         customer: &str,
         id: &str,
     ) -> Result<pb::RetryMessageResponse, Status> {
-        let (customer_id, message_id, by) = (customer.to_owned(), id.to_owned(), self.by.clone());
+        let customer_id = customer.to_owned();
+        let message_id = id.to_owned();
+        let by = self.by.clone();
         let request = pb::RetryMessageRequest { customer_id, message_id, by, ..Default::default() };
         let call = async |node: baton_client::Node, request| node.messages().retry(request).await;
         connection.client().ask_about(customer, request, call).await

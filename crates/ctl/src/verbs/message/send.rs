@@ -31,7 +31,8 @@ pub struct SendMessage {
 impl SendMessage {
     pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
         let Self { customer_id, template, idempotency_key, properties, traits } = self;
-        let ((properties, properties_json), (traits, traits_json)) = (object(properties), object(traits));
+        let (properties, properties_json) = object(properties);
+        let (traits, traits_json) = object(traits);
         let request = pb::SendMessageRequest {
             workspace: 0,
             customer_id: customer_id.clone(),

@@ -40,7 +40,8 @@ impl Upload {
                 error => refused(error.to_string()),
             },
         )?;
-        let (mut examples, mut bytes) = (Vec::new(), self.id.len() + OVERHEAD_BYTES);
+        let mut examples = Vec::new();
+        let mut bytes = self.id.len() + OVERHEAD_BYTES;
         for row in import.examples().map_err(|error| Failure::file(&self.file, &error))? {
             let (line, cells) =
                 row.map_err(|error| Failure::new(Exit::Refused, error.to_string(), "correct that line"))?;

@@ -80,7 +80,8 @@ impl ErasureOptions {
                 }
             }
         }
-        let (mut newer, mut others) = (Vec::new(), BTreeSet::new());
+        let mut newer = Vec::new();
+        let mut others = BTreeSet::new();
         for backup in newer_backups(restored, server).await.unwrap_or_else(|failure| vec![Err(failure)]) {
             match backup {
                 Ok(backup) if backup.manifest.erasures.is_none() && matches!(backup.supplement().await, Ok(None)) => {}
@@ -164,8 +165,8 @@ impl Erasures {
         }
         // A request that has a newer erasure makes its shard search all customers, so those are kept together.
         self.all.sort_by_key(|(_, line, _)| line.erase_time);
-        let (as_of, mut requests) =
-            (Some(Sender::as_of(manifest.parts.iter())), BTreeMap::<u32, Vec<(usize, Vec<String>)>>::new());
+        let as_of = Some(Sender::as_of(manifest.parts.iter()));
+        let mut requests = BTreeMap::<u32, Vec<(usize, Vec<String>)>>::new();
         for (id, Line { record, .. }, _) in &self.all {
             let of_shard = requests.entry(id.slot.shard(shard_count).0).or_default();
             match of_shard
@@ -182,7 +183,8 @@ impl Erasures {
         let restore_shard = async |(shard, requests): (u32, Vec<(usize, Vec<String>)>)| {
             let mut customers = 0;
             for (_, records) in requests {
-                let (backup, secret_id) = (manifest.id.clone(), secret_id.to_owned());
+                let backup = manifest.id.clone();
+                let secret_id = secret_id.to_owned();
                 let request = admin::RestoreErasuresRequest {
                     backup,
                     shard,

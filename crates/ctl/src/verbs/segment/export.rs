@@ -39,7 +39,8 @@ impl ExportSegment {
         let traits: Vec<_> = traits.iter().map(|name| name.trim().to_owned()).collect();
         let failed = |error: io::Error| Failure::file(&file, &error);
         let mut partial = private_file::beside(&file).map_err(failed)?;
-        let (mut count, mut absent) = (0, traits.iter().collect::<BTreeSet<_>>());
+        let mut count = 0;
+        let mut absent = traits.iter().collect::<BTreeSet<_>>();
         let mut request =
             pb::ListMembersRequest { segment, trait_names: traits.clone(), page_size: PAGE_SIZE, ..Default::default() };
         loop {

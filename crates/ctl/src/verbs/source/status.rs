@@ -18,7 +18,8 @@ pub(super) async fn list(connection: &Connection) -> Result<Answer, Failure> {
         let pb::SourceStatus { id, origin, payloads, events, unmatched, set_aside, refused, .. } = source;
         let [payloads, events, unmatched, set_aside] = [payloads, events, unmatched, set_aside].map(u64::to_string);
         let lag = source.partitions.iter().filter_map(lag).reduce(|sum, lag| sum + lag);
-        let (state, refused) = (state(source).to_owned(), refused.to_string());
+        let state = state(source).to_owned();
+        let refused = refused.to_string();
         [id.clone(), origin.clone(), state, payloads, events, unmatched, set_aside, or_dash(lag), refused]
     };
     let heading = ["SOURCE", "FROM", "STATE", "PAYLOADS", "EVENTS", "UNMATCHED", "SET ASIDE", "LAG", "REFUSED"];
@@ -48,7 +49,8 @@ async fn ask(connection: &Connection, source: String) -> Result<pb::ListSourcesR
 
 fn text(source: &pb::SourceStatus) -> String {
     let pb::SourceStatus { id, origin, payloads, events, unmatched, set_aside, refused, last_refusal, .. } = source;
-    let (payloads, events) = (counted(payloads, "payload"), counted(events, "event"));
+    let payloads = counted(payloads, "payload");
+    let events = counted(events, "event");
     let mut lines = vec![
         format!("{id}: {origin}, {}", state(source)),
         format!("{payloads}: {events}, {}, {set_aside} set aside", counted(unmatched, "unmatched item")),

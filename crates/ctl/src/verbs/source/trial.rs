@@ -35,7 +35,8 @@ impl Trial {
         let Self { payload, source, files, headers, key } = self;
         let files = if files.is_empty() { Vec::new() } else { Sources { files }.read()? };
         let body = read(&payload).map_err(|error| Failure::file(&payload, &error))?;
-        let (source, headers) = (source.unwrap_or_default(), headers.into_iter().collect());
+        let source = source.unwrap_or_default();
+        let headers = headers.into_iter().collect();
         let request = pb::TrySourceRequest { workspace: 0, source, files, body, headers, key };
         let call = async |node: baton_client::Node, request| node.sources().r#try(request).await;
         let tried = connection.client().ask(request, call).await?;

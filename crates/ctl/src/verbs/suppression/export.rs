@@ -30,7 +30,9 @@ impl Export {
         writer
             .write_record(["address", "type", "cause", "scope", "time", "id", "by", "detail"])
             .map_err(|error| failed(error.into()))?;
-        let (mut filter, mut count, mut erased) = (filter.request(), 0_u64, 0_u64);
+        let mut filter = filter.request();
+        let mut count = 0_u64;
+        let mut erased = 0_u64;
         loop {
             let request = pb::ExportSuppressionsRequest { filter: Some(filter.clone()), by: by.clone() };
             let page = connection

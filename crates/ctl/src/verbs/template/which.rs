@@ -93,7 +93,8 @@ fn event(text: &str) -> Result<pb::Event, String> {
         Some(Value::Object(fields)) => Ok(to_exact(fields)),
         Some(_) => Err(format!("`{field}` must be an object")),
     };
-    let ((properties, properties_json), (context, context_json)) = (object("properties")?, object("context")?);
+    let (properties, properties_json) = object("properties")?;
+    let (context, context_json) = object("context")?;
     Ok(pb::Event {
         r#type: pb::EventType::Track.into(),
         name: name.ok_or("the event has no `name`")?.to_owned(),

@@ -21,7 +21,8 @@ use crate::turn::evaluate::View;
 pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &Message, view: View<'_>) -> Option<String> {
     let value = turn.bound_value(message.to.as_ref()?, view);
     let address = value.as_ref().and_then(text_or_number).unwrap_or_default().trim().to_owned();
-    let (profile, country) = (&turn.state.profile, turn.environment.settings.default_country.as_deref());
+    let profile = &turn.state.profile;
+    let country = turn.environment.settings.default_country.as_deref();
     let is_own = |channel: &Channel| {
         let canonical =
             |text: &str| Some(destination::of(channel.kind, text, &profile.country_traits(), country)?.address);

@@ -20,7 +20,8 @@ pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before
             facts.happened(place, *at, Measure::Refused(reason.name().to_owned()), 0.0);
         }
         let Some(Enrolled { enrolment, journey, version }) = verdict.enrolled() else { continue };
-        let (earlier, library) = (&records[..number], facts.library);
+        let earlier = &records[..number];
+        let library = facts.library;
         let variants = variants(*enrolment, earlier, before, after);
         let segments = after.analytics.segments_of(*enrolment);
         let place = Place { variants: &variants, segments, ..Place::of(journey, *version) };
@@ -29,8 +30,8 @@ pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before
         {
             // In whole seconds, so that a delay of an hour whose timer is a moment late counts as an hour.
             let seconds = at.duration_since(since).as_secs_f64().floor();
-            let (stayed, amount) =
-                (Measure::Stayed(Bound::of(seconds, &DURATION_BOUNDS)), Amount { value: seconds, ..Amount::of(1) });
+            let stayed = Measure::Stayed(Bound::of(seconds, &DURATION_BOUNDS));
+            let amount = Amount { value: seconds, ..Amount::of(1) };
             facts.add(Place { step: Some(step), ..place }, Some(*at), stayed, amount);
         }
         let mut count = |place: Place<'_>, step: Option<&StepId>, measure| {
@@ -83,7 +84,8 @@ impl Facts<'_> {
     /// An enrolment enters the newest of its variants.
     fn entered_variant(&mut self, place: Place<'_>, at: jiff::Timestamp) {
         let variant = place.variants.last().map(|newest| newest.variant.clone());
-        let (subject, amount) = (self.subject(place.journey, place.version), Amount::of(1));
+        let subject = self.subject(place.journey, place.version);
+        let amount = Amount::of(1);
         self.all.push(Fact {
             subject,
             at: Some(at),

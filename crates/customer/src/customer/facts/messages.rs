@@ -36,9 +36,11 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
     let mut charged = Vec::new();
     for send in ids.into_iter().filter_map(|id| after.ledger.get(id)).filter(|send| send.kind.channel.as_str() != CALL)
     {
-        let (known, variants) = (before.get(send.id), variants(&send, &after.enrolments));
+        let known = before.get(send.id);
+        let variants = variants(&send, &after.enrolments);
         let was = known.as_ref().map(|known| outcomes(known, before)).unwrap_or_default();
-        let (is, place) = (outcomes(&send, &after.ledger), place(&send, &variants, &after.enrolments));
+        let is = outcomes(&send, &after.ledger);
+        let place = place(&send, &variants, &after.enrolments);
         for (at, measure) in was.iter().filter(|outcome| !is.contains(outcome)) {
             facts.add(place, Some(*at), measure.clone(), Amount::of(-1));
         }
@@ -95,7 +97,8 @@ fn charge(
     let cost = sending.plus(step);
     for assignment in place.variants.iter().filter(|_| cost > Money::ZERO) {
         let Some(stratum) = assignment.trial.as_ref().and_then(|trial| trial.stratum.as_ref()) else { continue };
-        let (variant, weighting) = (Some(assignment.variant.clone()), Some(Arc::clone(&stratum.weighting)));
+        let variant = Some(assignment.variant.clone());
+        let weighting = Some(Arc::clone(&stratum.weighting));
         facts.all.push(Fact {
             subject: Subject { scope: assignment.arm().scope(), version: stratum.version },
             at: stratum.until,
@@ -237,7 +240,8 @@ pub(super) fn variants<'a>(send: &Send, enrolments: &'a Enrolments) -> Vec<&'a A
 }
 
 pub(super) fn place<'p>(send: &'p Send, variants: &'p [&'p Assignment], enrolments: &'p Enrolments) -> Place<'p> {
-    let (kind, segments) = (&*send.kind, enrolments.analytics.segments_of(send.enrolment));
+    let kind = &*send.kind;
+    let segments = enrolments.analytics.segments_of(send.enrolment);
     Place {
         step: Some(&kind.step),
         variants,

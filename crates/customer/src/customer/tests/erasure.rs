@@ -130,9 +130,11 @@ fn opt_outs_and_the_run_floor_survive_every_erasure() {
 
 #[test]
 fn the_gauges_return_to_zero_and_count_a_customer_who_returns_once() {
-    let (mut bench, mut sum) = (new_bench(), JournalEntry::default());
+    let mut bench = new_bench();
+    let mut sum = JournalEntry::default();
     let mut gauges_after = |command: Command| {
-        let (before, decision) = (bench.customer.before(), bench.apply(command));
+        let before = bench.customer.before();
+        let decision = bench.apply(command);
         let facts = bench.customer.facts(&before, &decision, &bench.library);
         sum.extend(facts.into_iter().filter(|fact| fact.figure.measure.is_gauge()));
         let counts = sum.0.values().flatten().filter(|(_, amount)| amount.count != 0);

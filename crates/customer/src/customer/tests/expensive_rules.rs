@@ -47,7 +47,8 @@ impl Bench {
 
     /// Decides as an actor does; also returns the number of attempts.
     fn apply_in_slices(&mut self, command: &Command) -> (Decision, usize) {
-        let (library, settings) = (&self.library, &self.settings);
+        let library = &self.library;
+        let settings = &self.settings;
         let environment = Environment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: self.now };
         let mut attempts = (1..1_000).map(|attempt| {
             // An actor may ask for a plan before each attempt.

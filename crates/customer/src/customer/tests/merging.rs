@@ -18,11 +18,13 @@ const GREETING: &str = "
 fn a_catch_up_drops_a_message_that_was_waiting_for_a_merge() {
     let mut bench = Bench::new();
     bench.library.insert(Arc::new(publish(GREETING, 2)));
-    let (secondary, cause) = (CustomerId::new("old").unwrap(), MergeCause::Event { is_live: true });
+    let secondary = CustomerId::new("old").unwrap();
+    let cause = MergeCause::Event { is_live: true };
     bench.apply(Command::Merge(Box::new(MergeStep::Claim { secondary, cause })));
     assert!(bench.apply(sign_up("m1")).outbox.is_empty());
 
-    let (backup_at, now) = (bench.now, bench.now + SignedDuration::from_hours(1));
+    let backup_at = bench.now;
+    let now = bench.now + SignedDuration::from_hours(1);
     let finish = Some(Finish { at: now, drop_before: Some(now) });
     (bench.now, bench.settings.catch_up) = (now, Some(CatchUp { backup_at, since: now, finish }));
     assert!(catch_up::is_behind(&bench.customer, now, &bench.settings));
@@ -37,7 +39,8 @@ fn a_primary_that_stopped_retrying_is_forgotten() {
     bench.library.insert(Arc::new(publish(GREETING, 2)));
     let [OutboxChange::Release(send)] = bench.apply(sign_up("m1")).outbox[..] else { panic!("one message") };
     bench.apply(Command::Permit { send, epoch: Epoch(1) });
-    let (secondary, cause) = (bench.customer.id().clone(), MergeCause::Event { is_live: true });
+    let secondary = bench.customer.id().clone();
+    let cause = MergeCause::Event { is_live: true };
     let claim = Claim { secondary, number: InputNumber(1), at: bench.now, cause };
     let into = CustomerId::new("known").unwrap();
     bench.apply(Command::Merge(Box::new(MergeStep::Seal { into, claim, is_forced: false })));

@@ -50,7 +50,8 @@ fn each_event_of_an_idle_customer_expires_in_its_time_and_then_the_timer_ends() 
             bench.views(&format!("{round}-{number}"));
             times.push(bench.now);
         }
-        let (mut wakes, mut kept) = (0, times.len());
+        let mut wakes = 0;
+        let mut kept = times.len();
         while bench.wakes_until(Timestamp::MAX).is_some() {
             let younger_than = |age| times.iter().filter(|at| bench.now.duration_since(**at) <= days(age)).count();
             assert!(kept <= younger_than(400 + 7 + 28), "{kept} events were kept until {}", bench.now);
@@ -91,8 +92,10 @@ fn the_state_of_a_send_outlives_its_contents() {
     let cap = "---\n{kind: Policy, id: cap, applies_to: all, checks: [{frequency_cap: {scope: global, limit: 1, window: rolling 450d, count: [service]}}]}";
     for (documents, kept_days) in [("", 400), (cap, 450)] {
         let mut bench = with_messages(documents);
-        (bench.settings.history_retention, bench.settings.records_retention) = (days(7), days(7));
-        let (start, (send, _)) = (bench.now, bench.is_told("first"));
+        bench.settings.history_retention = days(7);
+        bench.settings.records_retention = days(7);
+        let start = bench.now;
+        let (send, _) = bench.is_told("first");
         let mut expired_on = Vec::new();
         // Sends are removed weekly, and a window has a margin for the calendar.
         for day in 1..=kept_days + 21 {

@@ -103,8 +103,10 @@ impl Life {
     }
 
     fn resend(&mut self, send: SendId, request: &str) -> (SendId, Answer) {
-        let (by, reason) = (Owner::new("eve").unwrap(), "it never came".to_owned());
-        let (again, carried) = (send.again(request), self.carried(send));
+        let by = Owner::new("eve").unwrap();
+        let reason = "it never came".to_owned();
+        let again = send.again(request);
+        let carried = self.carried(send);
         (again, self.apply(Command::Resend { send, again, carried, by, reason }).answer)
     }
 }
@@ -155,7 +157,8 @@ fn a_report_that_an_earlier_release_took_is_lived_again() {
     assert_eq!(life.happens("s1", "Sale", []), []);
     let send = life.bench.customer.sections().ledger.sends().iter().next().unwrap();
     assert_eq!(send.state.name(), "dropped");
-    let (status, at) = (MessageStatus::Delivered, life.bench.now);
+    let status = MessageStatus::Delivered;
+    let at = life.bench.now;
     let report = Command::Report { send: send.id, status, at, detail: String::new(), attempted: false };
     let refused = life.apply(report);
     assert!(matches!(&refused.answer, Answer::Refused(why) if why.contains("consent")), "{:?}", refused.answer);
@@ -204,7 +207,8 @@ fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_
         life.apply(Command::Permit { send, epoch: Epoch(1) });
         let mut facts = Vec::new();
         let mut sent_and_unknown = |command| {
-            let (before, decision) = (life.bench.customer.before(), life.apply(command));
+            let before = life.bench.customer.before();
+            let decision = life.apply(command);
             facts.extend(life.bench.customer.facts(&before, &decision, &life.bench.library));
             life.bench.settings.format = Format::UNKNOWN_COUNTED;
             [Measure::Message(MessageStatus::Accepted), Measure::Unknown].map(|measure| {

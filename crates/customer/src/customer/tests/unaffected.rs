@@ -32,7 +32,9 @@ fn has_schedule_timer(bench: &Bench) -> bool {
 
 #[test]
 fn a_refusal_is_stored_only_if_the_event_and_the_document_do_not_imply_it() {
-    let (ignored, stored, enters) = ((0, 1, 0), (1, 0, 0), (0, 0, 1));
+    let ignored = (0, 1, 0);
+    let stored = (1, 0, 0);
+    let enters = (0, 0, 1);
     for (filter, more, expected) in [
         ("event.properties.shelf == 'tea'", "", enters),
         ("event.properties.shelf == 'jam'", "", ignored),
@@ -68,7 +70,8 @@ fn journeys_that_require_another_property_value_are_not_evaluated() {
         };
         bench(&(0..count).map(shelf).collect::<String>(), Format::NEWEST).apply(viewed("m-1", "s0"))
     };
-    let (one, many) = (decide(1), decide(200));
+    let one = decide(1);
+    let many = decide(200);
     assert_eq!(entered(&many), ["j0"]);
     assert_eq!((many.work, many.records), (one.work, one.records));
 }

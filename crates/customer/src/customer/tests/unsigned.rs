@@ -41,7 +41,8 @@ impl Bench {
         let kind = if name == "group" { EventKind::Group } else { EventKind::Track };
         self.now += SignedDuration::from_secs(1);
         let id = format!("{}{}", if is_unsigned { "unsigned:" } else { "" }, self.now);
-        let (traits, context) = (part("traits"), part("context").into());
+        let traits = part("traits");
+        let context = part("context").into();
         let event = Event { traits, context, historical: is_unsigned, ..event(&id, kind, name) };
         assert!(!is_unsigned || crate::registered_device(&event).is_none());
         let decision = self.apply(Command::Ingest(Box::new(event)));
@@ -107,7 +108,8 @@ fn a_value_from_before_it_was_an_address_counts_only_once_a_trusted_sender_state
 #[test]
 fn a_journey_copies_no_unsigned_value_into_an_address_and_neither_does_its_replay() {
     let mut bench = Bench::with(COPIES);
-    let (mut inputs, mut records) = (Vec::new(), Vec::new());
+    let mut inputs = Vec::new();
+    let mut records = Vec::new();
     for (is_unsigned, json, email) in [
         (false, r#"{"traits": {"email": "old@example.org"}}"#, "old@example.org"),
         (true, r#"{"traits": {"new_email": "new@example.org"}}"#, "old@example.org"),

@@ -91,7 +91,8 @@ pub(super) fn admit(
 
 /// The side of the hold-out follows from the id, unless the customer has had a side under an id that was merged into it.
 pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
-    let (holdout, enrolments) = (&journey.holdout, &turn.state.enrolments);
+    let holdout = &journey.holdout;
+    let enrolments = &turn.state.enrolments;
     if holdout.share > 0.0 && !turn.state.identity.aliases.is_empty() {
         let sides = &enrolments.experiments.holdouts;
         if let Some(side) = sides.get(&(journey.id.clone(), holdout.seed.clone())) {

@@ -68,7 +68,8 @@ fn what_is_known_of_an_address_goes_and_comes_with_it() {
 #[test]
 fn so_many_addresses_are_remembered_and_tokens_leave_first() {
     let mut profile = Profile::default();
-    let (news, push) = (ChannelId::new("news").unwrap(), ChannelId::new("push").unwrap());
+    let news = ChannelId::new("news").unwrap();
+    let push = ChannelId::new("push").unwrap();
     for number in 0..50_u32 {
         let (channel, word) = if number < 5 { (&news, "bounced") } else { (&push, UNREGISTERED) };
         bar(&mut profile, Barred { channel: channel.clone(), address: AddressHash(number), stated: stated(word) });

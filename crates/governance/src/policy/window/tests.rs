@@ -24,7 +24,8 @@ fn windows_are_read_and_printed() {
 #[test]
 fn what_is_counted_leaves_a_window() {
     let check = |window: &str, zone: &str, counted: &str, at: &str, expected: Option<&str>| {
-        let (counted, at): (Timestamp, Timestamp) = (counted.parse().unwrap(), at.parse().unwrap());
+        let counted: Timestamp = counted.parse().unwrap();
+        let at: Timestamp = at.parse().unwrap();
         let zone = baton_model::time::zone(zone).unwrap();
         let window: Window = window.parse().unwrap();
         let leaves = Some(window.leaves(counted, at, &zone, None)).filter(|leaves| at < *leaves);

@@ -31,8 +31,10 @@ pub(crate) fn compile_escalation(
     check_positive(timeout, &path.field("until"), cx);
     cx.check_at_most(&path.field("payload"), payload.len(), "values", SHOWN_MAX);
     let show = cx.bindings(payload, &path.field("payload"))?;
-    let (on_reject, on_timeout) = (Some(next), Some(next));
-    let (who, pauses_customer) = (to.clone(), *pause_customer);
+    let on_reject = Some(next);
+    let on_timeout = Some(next);
+    let who = to.clone();
+    let pauses_customer = *pause_customer;
     Some(Approval {
         who,
         show,
@@ -63,7 +65,8 @@ pub(crate) fn compile(
     let on_approve = cx.target_or(on_approve.as_ref(), next, &path.field("on_approve"));
     let mut target =
         |id: &Option<StepId>, field| -> Option<Target> { id.as_ref().map(|id| cx.target(id, &path.field(field))) };
-    let (on_reject, on_timeout) = (target(on_reject, "on_reject"), target(on_timeout, "on_timeout"));
+    let on_reject = target(on_reject, "on_reject");
+    let on_timeout = target(on_timeout, "on_timeout");
     let show = cx.bindings(show, &path.field("show"))?;
     Some(Approval {
         who: who.clone(),

@@ -33,7 +33,8 @@ pub(crate) fn compile(document: &CallDocument, next: Target, path: &Path, cx: &m
     }
     let url = split_url(url, document, &path.field("url"), cx);
     let mut target = |id: &Option<StepId>, field| cx.target_or(id.as_ref(), next, &path.field(field));
-    let (on_success, on_refusal) = (target(on_2xx, "on_2xx"), target(on_4xx, "on_4xx"));
+    let on_success = target(on_2xx, "on_2xx");
+    let on_refusal = target(on_4xx, "on_4xx");
     let on_timeout = target(on_timeout, "on_timeout");
     Some(Call {
         method: method.name(),
@@ -70,7 +71,8 @@ fn split_url(url: &str, document: &CallDocument, path: &Path, cx: &mut CompileCo
         );
         return None;
     }
-    let (mut parts, mut left) = (Vec::new(), url);
+    let mut parts = Vec::new();
+    let mut left = url;
     while let Some((text, rest)) = left.split_once('{') {
         let Some((name, rest)) = rest.split_once('}') else {
             cx.fault(path, "unclosed `{` in the URL: write a placeholder as `{name}`, and define `name` in `params`");

@@ -110,7 +110,8 @@ fn recipient(
     if document.to.is_none() && is_of_form(document) {
         return cx.binding(&BindingDocument::Expression("context.email".to_owned()), &path.field("confirm"));
     }
-    let (to, at) = (document.to.as_ref()?, path.field("to"));
+    let to = document.to.as_ref()?;
+    let at = path.field("to");
     let MessageDocument { role, topic, send_time, ask, confirm, .. } = document;
     let others = [
         ("channels", channels.len() > 1),

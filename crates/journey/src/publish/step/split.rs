@@ -50,7 +50,8 @@ pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileCon
         }
     };
     let seed = document.seed.as_ref().unwrap_or(&document.experiment).clone();
-    let (experiment, adaptation) = (document.experiment.clone(), adaptation::compile(document, path, cx).map(Box::new));
+    let experiment = document.experiment.clone();
+    let adaptation = adaptation::compile(document, path, cx).map(Box::new);
     let split =
         Split { experiment, variants, unit, namespace, coverage, control, winner, adaptation, seed, hash_version };
     if document.learn.is_some() && split.has_shared_units() {
@@ -105,7 +106,8 @@ fn roll_out(
     path: &Path,
     cx: &mut CompileContext<'_>,
 ) -> Option<usize> {
-    let (kept, kept_at) = (document.keep_control.unwrap_or_default(), path.field("keep_control"));
+    let kept = document.keep_control.unwrap_or_default();
+    let kept_at = path.field("keep_control");
     let Some(id) = &document.winner else {
         if document.keep_control.is_some() {
             cx.fault(&kept_at, "`keep_control` can only be used with `winner`: add `winner`, or remove it");

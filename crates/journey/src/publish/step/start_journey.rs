@@ -63,7 +63,8 @@ pub(crate) fn wait(
 ) -> Option<()> {
     let path = Path::root().field("steps").item(index).field("start_journey");
     let id = |what: &str| StepId::new(&format!("{}/{what}", steps[index].id)).ok();
-    let (begun, ended) = (id("begun"), id("ended"));
+    let begun = id("begun");
+    let ended = id("ended");
     let taken = [&begun, &ended].into_iter().any(|id| id.as_ref().is_none_or(|id| cx.steps.contains_key(id)));
     if taken {
         cx.fault(
@@ -72,9 +73,11 @@ pub(crate) fn wait(
              already in use: choose a different `id` for this step",
         );
     }
-    let (begun, ended) = (begun?, ended?);
+    let begun = begun?;
+    let ended = ended?;
     let place = u16::try_from(steps.len()).ok()?;
-    let (first, second) = (Target::Step(StepIndex(place)), Target::Step(StepIndex(place + 1)));
+    let first = Target::Step(StepIndex(place));
+    let second = Target::Step(StepIndex(place + 1));
     let next = std::mem::replace(&mut steps[index].next, first);
     let journey = &document.journey;
     let heard = RuleDocument::Expr(format!("event.properties.{STARTED_JOURNEY} == {}", Value::from(journey.as_str())));

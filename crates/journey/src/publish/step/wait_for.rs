@@ -80,7 +80,8 @@ fn branch(document: &WaitBranchDocument, next: Target, path: &Path, cx: &mut Com
     let capture = capture(document.capture.as_ref(), path, cx);
     check_event_fields(document, path, cx);
     let condition = condition(document, path, cx)?;
-    let (on_repeat, edge) = (document.on_repeat.unwrap_or_default(), document.edge.unwrap_or_default());
+    let on_repeat = document.on_repeat.unwrap_or_default();
+    let edge = document.edge.unwrap_or_default();
     Some(WaitBranch { condition, then, capture: capture?, on_repeat, edge })
 }
 
@@ -89,7 +90,8 @@ fn condition(document: &WaitBranchDocument, path: &Path, cx: &mut CompileContext
     let WaitBranchDocument { event, when, message, segment, .. } = document;
     match (event, when, message, segment) {
         (Some(event), None, None, None) => {
-            let (filter, matching) = (document.filter.as_ref(), document.matching);
+            let filter = document.filter.as_ref();
+            let matching = document.matching;
             pattern::compile(&Pattern { event, filter, matching, path }, cx).map(Condition::Event)
         }
         (None, Some(when), None, None) => cx.rule(when, RulePlace::WAIT, &path.field("when")).map(Condition::When),

@@ -89,7 +89,8 @@ fn apply(text: &mut Vec<char>, change: &Change) {
             text.drain(at..end);
         }
         Change::Copy(from, len, to) => {
-            let (copied, to) = (piece(place(from), len), place(to));
+            let copied = piece(place(from), len);
+            let to = place(to);
             text.splice(to..to, copied);
         }
     }

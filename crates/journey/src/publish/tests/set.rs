@@ -64,7 +64,8 @@ fn a_revised_set_equals_one_that_is_compiled_whole_and_shares_the_rest() {
     let expected = format!("{whole:?}");
     for (_, text) in examples::FILES {
         for document in documents(text) {
-            let (kind, id) = (document.kind, document.id.clone());
+            let kind = document.kind;
+            let id = document.id.clone();
             let revised = revise(&whole, whole.version, &[(kind, id.clone())], &[document]).unwrap();
             assert!(format!("{revised:?}") == expected, "{kind}/{id}");
             for (name, journey) in &whole.journeys {

@@ -34,7 +34,8 @@ fn the_only_warning_of_the_examples_is_that_one_relies_on_reports_of_the_provide
 #[test]
 fn a_variant_that_runs_into_the_messages_of_another_has_a_warning() {
     let split = "split: {experiment: e, variants: [{id: x, weight: 0.5, then: a}, {id: y, weight: 0.5, then: b}]}";
-    let (send, wait) = ("message: {channel: sms, role: urgent, template: plain}", "delay: {for: 1h}");
+    let send = "message: {channel: sms, role: urgent, template: plain}";
+    let wait = "delay: {for: 1h}";
     let cases = [
         (format!("{{id: a, {send}}}, {{id: b, {send}}}"), Some("steps[1]: variant `x` continues at `b`")),
         (format!("{{id: b, {send}}}, {{id: a, {send}}}"), Some("steps[1]: variant `y` continues at `a`")),

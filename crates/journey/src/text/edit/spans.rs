@@ -63,7 +63,8 @@ impl<'t> Walk<'t> {
         while self.skip_blanks().starts_with(['&', '!']) {
             self.at += self.word().len();
         }
-        let (start, first) = (self.at, self.rest().chars().next());
+        let start = self.at;
+        let first = self.rest().chars().next();
         let is_bracketed = matches!(first, Some('[' | '{'));
         match &node.data {
             Data::Null if first != Some('*') && !["~", "null", "Null", "NULL"].contains(&self.word()) => {

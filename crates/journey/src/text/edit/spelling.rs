@@ -21,7 +21,8 @@ pub(super) enum Style {
 impl Style {
     /// What follows the colon or the dash of an entry that has the given indentation.
     pub(super) fn after_marker(self, value: &Value, indent: &str, is_item: bool) -> String {
-        let (inline, deeper) = (self.inline(value), format!("{indent}  "));
+        let inline = self.inline(value);
+        let deeper = format!("{indent}  ");
         let entries: Vec<String> = match value {
             _ if self != Self::Block => Vec::new(),
             Value::String(text) if fits_block(text) => {

@@ -27,7 +27,9 @@ pub(super) fn of(
     credentials: Arc<SourceCredentials>,
     archive: Option<Target>,
 ) -> Arc<Api> {
-    let (here, config, parts) = (context.here(), &context.config, &started.courier.0);
+    let here = context.here();
+    let config = &context.config;
+    let parts = &started.courier.0;
     let customers = Arc::new(LocalCustomers {
         cluster: context.cluster(),
 

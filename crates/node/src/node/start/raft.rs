@@ -46,7 +46,8 @@ impl Raft {
 }
 
 fn group_config(context: &Context) -> GroupConfig {
-    let (raft, storage) = (&context.config.raft, &context.config.storage);
+    let raft = &context.config.raft;
+    let storage = &context.config.storage;
     // A node with peers fetches what it lost from them.
     let alone = context.identity.founding.as_ref().is_some_and(|founding| founding.nodes == 1);
     let local_snapshots = alone.then(|| LocalSnapshots::new(storage.dir.join("snapshots"), SNAPSHOT_LOG_BYTES_MIN));

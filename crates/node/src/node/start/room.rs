@@ -42,7 +42,8 @@ pub(super) async fn wait(config: &StorageConfig, web: &Web) -> Result<(), StartE
 
 /// The free bytes, if they are too few.
 async fn lacking(guard: &Arc<DiskGuard>, folder: &Path) -> Result<Option<u64>, StartError> {
-    let (guard, folder) = (Arc::clone(guard), folder.to_path_buf());
+    let guard = Arc::clone(guard);
+    let folder = folder.to_path_buf();
     let look = move || guard.check().map_err(|source| StartError::Folder { folder, source });
     Ok(match blocking(look).await? {
         DiskSpace::Low { free_bytes, .. } if free_bytes < FREE_MIN_BYTES => Some(free_bytes),

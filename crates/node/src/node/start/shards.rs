@@ -58,7 +58,8 @@ pub(super) async fn start(
     providers: Providers,
 ) -> Result<StartedShards, StartError> {
     let arbiters = Arc::new(Arbiters::start(threads(&context.config))?);
-    let (capabilities, accounts) = (providers.capabilities(), providers.accounts.clone());
+    let capabilities = providers.capabilities();
+    let accounts = providers.accounts.clone();
     let country = context.config.delivery.default_country.clone();
     let keeper = Arc::new(SettingsKeeper::new(Arc::clone(system), capabilities, country));
     definitions.update_before_loading(&keeper);

@@ -29,7 +29,8 @@ pub(super) async fn open(context: &Context, disk: &Disk, raft: &Raft) -> Result<
     };
     let records = Arc::clone(&disk.system);
     // Who the peers are is known from this group: its leader must not wait for them to have compared their clocks.
-    let (group, standing) = (SYSTEM_GROUP, Standing::Always);
+    let group = SYSTEM_GROUP;
+    let standing = Standing::Always;
     let group = raft.groups.create_group(GroupSpec { group, replica, beginning, standing, records }).await?;
     let local = LocalNode {
         groups: raft.groups.clone(),

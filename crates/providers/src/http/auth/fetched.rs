@@ -143,7 +143,8 @@ impl Fetched {
                     .extend_pairs(scope.iter().map(|scope| ("scope", scope)));
             }
             Proof::Assertion { signer, issuer } => {
-                let (iat, exp) = (now.as_second(), now.as_second() + i64::from(LASTS_SECONDS));
+                let iat = now.as_second();
+                let exp = now.as_second() + i64::from(LASTS_SECONDS);
                 let assertion =
                     signer.sign(&json!({"iss": issuer, "scope": scope, "aud": GOOGLE, "iat": iat, "exp": exp}))?;
                 form.append_pair("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer")

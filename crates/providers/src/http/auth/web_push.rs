@@ -98,7 +98,8 @@ struct Browser {
 fn encrypt(plain: &[u8], browser: &Browser) -> Option<Vec<u8>> {
     let random = SystemRandom::new();
     let private = EphemeralPrivateKey::generate(&ECDH_P256, &random).ok()?;
-    let (public, salt) = (private.compute_public_key().ok()?, generate(&random).ok()?.expose());
+    let public = private.compute_public_key().ok()?;
+    let salt = generate(&random).ok()?.expose();
     let theirs = UnparsedPublicKey::new(&ECDH_P256, &browser.public);
     agree_ephemeral(private, &theirs, |shared| record(plain, browser, shared, public.as_ref(), salt)).ok()?
 }
@@ -135,7 +136,8 @@ mod tests {
             auth: bytes("BTBZMqHH6r4Tts7J_aSIgg"),
         };
         let public = bytes("BP4z9KsN6nGRTbVYI_c7VJSPQTBtkgcy27mlmlMoZIIgDll6e3vCYLocInmYWAmS6TlzAC8wEqKK6PBru3jl7A8");
-        let (shared, salt) = (bytes("kyrL1jIIOHEzg3sM2ZWRHDRB62YACZhhSlknJ672kSs"), bytes("DGv6ra1nlYgDCS1FRnbzlw"));
+        let shared = bytes("kyrL1jIIOHEzg3sM2ZWRHDRB62YACZhhSlknJ672kSs");
+        let salt = bytes("DGv6ra1nlYgDCS1FRnbzlw");
         let sealed =
             record(b"When I grow up, I want to be a watermelon", &browser, &shared, &public, salt.try_into().unwrap());
         let printed = "DGv6ra1nlYgDCS1FRnbzlwAAEABBBP4z9KsN6nGRTbVYI_c7VJSPQTBtkgcy27mlmlMoZIIgDll6e3vCYLocInmYWAmS6TlzAC8wEqKK6PBru3jl7A_\

@@ -21,7 +21,8 @@ async fn run(requests: Vec<(u64, Vec<pb::Event>)>, pause: Duration) -> (Vec<Stri
     let requests = futures::stream::iter(requests.collect::<Vec<_>>()).boxed();
     let session = Session::new(router(&scripted), scripted, requests, ending, WITHIN, HeaderMap::new());
     let mut responses = Box::pin(session.responses());
-    let (mut not_accepted, mut acknowledged) = (Vec::new(), 0);
+    let mut not_accepted = Vec::new();
+    let mut acknowledged = 0;
     while let Some(response) = responses.next().await {
         tokio::time::sleep(pause).await;
         let response = match response {

@@ -145,7 +145,8 @@ async fn streams_forward_as_batches_do() {
     let mut client = EventServiceClient::new(first.channel.clone());
     let mut responses = client.ingest_stream(outgoing).await.unwrap().into_inner();
     let mut send = {
-        let (mut requests, mut first_sequence) = (requests, 1);
+        let mut requests = requests;
+        let mut first_sequence = 1;
         move |events: Vec<Event>| {
             let next = first_sequence + events.len() as u64;
             requests.try_send(IngestStreamRequest { workspace: 0, first_sequence, events }).unwrap();

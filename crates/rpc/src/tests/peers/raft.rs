@@ -72,7 +72,8 @@ async fn an_address_is_dialled_where_the_map_says() {
 #[tokio::test]
 async fn a_peer_that_is_gone_is_told_with_its_name_and_found_again_when_it_is_back() {
     let port = PeerPort::start();
-    let (address, member) = (port.address, port.member());
+    let address = port.address;
+    let member = port.member();
     let transport = PeerTransport::new(channels(CLUSTER));
     let mut frames = transport.open(&member).await.unwrap();
 

@@ -9,7 +9,8 @@ use crate::peer::recall::{RecallRequest, Recalled, recall};
 #[tokio::test]
 async fn a_node_tells_what_its_rows_come_to_and_what_it_remembers() {
     let port = PeerPort::start();
-    let (peers, address) = (channels(CLUSTER), port.address.to_string());
+    let peers = channels(CLUSTER);
+    let address = port.address.to_string();
     assert_eq!(checksum(&peers, &address, ShardId(2), 5).await, Ok(Some([7; 32])));
     assert_eq!(checksum(&peers, &address, ShardId(2), 0).await, Ok(None), "its rows have gone on");
     let asked = RecallRequest { from: NodeId(1), to: NodeId(2), known: None };

@@ -58,7 +58,9 @@ impl Work {
         if self.has_read_history && !self.continues {
             *self = Self::default();
         }
-        (self.slice, self.is_sliced, self.is_unfinished) = (0, false, false);
+        self.slice = 0;
+        self.is_sliced = false;
+        self.is_unfinished = false;
     }
 
     /// The budget for the next event of a track.
@@ -100,7 +102,8 @@ impl RuleState {
         facts: &Facts<'_>,
         history: &dyn Tracked,
     ) -> Result<Arc<Track>, Lack> {
-        let (all, key) = (&mut *self.0.borrow_mut(), selection.selector.key);
+        let all = &mut *self.0.borrow_mut();
+        let key = selection.selector.key;
         let is_wanted = all.current.as_ref().is_some_and(|current| current.by_key.contains_key(&key));
         if !is_wanted && !all.pinned.by_key.contains_key(&key) {
             all.pinned.insert(selection);
@@ -144,7 +147,8 @@ impl Tracks {
         let weight = self.weight();
         let track = Arc::make_mut(self.by_key.entry(selector.key).or_default());
         let room = WEIGHT_MAX.saturating_sub(weight - track.weight()).max(SMALL_TRACK_BYTES);
-        (self.is_unsaved, self.is_urgent) = (true, true);
+        self.is_unsaved = true;
+        self.is_urgent = true;
         for event in newest_first(history, selector, track.floor().map_or(Timestamp::MAX, |floor| floor.0)) {
             if track.covers((event.occurred_at, event.number)) {
                 continue;

@@ -32,7 +32,9 @@ pub(super) fn all(folder: &Path) -> io::Result<Vec<PathBuf>> {
 pub(super) fn end_at_gap(folder: &Path) -> io::Result<bool> {
     let Some(path) = newest(folder)? else { return Ok(false) };
     let mut journal = File::open(&path)?;
-    let (mut page, mut at, mut gap) = ([0; PAGE_BYTES], 0, None);
+    let mut page = [0; PAGE_BYTES];
+    let mut at = 0;
+    let mut gap = None;
     while journal.read_exact(&mut page).is_ok() {
         match (page.iter().all(|byte| *byte == 0), gap) {
             (true, None) => gap = Some(at),

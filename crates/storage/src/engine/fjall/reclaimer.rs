@@ -88,7 +88,8 @@ mod tests {
         let (reclaimer, thread) = Reclaimer::start().unwrap();
         let drop_later =
             |memtable: &Arc<Memtable>| reclaimer.drop_later(Arc::clone(memtable), |held| Arc::strong_count(held) > 1);
-        let (first, second) = (memtable(), memtable());
+        let first = memtable();
+        let second = memtable();
         drop_later(&first);
         drop_later(&first);
         drop_later(&second);

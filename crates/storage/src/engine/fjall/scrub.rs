@@ -45,7 +45,8 @@ struct Scrub<'s> {
 }
 
 pub(super) fn run(store: &FjallStore, observer: &ScrubObserver) -> Result<(), ScrubError> {
-    let (database, supervisor) = (&store.database, &store.database.supervisor);
+    let database = &store.database;
+    let supervisor = &store.database.supervisor;
     let written = supervisor.seqno.get();
     let padding = database.keyspace(PADDING, KeyspaceCreateOptions::default).map_err(error)?;
     let scrub = Scrub { store, padding, observer };

@@ -100,9 +100,12 @@ impl Compactor {
         let (compacted, old) = sync_channel(WAITING_MAX);
         let (reclaimer, reclaiming) = Reclaimer::start()?;
         let ended = Arc::new(AtomicBool::new(false));
-        let (young_tiers, old_tiers) = (Tiers::new(&YOUNG), Tiers::new(&OLD));
+        let young_tiers = Tiers::new(&YOUNG);
+        let old_tiers = Tiers::new(&OLD);
         let compact = |name: &str, candidates, tiers: &Arc<Tiers>, then: Option<SyncSender<Candidate>>| {
-            let (tiers, ended, reclaimer) = (Arc::clone(tiers), Arc::clone(&ended), reclaimer.clone());
+            let tiers = Arc::clone(tiers);
+            let ended = Arc::clone(&ended);
+            let reclaimer = reclaimer.clone();
             thread::Builder::new()
                 .name(name.to_owned())
                 .spawn(move || compact_each(candidates, &tiers, then.as_ref(), &ended, &reclaimer))
@@ -177,8 +180,9 @@ fn compact_each(
 impl Candidate {
     /// Tells whether the store still has the keyspace. Of one that was dropped fjall does not let go while anybody holds it.
     fn is_there(&self) -> impl Fn() -> bool + Send + use<> {
-        let (keyspaces, name, id) =
-            (Arc::clone(&self.database.supervisor.keyspaces), self.tree.name().clone(), self.tree.id());
+        let keyspaces = Arc::clone(&self.database.supervisor.keyspaces);
+        let name = self.tree.name().clone();
+        let id = self.tree.id();
         move || keyspaces.read().is_ok_and(|keyspaces| keyspaces.get(&name).is_some_and(|tree| tree.id() == id))
     }
 
@@ -190,7 +194,9 @@ impl Candidate {
             return Ok(false);
         }
         // fjall has a file for each version of the tree, and lets go of the oldest first.
-        let (tree, last, is_there) = (self.tree.clone(), self.tree.tree.current_version().id() - 1, self.is_there());
+        let tree = self.tree.clone();
+        let last = self.tree.tree.current_version().id() - 1;
+        let is_there = self.is_there();
         reclaimer.drop_later(before, move |_| tree.path().join(format!("v{last}")).exists() && is_there());
         Ok(true)
     }

@@ -27,7 +27,8 @@ async fn written() -> PowerLossDisk {
 
 /// Where each frame of a segment begins and ends, first to last.
 fn frames(disk: &PowerLossDisk, name: &str) -> Vec<(usize, usize)> {
-    let (bytes, number) = (disk.content(name), segment::number(name).unwrap());
+    let bytes = disk.content(name);
+    let number = segment::number(name).unwrap();
     let mut frames = Vec::new();
     let mut offset = FILE_HEADER_LEN;
     while let Some(payload) = payload_at(&bytes, number, offset) {

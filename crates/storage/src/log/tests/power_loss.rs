@@ -89,7 +89,8 @@ async fn what_a_killed_process_left_is_durable_once_it_was_read() {
 #[tokio::test]
 async fn a_torn_batch_is_never_completed_by_a_later_one() {
     // Both batches hold the same bytes in the same place; only what comes before them differs.
-    let (vote, entry) = (Bytes::from(vec![b'x'; 1200]), Bytes::from(vec![b'x'; 1300]));
+    let vote = Bytes::from(vec![b'x'; 1200]);
+    let entry = Bytes::from(vec![b'x'; 1300]);
     for seed in 0..400 {
         let disk = PowerLossDisk::default();
         let log = open(&disk);

@@ -38,7 +38,8 @@ fn attempts_are_told_in_order_and_those_for_which_nobody_was_asked_together() {
         busy(),
         attempted(ONE, AttemptOutcome::Accepted, "250 OK"),
     ];
-    let (customer, folder) = (CustomerId::new("ana").unwrap(), tempfile::tempdir().unwrap());
+    let customer = CustomerId::new("ana").unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let rows = FjallStore::open(folder.path(), 1 << 20).unwrap().open(&KeyspaceName::new("a").unwrap()).unwrap();
     let write = |(number, input): (u64, Input)| {
         let at = from_millis(i64::try_from(number).unwrap());

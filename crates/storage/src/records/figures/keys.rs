@@ -79,7 +79,8 @@ pub(super) fn read_page(key: &[u8]) -> Result<Page, MalformedKey> {
         let ([depth, grain], rest) = key.get(part(PAGES).len()..)?.split_first_chunk()?;
         let (rest, version) = rest.split_last_chunk()?;
         let (scope, time) = rest.split_last_chunk()?;
-        let (scope, time) = (str::from_utf8(scope.strip_suffix(&[0])?).ok()?, i64::from_be_bytes(*time) ^ i64::MIN);
+        let scope = str::from_utf8(scope.strip_suffix(&[0])?).ok()?;
+        let time = i64::from_be_bytes(*time) ^ i64::MIN;
         let scope = match scope.chars().next() {
             None => Scope::Customers,
             Some(MEASURE) => Scope::Measure(scope[1..].parse().ok()?),
@@ -104,7 +105,8 @@ pub(super) fn read_page(key: &[u8]) -> Result<Page, MalformedKey> {
 }
 
 fn date(time: i64) -> Option<Date> {
-    let (year, rest) = (time.div_euclid(10_000), time.rem_euclid(10_000));
+    let year = time.div_euclid(10_000);
+    let rest = time.rem_euclid(10_000);
     Date::new(year.try_into().ok()?, (rest / 100).try_into().ok()?, (rest % 100).try_into().ok()?).ok()
 }
 

@@ -11,7 +11,8 @@ use crate::records::layout::row;
 /// The writes that add those rows of another shard: pages are summed, and journal entries are appended.
 pub(in crate::records) fn merge_figures(records: &dyn Records, rows: &[Row]) -> Result<Vec<RowWrite>, ReadError> {
     let without_gauges = |counts: &mut Counts| counts.retain(|figure, _| !figure.measure.is_gauge());
-    let (mut written, mut writes) = (journal_place(records)?.written, Vec::new());
+    let mut written = journal_place(records)?.written;
+    let mut writes = Vec::new();
     for Row { key, value } in rows.iter().filter(|row| row.key != keys::folded()) {
         if keys::is_entry(key) {
             let mut entry = JournalEntry(read(key, value)?);

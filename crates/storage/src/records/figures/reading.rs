@@ -69,8 +69,10 @@ impl<'r> Figures<'r> {
 
     /// What a query asks for.
     pub fn table(&self, query: &Query, calendar: &Calendar) -> Result<Table, ReadError> {
-        let (depth, periods, mut table, mut journeys) =
-            (query.depth(), query.periods(calendar), Table::default(), BTreeSet::new());
+        let depth = query.depth();
+        let periods = query.periods(calendar);
+        let mut table = Table::default();
+        let mut journeys = BTreeSet::new();
         let only = query.journey.clone().map(Scope::Journey);
         for (subject, counts) in self.totals(depth, only.as_ref().map_or(Whose::All, Whose::Of))? {
             journeys.extend(subject.scope.journey().cloned().map(Scope::Journey));

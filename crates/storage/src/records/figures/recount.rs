@@ -20,7 +20,8 @@ pub struct Recount {
 
 /// `gauges` says what a customer adds.
 pub fn recount(records: &dyn Records, gauges: impl Fn(&Customer) -> Vec<Fact>) -> Result<Recount, ReadError> {
-    let (mut found, mut needing_attention) = (JournalEntry::default(), Vec::new());
+    let mut found = JournalEntry::default();
+    let mut needing_attention = Vec::new();
     for customer in CustomerScan::new(records, None, Detail::State).with_aliases() {
         let customer = customer?;
         found.extend(gauges(&customer));

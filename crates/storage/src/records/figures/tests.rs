@@ -67,7 +67,9 @@ fn by(time: Option<Grain>, days: u32) -> Query {
 
 #[test]
 fn answers_are_the_same_whenever_the_journal_is_folded() {
-    let (calendar, folded, unfolded) = (berlin("2024-03-31T12:00:00Z"), Shard::new(), Shard::new());
+    let calendar = berlin("2024-03-31T12:00:00Z");
+    let folded = Shard::new();
+    let unfolded = Shard::new();
     for batch in 0..200 {
         // Out of order, as reports about old messages come.
         let at = calendar.now - SignedDuration::from_mins(batch * 7_919 % 30_000);
@@ -90,7 +92,8 @@ fn answers_are_the_same_whenever_the_journal_is_folded() {
 
 #[test]
 fn hours_are_kept_for_two_weeks_days_for_two_years_and_totals_for_good() {
-    let (shard, first) = (Shard::new(), berlin("2024-03-01T23:30:00Z"));
+    let shard = Shard::new();
+    let first = berlin("2024-03-01T23:30:00Z");
     shard.counts(first.now, 1, 3);
     let cell = |start: &str| vec![(start.to_owned(), 3)];
     for (now, hours, days, rows) in [
@@ -113,7 +116,8 @@ fn hours_are_kept_for_two_weeks_days_for_two_years_and_totals_for_good() {
 
 #[test]
 fn some_days_have_what_happened_on_them_and_who_waits_now() {
-    let (shard, calendar) = (Shard::new(), berlin("2024-03-10T12:00:00Z"));
+    let shard = Shard::new();
+    let calendar = berlin("2024-03-10T12:00:00Z");
     shard.counts("2024-03-08T22:59:00Z".parse().unwrap(), 1, 1);
     shard.counts("2024-03-08T23:00:00Z".parse().unwrap(), 1, 2);
     let count = |query: &Query, measure| shard.cells(query, &calendar, &measure)[0].1;
@@ -127,7 +131,8 @@ fn some_days_have_what_happened_on_them_and_who_waits_now() {
 
 #[test]
 fn what_has_no_room_in_one_fold_waits_for_the_next() {
-    let (shard, calendar) = (Shard::new(), berlin("2024-03-10T12:00:00Z"));
+    let shard = Shard::new();
+    let calendar = berlin("2024-03-10T12:00:00Z");
     for version in 1..=2_000 {
         shard.counts(calendar.now, version, 1);
     }

@@ -39,7 +39,8 @@ fn tombstone(number: i64) -> Tombstone {
 #[test]
 fn only_erasures_that_were_complete_before_the_sweep_get_a_receipt() {
     let folder = tempfile::tempdir().unwrap();
-    let (rows, at) = (shard(&folder), from_millis(9_000));
+    let rows = shard(&folder);
+    let at = from_millis(9_000);
     let queue = |number| rows.write(&[receipts::waiting_write(&tombstone(number))]).unwrap();
     // Number 1 is an expiry that has left no tombstone.
     let stored: Vec<_> = (0..=2_500).filter(|number| *number != 1).map(|it| tombstone_write(&tombstone(it))).collect();

@@ -82,7 +82,8 @@ impl Life {
         let customer = Customer::new(CustomerId::new("ana").unwrap());
         let at = from_millis(1_704_700_000_000);
         let leaving = customer.clone();
-        let (library, settings) = (examples(), Settings::default());
+        let library = examples();
+        let settings = Settings::default();
         let followed = CustomerRows::read(rows.as_ref(), customer.id()).unwrap();
         Self {
             library,
@@ -224,7 +225,8 @@ impl Life {
     }
 
     fn some_command(&mut self, choices: &mut Choices<'_>) -> Command {
-        let (send, by) = (self.some_send(choices), Owner::new("ops").unwrap());
+        let send = self.some_send(choices);
+        let by = Owner::new("ops").unwrap();
         let reason = Reason::new(ReasonCode::QuietHours, "because");
         let cart = [("cart_id", Value::from("c1")), ("value", Value::from(50.0)), ("total", Value::from(20.0))];
         match choices.one_of(&[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]) {
@@ -438,7 +440,8 @@ fn timers_are_found_up_to_an_instant_and_go_on_behind_the_last_one() {
     check(from_millis(0), Timestamp::MAX, usize::MAX, &due[4..]);
     check(from_millis(-1), Timestamp::MAX, 1, &due[2..3]);
     check(from_millis(0), from_millis(0), usize::MAX, &[]);
-    let (mut found, mut place) = (Vec::new(), TimerPlace::Instant(Timestamp::MIN));
+    let mut found = Vec::new();
+    let mut place = TimerPlace::Instant(Timestamp::MIN);
     for _ in &due {
         let next = timers_between(life.rows.as_ref(), place, Timestamp::MAX, 1).unwrap().remove(0);
         found.push(next.clone());

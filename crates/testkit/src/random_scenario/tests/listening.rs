@@ -17,7 +17,8 @@ fn whoever_asks_every_rule_each_time_decides_alike() {
     for seed in seeds(SEEDS) {
         for text in [listeners::scenario(seed), edited(seed, folder.path()), random_scenario(seed)] {
             let scenario = Scenario::parse(&folder.path().join("made-up.txt"), &text);
-            let (usual, asked) = (decisions(&scenario), decisions_asking_everybody(&scenario));
+            let usual = decisions(&scenario);
+            let asked = decisions_asking_everybody(&scenario);
             let [usual, asked] = [usual, asked]
                 .map(|decided| decided.unwrap_or_else(|failure| panic!("seed {seed}: {failure}\n{text}")));
             assert_same(seed, "asks_every_rule", &text, &usual, &asked);
@@ -47,7 +48,8 @@ fn whoever_decides_late_decides_alike() {
 
 /// A scenario in which the documents of another one are published half-way, and running enrolments go on under them, or do not.
 fn edited(seed: u64, folder: &Path) -> String {
-    let (text, other) = (listeners::scenario(seed), listeners::scenario(seed + 1_000));
+    let text = listeners::scenario(seed);
+    let other = listeners::scenario(seed + 1_000);
     let (documents, _) = other.split_once("====\n").unwrap();
     let policy = if seed.is_multiple_of(3) { "pin" } else { "follow" };
     std::fs::write(

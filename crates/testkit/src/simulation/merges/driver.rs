@@ -52,7 +52,8 @@ impl Node {
     }
 
     async fn merge(&self, primary: &CustomerId, claim: &Claim) -> Result<(), Failed> {
-        let (secondary, mut from) = (&claim.secondary, None);
+        let secondary = &claim.secondary;
+        let mut from = None;
         loop {
             let call = Call::Seal { into: primary.clone(), claim: Some(claim.clone()), from };
             let reply = match self.call(secondary, &call).await {

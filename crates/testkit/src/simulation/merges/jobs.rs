@@ -45,8 +45,10 @@ impl Node {
     /// Starts a job for each row that needs one.
     pub fn start_jobs(&self, place: usize) {
         let world = self.world();
-        let (rows, epoch) = (&world.shards[place].rows, world.shards[place].epoch());
-        let (requests, pending) = (merges::requests(rows).unwrap(), erasures::pending(rows).unwrap());
+        let rows = &world.shards[place].rows;
+        let epoch = world.shards[place].epoch();
+        let requests = merges::requests(rows).unwrap();
+        let pending = erasures::pending(rows).unwrap();
         let sends = records::outbox(rows, usize::MAX).unwrap();
         let timers = records::timers_between(rows, Timestamp::MIN, world.at() + HORIZON, usize::MAX).unwrap();
         drop(world);
@@ -94,7 +96,8 @@ impl Node {
         if !self.world().shards[place].leader.running.insert(id.clone()) {
             return;
         }
-        let (node, epoch) = (self.clone(), self.world().shards[place].epoch());
+        let node = self.clone();
+        let epoch = self.world().shards[place].epoch();
         self.spawn(Some((place, epoch)), 0, async move {
             if job.await.is_err() {
                 node.sleep(RETRY).await;
@@ -123,7 +126,8 @@ impl Node {
         loop {
             let (mut writes, mut is_last) = self.read(&id, |rows| erasures::removal(rows, &id, ROWS_AT_ONCE)).await;
             if self.breaks(Fault::LeavesRecords) && writes.iter().all(|row| records::customer_row(&row.key).is_none()) {
-                (writes, is_last) = (vec![RowWrite { value: None, ..erasures::pending_write(&id, &tombstone) }], true);
+                writes = vec![RowWrite { value: None, ..erasures::pending_write(&id, &tombstone) }];
+                is_last = true;
             }
             self.still_leads(&id, epoch)?;
             let step = if is_last { Step::EndErasure } else { Step::DeleteHistory };

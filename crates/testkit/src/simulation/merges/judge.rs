@@ -86,7 +86,8 @@ impl Judge {
     pub fn check_end(&mut self, shards: &[Shard]) {
         let mut found = Vec::new();
         for Shard { rows, .. } in shards {
-            let (requests, pending) = (merges::requests(rows).unwrap(), erasures::pending(rows).unwrap());
+            let requests = merges::requests(rows).unwrap();
+            let pending = erasures::pending(rows).unwrap();
             let waiting = requests.iter().map(|request| &request.customer).chain(pending.keys());
             found.extend(waiting.map(|id| format!("a request of {id} never finishes")));
             for row in rows.range(KeyRange::all()) {
@@ -133,7 +134,8 @@ impl Judge {
     }
 
     fn check_permit(&mut self, id: &CustomerId, permitted: &Permitted) {
-        let (send, millis) = (permitted.send, permitted.at.as_millisecond());
+        let send = permitted.send;
+        let millis = permitted.at.as_millisecond();
         if self.erased.contains(id) || self.tombstones.contains(id) {
             self.violations.push(format!("{id} was erased, and gets a permit"));
         }
@@ -180,7 +182,8 @@ impl Judge {
 
     /// An enrolment is in one customer, or in the state that a secondary keeps for a primary whose claim is open.
     fn enrolment_violations(&self) -> Vec<String> {
-        let (mut live, mut found) = (BTreeSet::new(), Vec::new());
+        let mut live = BTreeSet::new();
+        let mut found = Vec::new();
         for (id, customer) in &self.customers {
             let sections = customer.sections();
             let claim = self.primaries.get(id).and_then(|into| self.identity(into)?.claim_on(id));
@@ -201,7 +204,8 @@ impl Judge {
 
     /// Unless its person was erased, an acknowledged event is in their history once, and its messages were delivered.
     fn event_violations(&self, shards: &[Shard]) -> Vec<String> {
-        let (mut histories, mut found) = (BTreeMap::new(), Vec::new());
+        let mut histories = BTreeMap::new();
+        let mut found = Vec::new();
         for (message, (id, name)) in &self.acknowledged {
             let person = self.person(id);
             if self.tombstones.contains(person) {

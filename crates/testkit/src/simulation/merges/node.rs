@@ -104,9 +104,12 @@ impl Node {
         &self,
         handler: impl Fn(Self) -> F,
     ) -> Result<T, Failed> {
-        let (answer, arrivals) = (Rc::new(OnceCell::new()), self.world().arrivals());
+        let answer = Rc::new(OnceCell::new());
+        let arrivals = self.world().arrivals();
         for delay in arrivals {
-            let (node, answer, handled) = (self.clone(), Rc::clone(&answer), handler(self.clone()));
+            let node = self.clone();
+            let answer = Rc::clone(&answer);
+            let handled = handler(self.clone());
             self.spawn(None, delay, async move {
                 let result = handled.await;
                 if !node.world().goes_wrong(8) {
@@ -136,7 +139,8 @@ impl Node {
 
     /// Returns when the batch is committed.
     pub async fn propose(&self, batch: Batch) -> Result<(), Failed> {
-        let (is_confirmed, id) = (Rc::clone(&batch.is_confirmed), batch.customer.clone());
+        let is_confirmed = Rc::clone(&batch.is_confirmed);
+        let id = batch.customer.clone();
         self.world().shard(&id).leader.proposed.push_back(batch);
         let is_confirmed = self.wait_for(&is_confirmed, i64::from(i32::MAX)).await;
         self.stall().await;
@@ -150,7 +154,8 @@ impl Node {
     }
 
     async fn wait_for<T: Clone + 'static>(&self, cell: &Rc<OnceCell<T>>, millis: i64) -> Option<T> {
-        let (watched, until) = (Rc::clone(cell), self.world().now + millis);
+        let watched = Rc::clone(cell);
+        let until = self.world().now + millis;
         self.world().wait = Some(Wait(until, Box::new(move || watched.get().is_some())));
         let mut has_waited = false;
         poll_fn(|_| if std::mem::replace(&mut has_waited, true) { Poll::Ready(()) } else { Poll::Pending }).await;

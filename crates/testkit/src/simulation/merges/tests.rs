@@ -36,7 +36,8 @@ const CASES: [&str; 10] = [
 
 #[test]
 fn merges_and_erasures_survive_the_loss_of_a_leader_at_every_step() {
-    let ([ada, ben, ..], [_, visitor]) = (USERS, VISITORS);
+    let [ada, ben, ..] = USERS;
+    let [_, visitor] = VISITORS;
     let scripts = [
         // A visitor with a running journey and two pieces of history signs in. Then another user claims the visitor.
         vec![
@@ -51,7 +52,8 @@ fn merges_and_erasures_survive_the_loss_of_a_leader_at_every_step() {
         // The primary is erased while it is absorbing the visitor.
         vec![(0, SignUp(visitor)), (200, Upload(visitor)), (300, Identify(visitor, ada)), (308, Erase(ada))],
     ];
-    let (mut covered, mut cases) = (BTreeSet::new(), BTreeSet::new());
+    let mut covered = BTreeSet::new();
+    let mut cases = BTreeSet::new();
     for acts in scripts {
         let run = |trouble| {
             let plan = Plan { seed: 0, acts: acts.clone(), trouble, fault: None };
@@ -72,7 +74,8 @@ fn merges_and_erasures_survive_the_loss_of_a_leader_at_every_step() {
 
 #[test]
 fn concurrent_merges_and_erasures_keep_the_invariants_in_a_storm() {
-    let (seeds, mut cases) = (seeds_or(SEEDS), BTreeMap::<&str, usize>::new());
+    let seeds = seeds_or(SEEDS);
+    let mut cases = BTreeMap::<&str, usize>::new();
     for seed in seeds.clone() {
         let summary = simulate(&storm(seed, None)).unwrap_or_else(|found| {
             panic!("{found}\nrepeat it: BATON_SEEDS={seed}..{} cargo xtask test simulation::merges", seed + 1)
@@ -161,9 +164,11 @@ fn each_check_finds_a_broken_rule() {
 
 /// Bursts of calls that conflict with each other.
 fn storm(seed: u64, fault: Option<(Fault, &'static str)>) -> Plan {
-    let (mut seeded, mut acts) = (Seeded::new(!seed), Vec::new());
+    let mut seeded = Seeded::new(!seed);
+    let mut acts = Vec::new();
     for burst in 0..5 {
-        let (first, visitor) = (seeded.below(USERS.len()), seeded.one(&VISITORS));
+        let first = seeded.below(USERS.len());
+        let visitor = seeded.one(&VISITORS);
         let [a, b, c] = [0, 1, 2].map(|offset| USERS[(first + offset) % USERS.len()]);
         let mut calls: Vec<Act> = match seeded.below(6) {
             0 => vec![SignUp(visitor), Identify(visitor, a), Identify(visitor, b)],

@@ -106,8 +106,11 @@ impl World {
     }
 
     pub fn decide(&mut self, id: &CustomerId, command: Command) -> (Answer, Batch) {
-        let (at, shard) = (self.at(), &mut self.shards[shard_of(id)]);
-        let (library, settings, epoch) = (&**LIBRARY, &self.settings, shard.epoch());
+        let at = self.at();
+        let shard = &mut self.shards[shard_of(id)];
+        let library = &**LIBRARY;
+        let settings = &self.settings;
+        let epoch = shard.epoch();
         shard.decide(id, command, &Environment { library, cluster: ClusterId(1), settings, epoch, at })
     }
 
@@ -123,7 +126,8 @@ impl World {
 
     /// The delay of each copy of a call that arrives.
     pub fn arrivals(&mut self) -> Vec<i64> {
-        let (is_prompt, is_late) = (!self.goes_wrong(8), self.goes_wrong(4));
+        let is_prompt = !self.goes_wrong(8);
+        let is_late = self.goes_wrong(4);
         is_prompt.then_some(0).into_iter().chain(is_late.then(|| self.millis(LATE))).collect()
     }
 

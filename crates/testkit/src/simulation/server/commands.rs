@@ -18,7 +18,8 @@ impl Server {
     pub fn ingest(&mut self, call: u64, customer: &CustomerId, event: Event, setting: &mut Setting<'_>) {
         let message = event.message_id.clone();
         if self.reign.is_none() {
-            let (customer, answer) = (customer.clone(), EventAnswer::Retry);
+            let customer = customer.clone();
+            let answer = EventAnswer::Retry;
             setting.said.push(Said::Answered { call, customer, message, answer });
             return;
         }
@@ -91,7 +92,9 @@ impl Server {
             setting.said.push(Said::Wrong(format!("nothing wakes {}: {}", violation.enrolment, violation.detail)));
         }
         let writes = records::decision_writes(customer, &decision, setting.settings.format);
-        let (timers, outbox, answer) = (decision.timers, decision.outbox, decision.answer);
+        let timers = decision.timers;
+        let outbox = decision.outbox;
+        let answer = decision.answer;
         reign.chain.push(writes, Item { command: number, customer: id.clone(), timers, outbox, answer });
     }
 

@@ -77,7 +77,8 @@ impl Server {
 }
 
 pub(super) fn begin(permitted: &Permitted, customer: CustomerId, epoch: Epoch, setting: &mut Setting<'_>) {
-    let (send, which) = (permitted.send, permitted.attempt);
+    let send = permitted.send;
+    let which = permitted.attempt;
     setting.said.push(Said::Attempted(Attempt { send, customer, epoch, which }));
 }
 

@@ -80,7 +80,8 @@ impl Server {
     }
 
     fn heard_of(&mut self, batch: Batch, outcome: Outcome, setting: &mut Setting<'_>) {
-        let (epoch, seq) = (batch.epoch, batch.seq);
+        let epoch = batch.epoch;
+        let seq = batch.seq;
         if setting.fault == Some(Fault::ProposesAgain) && matches!(outcome, Outcome::Unknown { .. }) {
             self.propose(Proposal::Batch(batch.clone()), Entry::Batch(batch), setting);
             return;

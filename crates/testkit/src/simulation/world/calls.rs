@@ -30,7 +30,9 @@ impl World {
         };
         let Some(call) = self.clients[at].act(self.now, number, leader, &mut self.seeded, known) else { return true };
         let Call { number: call, node, customer, kind, .. } = call;
-        let (call, node, customer) = (*call, *node, customer.clone());
+        let call = *call;
+        let node = *node;
+        let customer = customer.clone();
         let group = group_of(&self.customers, &customer, judges.len());
         let message = match kind {
             CallKind::Event(message) => Message::Event { call, group, node, customer, message: message.clone() },

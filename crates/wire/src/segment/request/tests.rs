@@ -77,7 +77,8 @@ fn a_call_without_an_id_is_known_again_if_it_has_a_time() {
     let timed = json!({"userId": "ada", "event": "Clicked", "timestamp": "2026-05-01T09:00:00Z"});
     let timeless = json!({"userId": "ada", "event": "Clicked"});
     let batch = |sent_at: &str| json!({"batch": [timed, timed, timeless, timeless], "sentAt": sent_at});
-    let (first, again) = (ids(&batch("2026-05-01T09:00:01Z"), 1), ids(&batch("2026-05-01T09:00:09Z"), 2));
+    let first = ids(&batch("2026-05-01T09:00:01Z"), 1);
+    let again = ids(&batch("2026-05-01T09:00:09Z"), 2);
     assert_eq!(first[..2], again[..2]);
     let distinct: std::collections::BTreeSet<_> = first.iter().chain(&again).collect();
     assert_eq!(distinct.len(), 6, "{distinct:?}");

@@ -35,7 +35,8 @@ fn record(verdict: Verdict, checks: Vec<Check>, next: Option<&str>) -> DecisionR
 }
 
 fn decided(fate: SendFate, checks: Vec<Check>, next: Option<&str>) -> DecisionRecord {
-    let (step, channel) = (StepId::new("nudge").unwrap(), ChannelId::new("email").unwrap());
+    let step = StepId::new("nudge").unwrap();
+    let channel = ChannelId::new("email").unwrap();
     record(Verdict::Send { send: SendId(2), enrolled: enrolled(), step, channel, fate }, checks, next)
 }
 

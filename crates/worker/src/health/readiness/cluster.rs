@@ -101,7 +101,8 @@ fn replacing(system: &SystemGroup, topology: &Topology) -> Option<Obstacle> {
     let left =
         |old: &NodeRecord| topology.shards.keys().filter_map(|shard| topology.replica_on(*shard, old.node)).count();
     let old = topology.nodes.values().filter(is_replaced).find(|old| left(old) > 0)?;
-    let (left, old) = (left(old), old.node);
+    let left = left(old);
+    let old = old.node;
     let is_moving = topology.operations.values().any(|operation| {
         operation.state.holds_group() && !operation.cancelled && operation.from.is_some_and(|from| from.node == old)
     });

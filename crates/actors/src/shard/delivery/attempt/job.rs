@@ -94,7 +94,8 @@ impl Job {
 
     async fn send(&self, permitted: Permitted, admission: Option<&mut Box<dyn Admission>>) -> Attempted {
         let Self { ports, .. } = self;
-        let (route, screening) = (route(&permitted), self.screening(&permitted));
+        let route = route(&permitted);
+        let screening = self.screening(&permitted);
         let mut delivery = match self.delivery(permitted, screening.destination.as_ref()) {
             Ok(delivery) => delivery,
             Err(ended) => return ended.into(),
@@ -143,7 +144,8 @@ impl Job {
     /// If an attachment has left the cache, its download continues without the provider's slot, and the message comes back later.
     async fn attach_promptly(&self, message: &mut Rendered, category: Category) -> Result<(), ItemsError> {
         if matches!(message, Rendered::Email(email) if !email.extras.attachments.is_empty()) {
-            let (items, mut copy) = (Arc::clone(&self.ports.items), message.clone());
+            let items = Arc::clone(&self.ports.items);
+            let mut copy = message.clone();
             let download =
                 self.ports.runtime.spawn(async move { items.attach(&mut copy, category).await.map(|()| copy) });
             let Ok(Ok(attached)) = timeout(PERMIT_AGE_MAX / 2, download).await else {
@@ -188,8 +190,12 @@ impl Job {
     ) -> Result<Delivery, AttemptOutcome> {
         let Self { ports, epoch, customer, kind, .. } = self;
         let sensitive = permitted.reveal();
-        let (send_id, attempt, channel) = (permitted.send, permitted.attempt.number, permitted.channel.clone());
-        let (category, device, tracking) = (permitted.category, permitted.device.take(), permitted.tracking.take());
+        let send_id = permitted.send;
+        let attempt = permitted.attempt.number;
+        let channel = permitted.channel.clone();
+        let category = permitted.category;
+        let device = permitted.device.take();
+        let tracking = permitted.tracking.take();
         let rendered = if let Some(HttpCall { method, url, headers, body }) = permitted.call.take() {
             Ok(Rendered::Request(Request { method, url, headers, body }))
         } else {
@@ -232,7 +238,9 @@ impl Job {
                 )));
             }
         };
-        let (epoch, customer_id, attempted_at) = (*epoch, customer.clone(), ports.clock.wall_now());
+        let epoch = *epoch;
+        let customer_id = customer.clone();
+        let attempted_at = ports.clock.wall_now();
         Ok(Delivery {
             send_id,
             epoch,
@@ -311,7 +319,8 @@ fn filed(Note { title, body, data, .. }: Note) -> AttemptOutcome {
 fn told(attempted: courier::Attempted) -> Attempted {
     let is_asked = !matches!(attempted.outcome, Outcome::NotAsked { .. });
     let asked_provider = attempted.provider.clone().filter(|_| is_asked).unwrap_or_default();
-    let (mut asked, mut wait) = (Asked { provider: asked_provider, ..Asked::default() }, None);
+    let mut asked = Asked { provider: asked_provider, ..Asked::default() };
+    let mut wait = None;
     let outcome = match attempted.outcome {
         Outcome::Accepted { provider_message_id } => {
             asked.answer = provider_message_id.unwrap_or_default();

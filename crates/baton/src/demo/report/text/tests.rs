@@ -94,7 +94,8 @@ fn the_report_ends_with_the_addresses_or_with_how_to_get_them() {
 
 #[test]
 fn only_the_verbose_report_has_the_details() {
-    let (short, verbose) = (report().text(false, None), report().text(true, None));
+    let short = report().text(false, None);
+    let verbose = report().text(true, None);
     for detail in ["digest", "lateness", "OUTCOME", "consent  "] {
         assert!(verbose.contains(detail) && !short.contains(detail), "{detail}\n{short}\n{verbose}");
     }

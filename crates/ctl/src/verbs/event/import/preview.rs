@@ -47,7 +47,8 @@ fn text(preview: &Preview, problems: &[String]) -> String {
     parts.push(problems.iter().cloned().chain(untold).collect::<Vec<_>>().join("\n"));
     parts.push(preview.doubts.iter().map(|doubt| format!("warning: {doubt}")).collect::<Vec<_>>().join("\n"));
     parts.push(if preview.has_customers {
-        let (good, bad) = (counted(preview.good, "valid event"), counted(preview.bad, "invalid row"));
+        let good = counted(preview.good, "valid event");
+        let bad = counted(preview.bad, "invalid row");
         format!("{good} and {bad}; nothing was sent")
     } else {
         "no column is mapped to the customer ID: add --map customer_id=COLUMN".to_owned()

@@ -189,7 +189,8 @@ impl Tally {
             lines.push(format!("{} with an opt-out, which stays in force", counted(self.conflicts, "conflict")));
         }
         if self.timeless > 0 {
-            let (events, are) = (counted(self.timeless, "event"), agreeing(self.timeless, "is", "are"));
+            let events = counted(self.timeless, "event");
+            let are = agreeing(self.timeless, "is", "are");
             lines.push(format!("{events} without a timestamp {are} treated as historical and will trigger nothing"));
         }
         let duplicates = counted(duplicates, "duplicate");

@@ -23,7 +23,8 @@ pub(super) fn compile(split: &SplitDocument, path: &Path, cx: &mut CompileContex
     if learn.is_none() && guardrails.is_none() {
         return None;
     }
-    let (name, at) = (&split.experiment, path.field("experiment"));
+    let name = &split.experiment;
+    let at = path.field("experiment");
     let steps = cx.journey.steps.iter().filter(|step| step.split.as_ref().is_some_and(|it| it.experiment == *name));
     if steps.count() > 1 {
         cx.fault(
@@ -36,7 +37,8 @@ pub(super) fn compile(split: &SplitDocument, path: &Path, cx: &mut CompileContex
 }
 
 fn learn(document: &LearnDocument, split: &SplitDocument, step: &Path, cx: &mut CompileContext<'_>) -> Learn {
-    let (path, variants) = (step.field("learn"), real(split.variants.len().max(1) as u64));
+    let path = step.field("learn");
+    let variants = real(split.variants.len().max(1) as u64);
     if cx.journey.goal.as_ref().is_none_or(|goal| goal.within.or(cx.journey.limits.max_age).is_none()) {
         cx.fault(&path, "a split learns from the journey's goal: add a `goal` with `within`, such as `within: 14d`");
     }

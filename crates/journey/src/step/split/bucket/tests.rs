@@ -47,7 +47,8 @@ fn split(coverage: f64, namespace: Option<Namespace>) -> Split {
 
 /// How many of 10,000 units get each variant, and how many take no part.
 fn counts(split: &Split) -> ([u32; 3], u32) {
-    let (mut exposed, mut outside) = ([0; 3], 0);
+    let mut exposed = [0; 3];
+    let mut outside = 0;
     for unit in 0..10_000 {
         let assignment = split.assign(&format!("customer-{unit}"));
         if assignment.exposed {
@@ -73,7 +74,8 @@ fn shares_are_what_the_weights_and_the_coverage_say() {
 #[test]
 fn parts_of_a_namespace_exclude_each_other() {
     let part = |from, to| split(1.0, Some(Namespace { id: "n".to_owned(), from, to }));
-    let (first, second) = (part(0.0, 0.4), part(0.4, 1.0));
+    let first = part(0.0, 0.4);
+    let second = part(0.4, 1.0);
     for unit in 0..2_000 {
         let unit = format!("customer-{unit}");
         assert_ne!(first.assign(&unit).exposed, second.assign(&unit).exposed, "{unit}");
@@ -84,7 +86,8 @@ fn parts_of_a_namespace_exclude_each_other() {
 fn more_coverage_moves_nobody_to_another_variant() {
     for unit in 0..2_000 {
         let unit = format!("customer-{unit}");
-        let (narrow, wide) = (split(0.3, None).assign(&unit), split(0.9, None).assign(&unit));
+        let narrow = split(0.3, None).assign(&unit);
+        let wide = split(0.9, None).assign(&unit);
         assert!(!narrow.exposed || narrow == wide, "{unit}: {narrow:?} {wide:?}");
     }
 }

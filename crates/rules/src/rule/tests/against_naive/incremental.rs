@@ -96,7 +96,8 @@ impl Life {
             Rule::compile(&document(&json), place, &customer.names()).unwrap()
         };
         let rules = sources.enumerate().map(compile).collect();
-        let (log, published) = (Log::default(), (0, Arc::default()));
+        let log = Log::default();
+        let published = (0, Arc::default());
         Self { customer, log, plans, rules, published, events: Vec::new(), numbers: 1..1, now: 0 }
     }
 

@@ -97,7 +97,9 @@ fn a_scrub_waits_for_a_snapshot_that_can_see_a_deleted_row() {
 fn writes_during_a_scrub_are_kept() {
     let folder = tempfile::tempdir().unwrap();
     let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
-    let (rows, is_done, mut expected) = (keyspace(&store, "rows"), AtomicBool::new(false), BTreeMap::new());
+    let rows = keyspace(&store, "rows");
+    let is_done = AtomicBool::new(false);
+    let mut expected = BTreeMap::new();
     std::thread::scope(|scope| {
         scope.spawn(|| {
             for number in (0_usize..).take_while(|_| !is_done.load(Ordering::Relaxed)) {

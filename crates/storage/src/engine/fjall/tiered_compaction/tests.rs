@@ -85,7 +85,8 @@ fn a_single_row_is_found_wherever_compactions_have_put_it() {
     let rows = Rows::open(&store);
     // A filter has parts of some thousands of keys.
     let key = |number: u32| Bytes::copy_from_slice(&number.to_be_bytes());
-    let (there, missing) = ((0..40_000).step_by(2), (1..40_000).step_by(2));
+    let there = (0..40_000).step_by(2);
+    let missing = (1..40_000).step_by(2);
     for table in 0..40 {
         let written = there.clone().skip(table).step_by(40);
         let written = written.map(|number| RowWrite { key: key(number), value: Some(key(number)) });

@@ -27,7 +27,8 @@ fn half_removed() -> Life {
     }
     let order = life.event(EventKind::Track, "Order Completed", &[]);
     assert!(!life.command(order).records.is_empty());
-    let (id, email) = (life.customer.id().clone(), "new@example.org");
+    let id = life.customer.id().clone();
+    let email = "new@example.org";
     let Command::Ingest(event) = life.event(EventKind::Identify, "identify", &[("email", email.into())]) else {
         panic!("it is an event");
     };
@@ -43,7 +44,8 @@ fn half_removed() -> Life {
 
 /// Adds a customer whose only row is the first input, which implies the head. Returns the key of that row.
 fn add_neighbour(life: &mut Life, id: &str) -> Bytes {
-    let (mut customer, page) = (Customer::new(CustomerId::new(id).unwrap()), life.event(EventKind::Page, "Home", &[]));
+    let mut customer = Customer::new(CustomerId::new(id).unwrap());
+    let page = life.event(EventKind::Page, "Home", &[]);
     let environment = Environment {
         library: &life.library,
         cluster: ClusterId(1),
@@ -52,8 +54,8 @@ fn add_neighbour(life: &mut Life, id: &str) -> Bytes {
         at: life.at,
     };
     let decision = customer.apply(page, &environment);
-    let (mut writes, first_input) =
-        (decision_writes(&mut customer, &decision, Format::NEWEST), key::input(customer.id(), 1));
+    let mut writes = decision_writes(&mut customer, &decision, Format::NEWEST);
+    let first_input = key::input(customer.id(), 1);
     writes.retain(|row| row.key == first_input);
     life.rows.write(&writes).unwrap();
     first_input
@@ -62,7 +64,8 @@ fn add_neighbour(life: &mut Life, id: &str) -> Bytes {
 /// Checks that the erased customer cannot be loaded, and that both scans find exactly those others.
 #[track_caller]
 fn check_readers(life: &Life, others: &[&str]) {
-    let (rows, erased) = (life.rows.as_ref(), life.customer.id());
+    let rows = life.rows.as_ref();
+    let erased = life.customer.id();
     assert!(!has_customer(rows, erased).unwrap());
     assert!(load_customer(rows, erased).unwrap().is_none());
     assert!(load_customer_at_rest(rows, erased).unwrap().is_none());
@@ -92,7 +95,8 @@ fn the_removal_leaves_only_the_tombstone_its_receipt_and_other_customers() {
     let mut expected = BTreeSet::from(others.map(|id| add_neighbour(&mut life, id)));
     let stored = erasures::tombstone(life.rows.as_ref(), tombstone().id).unwrap().unwrap();
     expected.extend([erasures::tombstone_write(&stored).key, crate::records::receipts::waiting_write(&stored).key]);
-    let (rows, mut batches) = (life.rows.as_ref(), 0);
+    let rows = life.rows.as_ref();
+    let mut batches = 0;
     while !erasures::pending(rows).unwrap().is_empty() {
         let (writes, is_last) = erasures::removal(rows, life.customer.id(), ROWS_AT_ONCE).unwrap();
         assert!(!writes.is_empty());

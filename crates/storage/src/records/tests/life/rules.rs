@@ -67,7 +67,8 @@ fn a_customer_from_rows_decides_without_reading_older_events() {
     for number in 0..150 {
         let command = life.track(["Paid", "Viewed", "Other"][number % 3], 3);
         if let Some(mut loaded) = load_customer_at_rest(life.rows.as_ref(), life.customer.id()).unwrap() {
-            let (library, settings) = (&life.library, &life.settings);
+            let library = &life.library;
+            let settings = &life.settings;
             let environment = Environment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: life.at };
             assert_eq!(loaded.apply(command.clone(), &environment).answer, Answer::Ingest(IngestAnswer::Accepted));
             assert!(number < 40 || !loaded.events_on_disk().is_empty());
